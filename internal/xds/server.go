@@ -37,6 +37,7 @@ import (
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/cause"
 	"github.com/federator/federator/internal/signals/envoystats"
 	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/signals/tap"
@@ -127,12 +128,22 @@ func New(c Config) *Server {
 	s.Taps = tap.NewHub(tap.Config{View: v, Region: c.Self.Region, Changed: s.tapsChanged, Envoys: s.countTappable})
 	s.loads = lrs.New(v, c.Zone, s.report)
 	s.signals = envoystats.NewReader(v)
+	refusals := cause.NewLog(c.Log)
+	s.Signals = func(r signals.Report) {
+		refusals.Note(r, time.Now())
+		if c.Signals != nil {
+			c.Signals(r)
+		}
+	}
 	return s
 }
 
 func (s *Server) report(r lrs.Report) {
 	if s.Reported != nil {
 		s.Reported(r)
+	}
+	if refusals := r.Refusals(); len(refusals.Rows) > 0 {
+		s.Signals(refusals)
 	}
 }
 

@@ -40,8 +40,9 @@ func TestAGatewayReportsEachRequestAndConnectionOnce(t *testing.T) {
 	const from = "shop/edge-gateway in west: federated "
 	r.Received.Await(t, "shop/db", from+"shop/db in east-1 plaintext: connections=1 sent=*")
 	r.Received.Await(t, "shop/web", from+"shop/web in east-1 plaintext: 2xx=2")
-	r.Received.Await(t, "shop/slow", from+"shop/slow: 4xx=1")
-	r.Received.Await(t, "shop/limited", from+"shop/limited in east-1 plaintext: 2xx=1", from+"shop/limited: 4xx=1")
-	r.Received.Await(t, "shop/logged", from+"shop/logged in east-1 plaintext: 5xx=1 errors=1")
+	r.Received.Await(t, "shop/slow", from+"shop/slow [injected-fault]: 4xx=1 errors=1")
+	r.Received.Await(t, "shop/limited", from+"shop/limited in east-1 plaintext: 2xx=1",
+		from+"shop/limited [rate-limited rateLimits of trafficpolicy/shop/limited]: 4xx=1")
+	r.Received.Await(t, "shop/logged", from+"shop/logged in east-1 plaintext [server-error]: 5xx=1 errors=1")
 	equal(t, "ignored entries", r.Received.Ignored(), 0)
 }

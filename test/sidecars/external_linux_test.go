@@ -262,7 +262,7 @@ func TestExternalServicesAreCalledByTheirNames(t *testing.T) {
 	}
 	for service, want := range map[string]string{
 		"shop/api":     `encrypted: 2xx=\d+`,
-		"shop/invalid": `external: 5xx=\d+`,
+		"shop/invalid": `external \[missing-backend\]: 5xx=\d+`,
 		"shop/files":   `encrypted: connections=\d+ sent=\d+ received=\d+`,
 		"shop/db":      `plaintext: connections=\d+ received=\d+ open`,
 	} {

@@ -41,12 +41,12 @@ func TestASidecarReportsEachRequestAndConnectionOnce(t *testing.T) {
 	w.is("a pod", client.get(server.port(80), "/"), "200 server")
 
 	const from = "team/client in west: "
-	w.Received.Await(t, "shop/down", from+"local shop/down in west-1: connections=1 failures=1")
+	w.Received.Await(t, "shop/down", from+"local shop/down in west-1 [connection-refused]: connections=1 failures=1")
 	w.Received.Await(t, "shop/mail", from+"local shop/mail in west-1 encrypted: connections=1 sent=5 received=12 open")
 	w.Received.Await(t, "shop/api", from+"local shop/api in west-1 encrypted: 2xx=1")
 	w.Received.Await(t, "shop/legacy", from+"local shop/legacy in west-1 plaintext: 2xx=1")
 	w.Received.Await(t, "shop/web", from+"federated shop/web in east-1 encrypted: 2xx=1")
-	w.Received.Await(t, "shop/behind", from+"local shop/behind in west-1: connections=1 failures=1")
+	w.Received.Await(t, "shop/behind", from+"local shop/behind in west-1 [connection-refused]: connections=1 failures=1")
 	if n := w.Received.Ignored(); n > 0 {
 		t.Errorf("expected no ignored entries, found %d", n)
 	}

@@ -118,12 +118,14 @@ func TestEnvoyReportsEachRequestAndConnectionOnce(t *testing.T) {
 
 	const from = "shop/frontend in west: federated "
 	s.Received.Await(t, "shop/db", from+"shop/db in east-1 plaintext: connections=2 sent=12 received=18 open")
-	s.Received.Await(t, "shop/down", from+"shop/down in west-1: connections=1 failures=1")
-	s.Received.Await(t, "shop/web", from+"shop/web in east-1 plaintext: 2xx=2 4xx=1 none=1 errors=2")
-	s.Received.Await(t, "shop/empty", from+"shop/empty: 5xx=1 errors=1")
-	s.Received.Await(t, "shop/checkout", from+"shop/checkout: 5xx=1 errors=1", from+"shop/v2 in west-1 plaintext: 2xx=1")
+	s.Received.Await(t, "shop/down", from+"shop/down in west-1 [connection-refused]: connections=1 failures=1")
+	s.Received.Await(t, "shop/web", from+"shop/web in east-1 plaintext: 2xx=1 4xx=1",
+		from+"shop/web in east-1 plaintext [broken-response]: 2xx=1 errors=1", from+"shop/web in east-1 plaintext [caller-left]: none=1")
+	s.Received.Await(t, "shop/empty", from+"shop/empty [no-endpoint]: 5xx=1 errors=1")
+	s.Received.Await(t, "shop/checkout", from+"shop/checkout [missing-backend]: 5xx=1 errors=1", from+"shop/v2 in west-1 plaintext: 2xx=1")
 	s.Received.Await(t, "shop/shadow")
-	s.Received.Await(t, "shop/rpc", from+"shop/rpc in west-1 plaintext: 2xx=1 4xx=1 grpc=1 errors=1")
+	s.Received.Await(t, "shop/rpc", from+"shop/rpc in west-1 plaintext: 4xx=1",
+		from+"shop/rpc in west-1 plaintext [grpc-error]: 2xx=1 grpc=1 errors=1")
 	s.Received.Await(t, "shop/secure", from+"shop/secure in west-1 encrypted: 2xx=1")
 	for i := range many {
 		s.Received.Await(t, fmt.Sprint("shop/s", i), fmt.Sprint(from, "shop/s", i, " in west-1 plaintext: 2xx=1"))

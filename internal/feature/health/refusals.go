@@ -22,17 +22,19 @@ func refusals(to Destination, recent Recent) (out []feature.Problem) {
 	isLimited := func(o Outcome) bool { return o.Cause == signals.RateLimited }
 	denied := slices.DeleteFunc(slices.Clone(steady), isLimited)
 	limited := slices.DeleteFunc(steady, func(o Outcome) bool { return !isLimited(o) })
-	if p, found := refusal(to, "calls-denied", denied); found {
+	if p, found := refusal(to, denied); found {
+		p.Code = "calls-denied"
 		out = append(out, p)
 	}
-	if p, found := refusal(to, "calls-rate-limited", limited); found {
+	if p, found := refusal(to, limited); found {
+		p.Code = "calls-rate-limited"
 		out = append(out, p)
 	}
 	return out
 }
 
-// refusal names the caller and the rule with the most refusals.
-func refusal(to Destination, code string, outcomes []Outcome) (feature.Problem, bool) {
+// refusal returns a problem without its code. It names the caller and the rule with the most refusals.
+func refusal(to Destination, outcomes []Outcome) (feature.Problem, bool) {
 	leading := mostFrequent(outcomes, func(o Outcome) Outcome {
 		return Outcome{Cause: o.Cause, Rule: o.Rule, Caller: o.Caller, ClientRegion: o.ClientRegion, TCP: o.TCP}
 	})
@@ -48,7 +50,7 @@ func refusal(to Destination, code string, outcomes []Outcome) (feature.Problem, 
 	if o.Cause == signals.PlaintextRefused {
 		from = "callers without an identity"
 	}
-	p := problemOf(to, code)
+	p := problemOf(to, "")
 	if to.External && to.Name.Name == signals.Outside {
 		p.Subject = "outside calls of namespace " + to.Name.Namespace
 		p.Affects = feature.Scope{}

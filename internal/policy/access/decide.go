@@ -124,10 +124,7 @@ func (o *Object) firstMatch(port Port, r Request, deny bool) (Decision, bool) {
 			!rule.matchesRequest(r.Method, r.Path, o.Policy.PathParsing, deny) {
 			continue
 		}
-		name := fmt.Sprintf("%s[%d]", field, i)
-		if rule.Name != "" {
-			name += " (" + rule.Name + ")"
-		}
+		name := rule.label(field, i)
 		reason := fmt.Sprintf("rule %s of %s matches", name, o.Origin) + o.uncertainty(r, rule.namesCallers(), rule.allPaths() != nil)
 		return Decision{Allowed: !deny, Origin: o.Origin, Rule: name, Reason: reason}, true
 	}

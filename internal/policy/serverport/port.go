@@ -196,6 +196,24 @@ func (p Port) Decide(r access.Request, preferred ...catalog.ServiceName) Verdict
 	return Verdict{Decision: allowed}
 }
 
+// DenyingRules is [access.Set.DenyingRules] for all policies of the port. The caller is empty for calls in plaintext.
+func (p Port) DenyingRules(caller string) (rules []string, always bool) {
+	for _, m := range p.requirements {
+		request := access.Request{TrustDomain: p.TrustDomain, Caller: caller}
+		if d, denied := access.DenyUnlisted(traffic.Name(m.service), m.policy.Callers, request); denied {
+			return []string{d.Reason}, true
+		}
+	}
+	for _, scope := range p.Scopes {
+		found, all := p.access.DenyingRules(scope, caller, p.TrustDomain)
+		if all {
+			return found, true
+		}
+		rules = append(rules, found...)
+	}
+	return rules, false
+}
+
 // preferring returns a list with the entries of the preferred services first, in the order of those.
 func preferring[T any](list []T, preferred []catalog.ServiceName, service func(T) catalog.ServiceName) []T {
 	rank := func(entry T) int {

@@ -40,7 +40,7 @@ func (d destination) address() netip.AddrPort { return ir.ParseDestination(d.nam
 // egressFilters returns the filters that log the connections to an outside address which the egress rules deny, or
 // would deny, or that look for an external service. It returns nil if there is nothing to do.
 // Nodes, for example, can be inside the ranges of the pods.
-func (d destination) egressFilters(v *ir.View) []*listenerv3.Filter {
+func (d destination) egressFilters(v *ir.View, observer envoy.Observer) []*listenerv3.Filter {
 	if filters, _ := d.externalFilters(v); filters != nil {
 		return filters
 	}
@@ -48,7 +48,9 @@ func (d destination) egressFilters(v *ir.View) []*listenerv3.Filter {
 	case !d.address().IsValid():
 		return nil
 	case !egress.Enforced.Allows(d.address()):
-		return envoy.NetworkFilters(deniedProxy(d.address().String()))
+		denied := deniedProxy(d.address().String())
+		observer.CountEgressDenials(denied, egress.Enforced.Policies)
+		return envoy.NetworkFilters(denied)
 	case !egress.DryRun.Allows(d.address()):
 		return envoy.NetworkFilters(dryRunProxy(d.outsideCluster(), d.address().String()))
 	}
@@ -97,7 +99,7 @@ type destinationClustersBuilder struct {
 func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 	found, s, port := b.resolve(v, m)
 	hasListener := s != nil && envoy.Observer{}.DialedFilters(s, port, b.name) != nil
-	if found.Kind == sidecar.Outside && b.egressFilters(v) != nil {
+	if found.Kind == sidecar.Outside && b.egressFilters(v, envoy.Observer{}) != nil {
 		return b.checkedOutside(v)
 	}
 	var target *corev3.Metadata // for the connections that no listener of the service counts
@@ -212,7 +214,7 @@ func (b destinationListenerBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 	case s != nil:
 		filters = b.observer.DialedFilters(s, port, b.name)
 	case found.Kind == sidecar.Outside:
-		filters = b.egressFilters(v)
+		filters = b.egressFilters(v, b.observer)
 	}
 	if filters == nil {
 		return nil

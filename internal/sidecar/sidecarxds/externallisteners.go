@@ -37,7 +37,7 @@ const silenceTimeout = time.Second
 // outsideChains is [egressChains] with the external services. It keeps the chains of the former, so that a new
 // service closes no connection.
 func (x externals) outsideChains() (*choice, []*listenerv3.FilterChain) {
-	undeclared, chains := egressChains(x.egress)
+	undeclared, chains := egressChains(x.egress, x.observer)
 	ports := map[uint16]*choice{}
 	for _, port := range x.numbers() {
 		var selected *choice
@@ -172,7 +172,7 @@ func (x externals) listeners() []*translate.Resource {
 	selected, chains := x.outsideChains()
 	entry := restoringListener(entryName, selected, chains)
 	entry.Clusters = x.hops()
-	selected, chains = egressChains(x.egress)
+	selected, chains = egressChains(x.egress, x.observer)
 	all := []*translate.Resource{entry, restoringListener(othersName, selected, chains)}
 	for _, port := range x.numbers() {
 		if len(x.targets(port, external.HTTP, external.TLS)) > 0 {

@@ -68,7 +68,7 @@ func onDemandChain(observer envoy.Observer) *listenerv3.FilterChain {
 
 // egressChains returns the choice for the connections to the outside, and its filter chains. Each exception has its
 // own chain, which it keeps from a dry run on, so that other changes of the rules do not close its connections.
-func egressChains(egress sidecar.Egress) (*choice, []*listenerv3.FilterChain) {
+func egressChains(egress sidecar.Egress, observer envoy.Observer) (*choice, []*listenerv3.FilterChain) {
 	var rules *sidecar.EgressRules
 	var chains []*listenerv3.FilterChain
 	add := func(name string, proxy *tcpv3.TcpProxy) *choice {
@@ -80,7 +80,9 @@ func egressChains(egress sidecar.Egress) (*choice, []*listenerv3.FilterChain) {
 	var otherwise *choice
 	switch {
 	case egress.Enforced != nil:
-		rules, otherwise = egress.Enforced, add("denied", deniedProxy(dialedAddress))
+		denied := deniedProxy(dialedAddress)
+		observer.CountEgressDenials(denied, egress.Enforced.Policies)
+		rules, otherwise = egress.Enforced, add("denied", denied)
 	case egress.DryRun != nil:
 		add(outsideName, outsideProxy())
 		rules, otherwise = egress.DryRun, add("dry run", dryRunProxy(outsideName, dialedAddress))

@@ -16,6 +16,9 @@ import (
 type clusterTraffic struct {
 	sent, received uint64
 	parts          []part
+	// See closed.go for these.
+	silent                              []silentConnections
+	destroyedLocally, destroyedRemotely uint64
 }
 
 // part has some connections of the row with an index.
@@ -50,12 +53,17 @@ func (m *reading) readBytes(name string, counter *metric) bool {
 	if !ok || dot < 0 {
 		return false
 	}
-	c := m.cluster(strings.TrimSuffix(name[:dot], ir.TCPStatisticsSuffix))
+	cluster, _, _ := strings.Cut(name[:dot], ir.LimitsInfix)
+	c := m.cluster(strings.TrimSuffix(cluster, ir.TCPStatisticsSuffix))
 	switch name[dot+1:] {
 	case "upstream_cx_tx_bytes_total", "downstream_cx_rx_bytes_total":
 		c.sent = n
 	case "upstream_cx_rx_bytes_total", "downstream_cx_tx_bytes_total":
 		c.received = n
+	case "upstream_cx_destroy_local_with_active_rq":
+		c.destroyedLocally = n
+	case "upstream_cx_destroy_remote_with_active_rq":
+		c.destroyedRemotely = n
 	default:
 		return false
 	}
@@ -70,15 +78,14 @@ func (m *reading) readConnections(s *series, one *metric) bool {
 	if !ok {
 		return false
 	}
-	i, ok := m.row(s, signals.TCP)
+	if s.statistic == ir.FailedConnections {
+		return n == 0 || m.readFailed(s, n)
+	}
+	i, ok := m.row(s, signals.TCP, verdict{})
 	if !ok {
 		return n == 0 // Envoy sends an unused gauge until it evicts it
 	}
 	switch row := &m.Rows[i]; s.statistic {
-	case ir.FailedConnections:
-		row.Connections += n
-		row.Failures += n
-		return true
 	case ir.OpenedConnections:
 		row.Connections += n
 	case ir.OpenConnections:
@@ -89,6 +96,31 @@ func (m *reading) readConnections(s *series, one *metric) bool {
 	c := m.cluster(s.target)
 	c.parts = append(c.parts, part{row: i, weight: max(float64(n), closed)})
 	return true
+}
+
+func (m *reading) readFailed(s *series, n uint64) bool {
+	switch s.kind {
+	case ir.EgressField:
+		return m.readEgress(s, n)
+	case ir.PlaintextField:
+		return m.readPlaintext(s, n)
+	case ir.ClosedField:
+		c := m.cluster(s.target)
+		c.silent = append(c.silent, silentConnections{*s, n})
+		return true
+	case "":
+	default:
+		return false
+	}
+	var v verdict // of an Envoy that a replica of release 0.4.0 has configured
+	if e := s.ending(); s.reason != "" {
+		v = m.verdictOf(s, e, e.OfConnection())
+	}
+	i, ok := m.row(s, signals.TCP, v)
+	if ok {
+		countFailed(&m.Rows[i], n)
+	}
+	return ok
 }
 
 // divideBytes adds the bytes to the rows.

@@ -2,12 +2,14 @@ package envoystats
 
 import (
 	"math"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/cause"
 	"github.com/federator/federator/internal/xds/ir"
 )
 
@@ -36,6 +38,11 @@ type reading struct {
 	rows map[signals.Key]int
 	// clusters has the TCP traffic by the result of [statisticsName].
 	clusters map[string]*clusterTraffic
+	// pools has the saturation by the name of each cluster's statistics.
+	pools map[string]pool
+	// denials and strict have what was looked up in the policies.
+	denials map[cause.Call]denial
+	strict  map[netip.AddrPort]destination
 }
 
 // Read returns the report of an encoded ExportMetricsServiceRequest from an authenticated caller, which is a SPIFFE ID.
@@ -46,6 +53,8 @@ func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time
 		now:          now,
 		rows:         map[signals.Key]int{},
 		clusters:     map[string]*clusterTraffic{},
+		pools:        map[string]pool{},
+		denials:      map[cause.Call]denial{},
 	}
 	err := eachMetric(message, func(one metric) {
 		if !m.read(&one) {
@@ -57,7 +66,9 @@ func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time
 	}
 	for _, c := range m.clusters {
 		c.divideBytes(m.Rows)
+		m.countSilent(c)
 	}
+	m.addSaturation()
 	m.Rows = slices.DeleteFunc(m.Rows, func(row signals.Row) bool { return row.IsZero() })
 	return m.Report, nil
 }
@@ -68,7 +79,9 @@ func (m *reading) read(one *metric) bool {
 	switch {
 	case len(name) > 2*ir.MaxName:
 		return false
-	case strings.HasPrefix(name, "cluster."), strings.HasPrefix(name, "tcp."):
+	case strings.HasPrefix(name, "cluster."):
+		return m.readCluster(name, one)
+	case strings.HasPrefix(name, "tcp."):
 		return m.readBytes(name, one)
 	case strings.HasPrefix(name, "server.stats_overflow."): // requests and connections for which Envoy had no series left
 		n, ok := one.number(sumField, maxCount)
@@ -88,7 +101,7 @@ func (m *reading) read(one *metric) bool {
 }
 
 // row returns the index of the row of a series, or false if the caller cannot have its destination.
-func (m *reading) row(s *series, protocol signals.Protocol) (int, bool) {
+func (m *reading) row(s *series, protocol signals.Protocol, v verdict) (int, bool) {
 	d := s.destination()
 	if d.kind == signals.External {
 		if _, namespace := ir.WorkloadName(m.Caller); d.service.Namespace != namespace {
@@ -99,6 +112,10 @@ func (m *reading) row(s *series, protocol signals.Protocol) (int, bool) {
 	if !ok {
 		return 0, false
 	}
+	return m.rowOf(d, protocol, s.encryption(), v), true
+}
+
+func (m *reading) rowOf(d destination, protocol signals.Protocol, encryption signals.Encryption, v verdict) int {
 	key := signals.Key{
 		Caller:       m.Caller,
 		ClientRegion: m.ClientRegion,
@@ -108,7 +125,9 @@ func (m *reading) row(s *series, protocol signals.Protocol) (int, bool) {
 		Cluster:      d.cluster,
 		Kind:         d.kind,
 		Protocol:     protocol,
-		Encryption:   s.encryption(),
+		Encryption:   encryption,
+		Cause:        v.cause,
+		Rule:         v.rule,
 	}
 	i, exists := m.rows[key]
 	if !exists {
@@ -116,7 +135,7 @@ func (m *reading) row(s *series, protocol signals.Protocol) (int, bool) {
 		m.rows[key] = i
 		m.Rows = append(m.Rows, signals.Row{Key: key})
 	}
-	return i, true
+	return i
 }
 
 func (m *reading) readRequests(s *series, histogram *metric) bool {
@@ -124,21 +143,28 @@ func (m *reading) readRequests(s *series, histogram *metric) bool {
 	if !ok || total == 0 {
 		return ok
 	}
-	i, ok := m.row(s, signals.HTTP)
-	if !ok {
-		return false
-	}
-	s.countRequests(&m.Rows[i].Counts, total)
-	if s.isUpgrade() { // Envoy has measured the whole session
-		return true
-	}
 	unit := time.Microsecond
 	if s.statistic == ir.OtherRequests {
 		unit = time.Millisecond
 	}
+	e := s.ending()
+	patience := cause.Patience(m.Caller)
+	row := -1
 	for bucket := range histogram.values.len() {
-		if n := histogram.values.uint(bucket); n > 0 {
-			m.Rows[i].Latency.Add(time.Duration(min(middleOf(histogram.bounds, bucket)*float64(unit), float64(maxLatency))), n)
+		n := histogram.values.uint(bucket)
+		if n == 0 {
+			continue
+		}
+		latency := time.Duration(min(middleOf(histogram.bounds, bucket)*float64(unit), float64(maxLatency)))
+		if waitedLong := e.Class == "" && latency >= patience; row < 0 || waitedLong != e.WaitedLong {
+			e.WaitedLong = waitedLong
+			if row, ok = m.row(s, signals.HTTP, m.verdictOf(s, e, e.Cause())); !ok {
+				return false
+			}
+		}
+		countRequests(&m.Rows[row], e, n)
+		if !s.isUpgrade() { // for which Envoy has measured the whole session
+			m.Rows[row].Latency.Add(latency, n)
 		}
 	}
 	return true

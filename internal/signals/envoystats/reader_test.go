@@ -2,6 +2,7 @@ package envoystats_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
 	"net/netip"
 	"slices"
@@ -60,24 +61,68 @@ func describe(report signals.Report) string {
 func TestEachOutcomeHasOneClass(t *testing.T) {
 	r, _ := newReader(t)
 	for outcome, want := range map[string]string{
-		"1||UC":    "2xx=3",
-		"2||-":     "2xx=3",
-		"2||DC":    "2xx=3",
-		"2||DI,UC": "2xx=3 errors=3",
-		"2|0|-":    "2xx=3",
-		"2|2|DR":   "2xx=3",
-		"2|2|-":    "2xx=3 grpc=3 errors=3",
-		"2|14|UH":  "2xx=3 grpc=3 errors=3",
-		"2|-1|-":   "2xx=3 grpc=3 errors=3",
-		"2|5|-":    "4xx=3",
-		"3||-":     "3xx=3",
-		"4|12|-":   "4xx=3",
-		"5||-":     "5xx=3 errors=3",
-		"9||-":     "5xx=3 errors=3",
-		"||DC":     "none=3 errors=3",
+		"1||UC":                             ": 2xx=3",
+		"2||-":                              ": 2xx=3",
+		"2||DC":                             ": 2xx=3",
+		"2||DI,UC":                          " [broken-response]: 2xx=3 errors=3",
+		"2||UT":                             " [timeout]: 2xx=3 errors=3",
+		"2|0|-":                             ": 2xx=3",
+		"2|2|DR":                            ": 2xx=3",
+		"2|2|-":                             " [grpc-error]: 2xx=3 grpc=3 errors=3",
+		"2|2|UR":                            " [broken-response]: 2xx=3 grpc=3 errors=3",
+		"2|14|UH":                           " [no-endpoint]: 2xx=3 grpc=3 errors=3",
+		"2|-1|-":                            " [grpc-error]: 2xx=3 grpc=3 errors=3",
+		"2|5|-":                             ": 4xx=3",
+		"3||-":                              ": 3xx=3",
+		"4|12|-":                            ": 4xx=3",
+		"5||-":                              " [server-error]: 5xx=3 errors=3",
+		"9||-":                              " [server-error]: 5xx=3 errors=3",
+		"||DC":                              " [caller-left]: none=3",
+		"2||,web=13.WHY.server":             " [grpc-error]: 2xx=3 grpc=3 errors=3",
+		"2||,web=5.WHY.server":              ": 4xx=3",
+		"4||,mark=.WHY.server":              ": 4xx=3",
+		"4||,mark=denied.WHY.server":        " [denied]: 4xx=3",
+		"2|8|,mark=rate-limited.WHY.server": " [rate-limited]: 4xx=3",
+		"5||,mark=no-route.WHY.server":      " [server-error]: 5xx=3 errors=3",
+		"5||UO.WHY.other":                   " [circuit-breaker]: 5xx=3 errors=3",
+		"5||UF.WHY.denied":                  " [closed]: 5xx=3 errors=3",
+		"5||RLSE.WHY.other":                 " [limiter-unavailable]: 5xx=3 errors=3",
+		"4||.WHY.direct":                    " [no-route]: 4xx=3",
+		"2|12|.WHY.direct":                  " [no-route]: 4xx=3",
+		"4||,jwt=a,apiKeys=b.WHY.jwt":       " [edge-unauthenticated a]: 4xx=3",
+		"4||,jwt=a,apiKeys=b.WHY.script":    " [edge-unauthenticated b]: 4xx=3",
+		"4||,rules=c\x1b.WHY.rbac":          " [edge-denied c?]: 4xx=3",
+		"4||RL,rateLimits=d.WHY.other":      " [edge-rate-limited d]: 4xx=3",
+		"4||,jwt=a.WHY.jwks-unavailable":    " [jwks-unavailable]: 4xx=3 errors=3",
 	} {
-		if found := describe(read(r, time.Now(), requests(inWest+outcome, 3))); found != from+" in west-1 encrypted: "+want {
+		if found := describe(read(r, time.Now(), requests(inWest+outcome, 3))); found != from+" in west-1 encrypted"+want {
 			t.Errorf("%s: expected %s, found %s", outcome, want, found)
+		}
+	}
+}
+
+func TestASilentConnectionFailsOnlyIfTheServerEndedIt(t *testing.T) {
+	r, _ := newReader(t)
+	const failed = from + " in west-1 plaintext [closed]: connections=%d failures=%[1]d"
+	const opened = from + " in west-1 plaintext: connections=%d"
+	for _, c := range []struct {
+		what, reason  string
+		local, remote int64
+		want          string
+	}{
+		{"the server closes all", "silent", 5, 0, fmt.Sprintf(failed, 4) + "\n" + fmt.Sprintf(opened, 1)},
+		{"probes, and a server that closes after its answer", "silent", 1, 4, fmt.Sprintf(opened, 5)},
+		{"an older bootstrap", "silent", 0, 0, fmt.Sprintf(opened, 5)},
+		{"resets with an older bootstrap", "reset", 0, 0, fmt.Sprintf(failed, 4) + "\n" + fmt.Sprintf(opened, 1)},
+	} {
+		found := describe(read(r, time.Now(),
+			xdsserver.Counter("golden.failed.of.web.shop:80|west/west-1||closed.WHY."+c.reason, 4),
+			xdsserver.Counter("golden.opened.of.web.shop:80|west/west-1|", 5),
+			xdsserver.Counter("cluster.web.shop_80/tcp.upstream_cx_destroy_local_with_active_rq", c.local),
+			xdsserver.Counter("cluster.web.shop_80/tcp.upstream_cx_destroy_remote_with_active_rq", c.remote),
+		))
+		if found != c.want {
+			t.Errorf("%s: expected\n%s\nfound\n%s", c.what, c.want, found)
 		}
 	}
 }
@@ -104,6 +149,8 @@ func TestInventedAndImpossibleSeriesAreIgnored(t *testing.T) {
 		"totals":                cumulative,
 		"a negative count":      xdsserver.Counter("golden.opened.of.web.shop:80||", -1),
 		"a counter of requests": xdsserver.Counter(name, 1),
+		"an unknown server":     xdsserver.Counter("golden.failed.of.refused/10.0.0.1:80|||plaintext", 1),
+		"another kind":          xdsserver.Counter("golden.failed.of.web.shop:80|||other", 1),
 		"another statistic":     xdsserver.Counter("server.uptime", 1),
 	} {
 		if report := read(r, time.Now(), metric); len(report.Rows) > 0 || report.Ignored != 1 {
@@ -173,6 +220,8 @@ func TestTheBucketsOfABootstrapKeepPercentilesWithinTenPercent(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	seed, _ := proto.Marshal(xdsserver.Metrics(
 		requests(inWest+"2|0|-", 5),
+		requests(inWest+"4||,mark=denied,web=7.WHY.server", 5),
+		xdsserver.Counter("golden.failed.of.web.shop:80|west/west-1||closed.WHY.reset", 1),
 		requests("observed/web.shop||||4||-", 5),
 		xdsserver.Gauge("golden.open.of.web.shop:80|west/west-1|", 1),
 		xdsserver.Counter("golden.failed.of.external/shop/db/TCP/5432||", 1),
@@ -185,6 +234,7 @@ func FuzzRead(f *testing.F) {
 		for _, row := range report.Rows {
 			known := row.Caller == caller && row.Service.String() == "shop/web" && row.Version == row.Service &&
 				slices.Contains([]string{"/", "west/west-1", "east/east-1"}, row.Locality.Region+"/"+row.Cluster)
+			known = known || row.Cause == signals.EgressDenied && row.Service.String() == "shop/"+signals.Outside
 			possible := row.Errors <= row.Requests() && row.Latency.Count() <= row.Requests() && row.Failures <= row.Connections &&
 				max(row.BytesSent, row.BytesReceived) <= uint64(len(encoded))<<40
 			if !known || !possible {

@@ -1,8 +1,7 @@
 package envoystats
 
 import (
-	"slices"
-	"strconv"
+	"cmp"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -10,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/cause"
 	"github.com/federator/federator/internal/xds/ir"
 )
 
@@ -24,17 +24,26 @@ type series struct {
 	status     string
 	grpcStatus string
 	flags      string
+	// kind is the fourth field of some failed connections, and reason is the second tag of a series that has one.
+	kind, reason string
 }
 
 // parseSeries returns false if the name is not that of a known statistic with its fields.
 func parseSeries(name string) (s series, ok bool) {
 	name, ok = strings.CutPrefix(name, ir.SignalsScope+".")
 	s.statistic, name, _ = strings.Cut(name, "."+ir.SignalsTag+".")
+	if at := strings.LastIndex(name, reasonInfix); at >= 0 {
+		s.reason = name[at+len(reasonInfix):]
+		name = name[:at]
+	}
 	fields := []*string{&s.target, &s.endpoint, &s.tls, &s.protocol, &s.status, &s.grpcStatus, &s.flags}
 	switch s.statistic {
 	case ir.AnsweredRequests, ir.OtherRequests:
 	case ir.OpenedConnections, ir.FailedConnections, ir.OpenConnections:
 		fields = fields[:3]
+		if s.statistic == ir.FailedConnections && strings.Count(name, ir.SignalsSeparator) == len(fields) {
+			fields = append(fields, &s.kind)
+		}
 	default:
 		return s, false
 	}
@@ -42,8 +51,13 @@ func parseSeries(name string) (s series, ok bool) {
 	for _, field := range fields {
 		*field, name, _ = strings.Cut(name, ir.SignalsSeparator)
 	}
+	if s.statistic == ir.FailedConnections {
+		s.tls, s.flags, _ = strings.Cut(s.tls, ",")
+	}
 	return s, ok
 }
+
+const reasonInfix = "." + ir.ReasonTag + "."
 
 func (s *series) hasRequests() bool {
 	return s.statistic == ir.AnsweredRequests || s.statistic == ir.OtherRequests
@@ -78,7 +92,7 @@ func (s *series) destination() (d destination) {
 // encryption is unknown unless Envoy had a connection to an endpoint.
 func (s *series) encryption() signals.Encryption {
 	switch {
-	case s.statistic == ir.FailedConnections || s.hasRequests() && s.protocol == "":
+	case s.statistic == ir.FailedConnections && s.kind != ir.ClosedField || s.hasRequests() && s.protocol == "":
 		return ""
 	case s.tls != "":
 		return signals.Encrypted
@@ -86,64 +100,61 @@ func (s *series) encryption() signals.Encryption {
 	return signals.Plaintext
 }
 
-func (s *series) hasFlag(flags ...string) bool {
-	for flag := range strings.SplitSeq(s.flags, ",") {
-		if slices.Contains(flags, flag) {
-			return true
+// item returns the value of an item among the flags, or "".
+func (s *series) item(name string) string {
+	for item := range strings.SplitSeq(s.flags, ",") {
+		if key, value, _ := strings.Cut(item, "="); key == name {
+			return value
 		}
 	}
-	return false
+	return ""
+}
+
+// ending returns what the series says about the end of its requests or connections.
+func (s *series) ending() *cause.Ending {
+	return &cause.Ending{
+		Class:      s.status,
+		GRPCStatus: cmp.Or(s.grpcStatus, s.item(ir.WebStatusItem)),
+		Flags:      s.flags,
+		Reason:     s.reason,
+		Mark:       s.item(ir.MarkItem),
+		Connected:  s.protocol != "",
+		EdgeLimits: s.item(ir.LimitGuard) != "",
+		External:   ir.IsExternal(s.target),
+	}
 }
 
 // isUpgrade reports whether the requests became WebSockets or the like.
 func (s *series) isUpgrade() bool { return s.status == "1" }
 
-// countRequests adds n requests of the series to their class.
-func (s *series) countRequests(c *signals.Counts, n uint64) {
-	switch s.status {
-	case "":
-		c.NoResponse += n
-		c.Errors += n
-	case "1":
-		c.Status2xx += n
-	case "2":
-		s.countAccepted(c, n)
-	case "3":
-		c.Status3xx += n
-	case "4":
-		c.Status4xx += n
+// countRequests adds n requests with one ending to their class.
+func countRequests(row *signals.Row, e *cause.Ending, n uint64) {
+	if row.Cause.IsError() {
+		row.Errors += n
+	}
+	switch code, _ := e.Code(); {
+	case e.Class == "":
+		row.NoResponse += n
+	case e.Class == "1":
+		row.Status2xx += n
+	case e.Class == "2" && (cause.BlamesCaller(code) || row.Cause == signals.NoRoute), e.Class == "4":
+		row.Status4xx += n
+	case e.Class == "2":
+		row.Status2xx += n
+		if code != codes.OK && row.Cause.IsError() {
+			row.GRPCErrors += n
+		}
+	case e.Class == "3":
+		row.Status3xx += n
 	default:
-		c.Status5xx += n
-		c.Errors += n
+		row.Status5xx += n
 	}
 }
 
-// countAccepted adds requests with a 2xx status, which can still fail afterwards.
-func (s *series) countAccepted(c *signals.Counts, n uint64) {
-	number, err := strconv.ParseUint(s.grpcStatus, 10, 32)
-	code := codes.Code(number)
-	isGRPC := s.grpcStatus != ""
-	// Envoy reports UNKNOWN for a stream that its caller has ended before the status.
-	cancelled := code == codes.Unknown && s.hasFlag("DC", "DR")
-	switch {
-	case isGRPC && err == nil && isCallersFault(code):
-		c.Status4xx += n
-		return
-	case isGRPC && (err != nil || code != codes.OK) && !cancelled:
-		c.GRPCErrors += n
-		c.Errors += n
-	case !isGRPC && s.hasFlag("UC", "UR", "UPE", "UT"): // the body broke off
-		c.Errors += n
+// countFailed adds n connections that have failed, or that the mesh has refused.
+func countFailed(row *signals.Row, n uint64) {
+	row.Connections += n
+	if !row.Cause.IsRefusal() {
+		row.Failures += n
 	}
-	c.Status2xx += n
-}
-
-// isCallersFault reports whether gRPC's own mapping to HTTP gives a 4xx status.
-func isCallersFault(code codes.Code) bool {
-	switch code {
-	case codes.Canceled, codes.InvalidArgument, codes.NotFound, codes.AlreadyExists, codes.PermissionDenied, codes.ResourceExhausted,
-		codes.FailedPrecondition, codes.Aborted, codes.OutOfRange, codes.Unauthenticated:
-		return true
-	}
-	return false
 }

@@ -24,6 +24,7 @@ type goldenMetrics struct {
 	dropped, series, memory                *prometheus.Desc
 	ignored                                prometheus.Counter
 	store                                  *goldenStore
+	causes                                 *causeMetrics
 
 	mu     sync.Mutex
 	totals labelSets[signals.Key, signals.Counts]
@@ -36,11 +37,11 @@ func newGoldenMetrics(r prometheus.Registerer, store *Store) *goldenMetrics {
 	}
 	m := &goldenMetrics{
 		requests:    traffic("federator_traffic_requests_total", "Finished requests: 2xx, 3xx, 4xx, 5xx, or none without a response.", "status_class"),
-		errors:      traffic("federator_traffic_errors_total", "Requests that ended with 5xx, without a response, or with a gRPC failure."),
+		errors:      traffic("federator_traffic_errors_total", "Requests that failed. Refusals and callers that leave early are not errors."),
 		grpcErrors:  traffic("federator_traffic_grpc_errors_total", "Requests whose gRPC status is a failure of the server."),
 		duration:    traffic("federator_traffic_request_duration_seconds", "Latency, in buckets from 1 ms to 10 s. One ends at 0.2 s."),
 		connections: traffic("federator_traffic_tcp_connections_total", "TCP connections, including the failed ones."),
-		failures:    traffic("federator_traffic_tcp_failures_total", "TCP connections that could not be established."),
+		failures:    traffic("federator_traffic_tcp_failures_total", "TCP connections that could not be established, or were closed without a byte."),
 		bytes:       traffic("federator_traffic_tcp_bytes_total", "Bytes that the clients of TCP connections sent and received.", "direction"),
 		open:        traffic("federator_traffic_tcp_open_seconds_total", "Time for which TCP connections were open, summed over all of them."),
 		dropped: prometheus.NewDesc("federator_traffic_dropped_total",
@@ -53,6 +54,7 @@ func newGoldenMetrics(r prometheus.Registerer, store *Store) *goldenMetrics {
 			Help: "Entries of golden signals with an unknown destination or an impossible value.",
 		}),
 		store:  store.golden,
+		causes: newCauseMetrics(r),
 		totals: newLabelSets[signals.Key, signals.Counts](goldenLabelLimits, goldenLabels),
 	}
 	r.MustRegister(m, m.ignored)
@@ -78,6 +80,7 @@ func (m *goldenMetrics) count(now time.Time, reporter string, rows []signals.Row
 	if ignored > 0 {
 		m.ignored.Add(float64(ignored))
 	}
+	m.causes.count(now, reporter, rows)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.totals.sweep(now)

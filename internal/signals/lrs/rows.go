@@ -28,7 +28,7 @@ func (report Report) CountIn(exchange *loadreport.Exchange) {
 		if l.Mirrored {
 			rows[i].Kind = loadreport.Mirror
 			rows[i].Service = l.Version
-		} else if report.Signals {
+		} else if report.Signals || l.DeniedBy != "" {
 			rows[i].Cover()
 		}
 	}

@@ -62,6 +62,8 @@ type Load struct {
 	// Timed requests came with the server's handling time, and Seconds is the sum of those times.
 	Timed   uint64
 	Seconds float64
+	// DeniedBy is the rule that has denied all these requests of a proxyless client, if one has.
+	DeniedBy string
 }
 
 // Server receives the load reports of one replica's clients.
@@ -135,6 +137,7 @@ func (c *reporter) newReport() Report {
 
 // deliver completes a report, and passes it on unless it is empty.
 func (s *Server) deliver(c *reporter, report Report, now time.Time) {
+	report.findDenied(s.view)
 	report.Quiet = c.history.quiet(s.view.Catalog, now)
 	if len(report.Loads)+len(report.Quiet)+len(report.Waiting)+len(report.Saturation)+report.Ignored > 0 {
 		s.reported(report)

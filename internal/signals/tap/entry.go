@@ -1,6 +1,7 @@
 package tap
 
 import (
+	"cmp"
 	"encoding/json"
 	"iter"
 	"net/url"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/cause"
 	"github.com/federator/federator/internal/xds/ir"
 )
 
@@ -104,13 +107,71 @@ func (e *entry) request() *tappb.Request {
 	if start, err := time.Parse(time.RFC3339Nano, e[ir.TapStart]); err == nil && start.Unix() > 0 {
 		r.Time = timestamppb.New(start)
 	}
-	if code, err := strconv.ParseUint(e[ir.TapGRPCStatus], 10, 16); err == nil {
+	if code, err := strconv.ParseUint(e.ending(r).GRPCStatus, 10, 16); err == nil {
 		r.GrpcStatus = codes.Code(code).String()
 	}
 	if reason := e.reason(); reason != "via_upstream" {
 		r.Failure = brief.Clip(reason, 128, "")
+		r.TransportFailure = transportFailure(e.details().transport)
 	}
 	return r
+}
+
+// details are the parts of the line [ir.TapDetails].
+type details struct{ text, flags, protocol, mark, webStatus, transport string }
+
+func (e *entry) details() (d details) {
+	text, rest, _ := strings.Cut(e[ir.TapDetails], ir.TapSeparator)
+	values := append([]string{text}, strings.SplitN(rest, " ", 5)...)
+	for i, field := range []*string{&d.text, &d.flags, &d.protocol, &d.mark, &d.webStatus, &d.transport}[:len(values)] {
+		if values[i] != "-" {
+			*field = values[i]
+		}
+	}
+	return d
+}
+
+// transportFailure shortens a text such as "TLS_error:|268435703:SSL_routines:OPENSSL_internal:WRONG_VERSION_NUMBER:TLS_error_end".
+func transportFailure(text string) string {
+	const library = "OPENSSL_internal:"
+	if _, reason, found := strings.Cut(text, library); found {
+		text = "TLS handshake: " + strings.TrimSuffix(reason, ":TLS_error_end")
+	}
+	return brief.Clip(strings.ReplaceAll(text, "_", " "), 300, "...")
+}
+
+// ending returns what the golden signals know about a request with a status.
+func (e *entry) ending(r *tappb.Request) *cause.Ending {
+	d := e.details()
+	ending := &cause.Ending{
+		GRPCStatus: cmp.Or(e[ir.TapGRPCStatus], d.webStatus),
+		Flags:      d.flags,
+		Reason:     ir.ReasonOf(e[ir.TapStatus] + " " + d.text + " " + d.transport),
+		Mark:       d.mark,
+		Connected:  d.protocol != "",
+		WaitedLong: e.duration() >= cause.Patience(r.GetCaller()),
+		EdgeLimits: e.guard(ir.LimitGuard) != "",
+		External:   ir.IsExternal(e[ir.TapTarget]),
+	}
+	if r.GetStatus() > 0 {
+		ending.Class = e[ir.TapStatus][:1]
+	}
+	return ending
+}
+
+// causeAtServer returns the cause that the caller's Envoy finds for a request of the serving side.
+func (e *entry) causeAtServer(ending *cause.Ending) signals.Cause {
+	if e.reason() == ir.PlaintextField {
+		return signals.PlaintextRefused
+	}
+	switch c := ending.Cause(); c {
+	case signals.EdgeDenied:
+		return signals.Denied
+	case signals.ConnectionRefused, signals.ConnectTimeout, signals.ConnectFailed:
+		return signals.ProgramDown
+	default:
+		return c
+	}
 }
 
 // duration has microseconds only if the response was complete.
@@ -124,31 +185,16 @@ func (e *entry) duration() time.Duration {
 
 // reason returns Envoy's response code details without their free text, which may quote a request.
 func (e *entry) reason() string {
-	details := e[ir.TapDetails]
+	details := e.details().text
 	if i := strings.IndexAny(details, "{[("); i >= 0 {
 		return details[:i]
 	}
 	return details
 }
 
-// guard returns the policies of a gateway's route that have refused the request, or "".
-func (e *entry) guard() string {
-	var key string
-	switch e.reason() {
-	case "jwt_authn_access_denied":
-		key = ir.TokenGuard
-	case "lua_response":
-		key = ir.KeyGuard
-	case rbacDenied:
-		key = ir.RuleGuard
-	case "local_rate_limited", "request_rate_limited":
-		key = ir.LimitGuard
-	default:
-		return ""
-	}
+// guard returns the policies of a gateway's route under a key of [ir.GuardsMetadataKey], or "".
+func (e *entry) guard(key string) string {
 	var guards map[string]string
 	_ = json.Unmarshal([]byte(e[ir.TapGuards]), &guards) // other routes have none
 	return brief.Clip(guards[key], maxText, "")
 }
-
-const rbacDenied = "rbac_access_denied_matched_policy"

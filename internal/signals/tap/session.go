@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -18,6 +17,8 @@ import (
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/serverport"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/cause"
 	"github.com/federator/federator/internal/xds/ir"
 )
 
@@ -26,39 +27,84 @@ const Client, Server = "client", "server"
 
 // session is one tap on one replica.
 type session struct {
-	view    *ir.View
-	region  string
-	filter  *tappb.WatchRequest
-	service catalog.ServiceName
-	caller  string
-	// calledAs has the service, and those whose routes lead to it.
-	calledAs []catalog.ServiceName
+	view   *ir.View
+	region string
+	filter *tappb.WatchRequest
+	// service has the name "*" if all services of its namespace are tapped. services are those that exist at the start.
+	service  catalog.ServiceName
+	services []catalog.ServiceName
+	caller   string
+	// calledAs has the services, and those whose routes lead to them.
+	calledAs map[catalog.ServiceName]bool
 	limit    *rate.Limiter
 
 	mu sync.Mutex
-	// indexed are the local and the federated service that servers was made from.
-	indexed [2]*ir.Service
+	// indexed are the local and the federated services that servers was made from.
+	indexed []*ir.Service
 	servers map[netip.AddrPort]server
 	pending *tappb.WatchResponse
 }
 
-// server is an endpoint of the tapped service in this region.
+// server is an endpoint of a tapped service in this region.
 type server struct {
-	version catalog.ServiceName
-	cluster string
+	service, version catalog.ServiceName
+	cluster          string
 	// port is the number of the service's port.
 	port uint16
 }
 
 func newSession(v *ir.View, region string, r *tappb.WatchRequest) *session {
 	s := &session{view: v, region: region, filter: r, limit: NewLimiter(r), pending: &tappb.WatchResponse{}}
-	s.service, _ = catalog.ParseServiceName(r.GetService())
-	s.calledAs = append(slices.Clone(v.Catalog.RoutedTo(s.service)), s.service)
+	s.service.Namespace, s.service.Name, _ = strings.Cut(r.GetService(), "/")
+	s.services = []catalog.ServiceName{s.service}
+	if s.service.Name == ir.Wildcard {
+		s.services = servicesOf(v, s.service.Namespace)
+	}
+	s.calledAs = map[catalog.ServiceName]bool{}
+	for _, name := range s.services {
+		s.calledAs[name] = true
+		for _, parent := range v.Catalog.RoutedTo(name) {
+			s.calledAs[parent] = true
+		}
+	}
 	if r.GetCaller() != "" {
 		s.caller, _ = catalog.SPIFFEID(v.TrustDomain, r.GetCaller())
 	}
 	s.refresh()
 	return s
+}
+
+// maxServices limits the services of a namespace that one tap covers, because each needs a runtime key in every Envoy.
+const maxServices = 1000
+
+// servicesOf returns the federated and the local services of a namespace.
+func servicesOf(v *ir.View, namespace string) (names []catalog.ServiceName) {
+	for _, s := range v.Catalog.Services() {
+		names = append(names, s.Name)
+	}
+	if v.Local != nil {
+		for _, at := range v.Local.Directory.Nearby(namespace, maxServices) {
+			names = append(names, v.Local.Directory.Destination(at, namespace).Service)
+		}
+	}
+	names = slices.DeleteFunc(names, func(name catalog.ServiceName) bool { return name.Namespace != namespace })
+	slices.SortFunc(names, catalog.ServiceName.Compare)
+	names = slices.Compact(names)
+	return names[:min(len(names), maxServices)]
+}
+
+// taps reports whether the requests to a service are wanted.
+func (s *session) taps(name catalog.ServiceName) bool {
+	return name == s.service || s.service.Name == ir.Wildcard && name.Namespace == s.service.Namespace
+}
+
+// tapped returns the local and the federated service of each name. Some are nil.
+func (s *session) tapped() (all []*ir.Service) {
+	for _, name := range s.services {
+		both := s.lookup(name)
+		all = append(all, both[:]...)
+	}
+	return all
 }
 
 // NewLimiter enforces the rate of a tap. Requests arrive in batches of about a second.
@@ -73,13 +119,15 @@ func (s *session) lookup(name catalog.ServiceName) [2]*ir.Service {
 
 func (s *session) start() *tappb.Start {
 	start := &tappb.Start{}
-	for _, service := range s.lookup(s.service) {
+	for _, service := range s.tapped() {
 		if service != nil {
 			start.Exists = true
 			start.CarriesHttp = start.CarriesHttp || slices.ContainsFunc(service.Ports, service.CarriesHTTP)
 		}
 	}
-	isTapped := func(e *external.Service) bool { return e.Name == s.service.Name }
+	isTapped := func(e *external.Service) bool {
+		return s.taps(catalog.ServiceName{Namespace: e.Namespace, Name: e.Name})
+	}
 	if slices.ContainsFunc(s.view.External.Services(s.service.Namespace), isTapped) {
 		start.Exists, start.CarriesHttp = true, true
 	}
@@ -90,7 +138,7 @@ func (s *session) start() *tappb.Start {
 func (s *session) keys(namespace string) (keys []string) {
 	if s.filter.GetSide() != Server {
 		keys = append(keys, ir.SharedTapKey)
-		for _, name := range s.calledAs {
+		for name := range s.calledAs {
 			keys = append(keys, ir.TapKey(name))
 		}
 	}
@@ -100,12 +148,12 @@ func (s *session) keys(namespace string) (keys []string) {
 	return keys
 }
 
-// refresh indexes the service's endpoints if they have changed.
+// refresh indexes the services' endpoints if they have changed.
 func (s *session) refresh() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	current := s.lookup(s.service)
-	if current == s.indexed {
+	current := s.tapped()
+	if slices.Equal(current, s.indexed) {
 		return
 	}
 	s.indexed = current
@@ -126,7 +174,9 @@ func (s *session) index(link serverport.Link) {
 			continue
 		}
 		for e := range pool.Endpoints() {
-			s.servers[e.At] = server{link.Version.Name, pool.Set.Cluster, link.Port.Number}
+			if _, known := s.servers[e.At]; !known || link.IsBackend() { // a backend serves for its parent
+				s.servers[e.At] = server{link.Parent.Name, link.Version.Name, pool.Set.Cluster, link.Port.Number}
+			}
 		}
 	}
 }
@@ -140,7 +190,15 @@ func (s *session) offer(identity string, e *entry) {
 		read = s.readServed
 	}
 	r, called, to := read(identity, e)
-	if r == nil || !s.matches(r) {
+	if r == nil {
+		return
+	}
+	ending := e.ending(r)
+	r.Cause = string(ending.Cause())
+	if r.GetSide() == Server {
+		r.Cause = string(e.causeAtServer(ending))
+	}
+	if !s.matches(r) {
 		return
 	}
 	if len(s.pending.Requests) >= s.limit.Burst() || !s.limit.Allow() {
@@ -148,24 +206,39 @@ func (s *session) offer(identity string, e *entry) {
 		return
 	}
 	r.Service, r.Version = called.String(), to.version.String()
-	r.DeniedBy = e.guard()
-	if r.DeniedBy == "" && mayBeDenied(r) {
-		r.DeniedBy = s.explainDenial(r, e[ir.TapTLS] != "", called, to)
-	}
+	s.nameRule(r, e, ending, called, to)
 	if r.DeniedBy != "" {
 		r.Failure = ""
 	}
 	s.pending.Requests = append(s.pending.Requests, r)
 }
 
+// nameRule says which rule has refused a request, if one has.
+func (s *session) nameRule(r *tappb.Request, e *entry, ending *cause.Ending, called catalog.ServiceName, to server) {
+	switch c := signals.Cause(r.GetCause()); {
+	case c.IsAtEdge():
+		r.DeniedBy = e.guard(ending.Guard(c))
+	case c == signals.RateLimited:
+		_, _, local := ir.ParseLocalCluster(e[ir.TapCluster])
+		r.DeniedBy = cause.Limits(s.view, cause.Call{Local: local, Service: called, Version: to.version})
+	case c == signals.PlaintextRefused:
+		r.DeniedBy = "the port is strict, and the call is in plaintext"
+	case c == signals.Denied, r.GetSide() == Client && (ending.MayBeDenial(c) || c == "" && r.GetStatus() == http.StatusForbidden):
+		// A server that a replica of release 0.4.0 has configured does not mark its 403.
+		if r.DeniedBy = s.explainDenial(r, e[ir.TapTLS] != "", called, to); r.DeniedBy != "" {
+			r.Cause = string(signals.Denied)
+		}
+	}
+}
+
 // readCall reads an entry of the calling side. The request is nil unless it went to the tapped service.
 func (s *session) readCall(identity string, e *entry) (r *tappb.Request, called catalog.ServiceName, to server) {
 	called = ir.ServiceOfTarget(e[ir.TapTarget])
 	region, cluster, version := ir.ParseEndpointLabel(brief.Clip(e[ir.TapEndpoint], 256, ""))
-	to = server{version: cmp.Or(version, called), cluster: cluster, port: portOfCluster(e[ir.TapCluster])}
+	to = server{version: cmp.Or(version, called), cluster: cluster, port: ir.PortOfCluster(e[ir.TapCluster])}
 	// A gateway's internal listener for the service logs the requests that reach it.
 	loggedAgain := strings.HasPrefix(e[ir.TapTarget], ir.ObservedPrefix) && e.reason() == "via_upstream"
-	if loggedAgain || !slices.Contains(s.calledAs, called) || called != s.service && to.version != s.service {
+	if loggedAgain || !s.taps(called) && !(s.calledAs[called] && s.taps(to.version)) {
 		return nil, called, to
 	}
 	r = e.request()
@@ -174,14 +247,6 @@ func (s *session) readCall(identity string, e *entry) (r *tappb.Request, called 
 	r.ClientRegion = s.region
 	r.Region = region
 	return r, called, to
-}
-
-// portOfCluster returns the number after the colon in the name of a service's cluster, or 0.
-func portOfCluster(name string) uint16 {
-	_, rest, _ := strings.Cut(name, ":")
-	digits := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))]
-	number, _ := strconv.ParseUint(digits, 10, 16)
-	return uint16(number)
 }
 
 // readServed is [session.readCall] for the serving side. Only an Envoy of the service's namespace is believed.
@@ -193,12 +258,12 @@ func (s *session) readServed(identity string, e *entry) (r *tappb.Request, calle
 	}
 	r = e.request()
 	r.Side, r.Caller, r.Region = Server, brief.Clip(e[ir.TapCaller], maxText, ""), s.region
-	return r, s.service, to
+	return r, to.service, to
 }
 
 func (s *session) matches(r *tappb.Request) bool {
 	f := s.filter
-	failed := r.GetStatus() == 0 || r.GetStatus() >= http.StatusBadRequest || r.GetGrpcStatus() != "" && r.GetGrpcStatus() != codes.OK.String()
+	failed := r.GetCause() != "" || r.GetStatus() >= http.StatusBadRequest || r.GetGrpcStatus() != "" && r.GetGrpcStatus() != codes.OK.String()
 	return (f.GetSide() == "" || f.GetSide() == r.GetSide()) &&
 		(s.caller == "" || s.caller == r.GetCaller()) &&
 		(f.GetMethod() == "" || strings.EqualFold(f.GetMethod(), r.GetMethod())) &&
@@ -206,18 +271,9 @@ func (s *session) matches(r *tappb.Request) bool {
 		(failed || !f.GetOnlyFailed())
 }
 
-// mayBeDenied includes a reset, because a server closes the connections of a caller that has no access at all.
-func mayBeDenied(r *tappb.Request) bool {
-	return r.GetStatus() == http.StatusForbidden || r.GetGrpcStatus() == codes.PermissionDenied.String() ||
-		r.GetSide() == Client && r.GetFailure() == "upstream_reset_before_response_started" && r.GetRegion() != ""
-}
-
 // explainDenial returns the access rule that refuses a request, or "" if the program has refused it itself. Envoy
 // enforces all policies as one compiled table, and cannot tell. sentTLS says that a client has shown its identity.
 func (s *session) explainDenial(r *tappb.Request, sentTLS bool, called catalog.ServiceName, to server) string {
-	if r.GetSide() == Server && r.GetFailure() == "" {
-		return ""
-	}
 	request := access.Request{TrustDomain: s.view.TrustDomain, Caller: r.GetCaller(), Method: r.GetMethod(), Path: r.GetPath()}
 	for _, name := range []catalog.ServiceName{called, to.version} {
 		for _, service := range s.lookup(name) {

@@ -140,7 +140,7 @@ func TestAPathHasNoQueryNoFragmentAndNoControlCharacters(t *testing.T) {
 // FuzzEntries checks that no message of a workload gives a request with a query, or one that cannot be sent on.
 func FuzzEntries(f *testing.F) {
 	denied := call
-	denied[ir.TapPath], denied[ir.TapStatus], denied[ir.TapDetails] = "/a?b=c", "403", rbacDenied+"[none]"
+	denied[ir.TapPath], denied[ir.TapStatus], denied[ir.TapDetails] = "/a?b=c", "403", "rbac_access_denied_matched_policy[none]"
 	f.Add(message(2, call))
 	f.Add(message(1, denied))
 	view := newHub().View

@@ -17,7 +17,11 @@ const (
 
 // Validate checks a request. Its errors name the flags of "federator tap".
 func Validate(r *tappb.WatchRequest) error {
-	if _, err := catalog.ParseServiceName(r.GetService()); err != nil {
+	_, err := catalog.ParseServiceName(r.GetService())
+	if namespace, all := strings.CutSuffix(r.GetService(), "/*"); all {
+		err = catalog.ValidateLabel("namespace", namespace)
+	}
+	if err != nil {
 		return err
 	}
 	caller, path := r.GetCaller(), r.GetPathPrefix()

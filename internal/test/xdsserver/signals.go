@@ -56,7 +56,11 @@ func (s *Signals) Lines(service string) (lines []string) {
 		if k.Cluster != "" {
 			words = append(words, "in", k.Cluster)
 		}
-		line := strings.TrimSpace(strings.Join(append(words, string(k.Encryption)), " ")) + ":"
+		line := strings.TrimSpace(strings.Join(append(words, string(k.Encryption)), " "))
+		if k.Cause != "" {
+			line += " [" + strings.TrimSpace(string(k.Cause)+" "+k.Rule) + "]"
+		}
+		line += ":"
 		names := strings.Fields("2xx 3xx 4xx 5xx none grpc errors connections failures sent received")
 		for i, n := range []uint64{
 			c.Status2xx, c.Status3xx, c.Status4xx, c.Status5xx, c.NoResponse, c.GRPCErrors, c.Errors,

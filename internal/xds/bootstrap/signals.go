@@ -90,6 +90,8 @@ func tcpStatistics() []string {
 		withTarget(ir.OpenedConnections, ir.FailedConnections, ir.OpenConnections),
 		`cluster\.(` + clusters + `)\.upstream_cx_[rt]x_bytes_total`,
 		`tcp\.[a-z0-9.-]+_[0-9]+\.downstream_cx_[rt]x_bytes_total`,
+		// These say who ended a connection first. On the cluster of a --forward port, only aborted requests add to them.
+		`cluster\.(` + clusters + `|[a-z0-9.-]+_[0-9]+(` + ir.LimitsInfix + `[0-9-]+)?)\.upstream_cx_destroy_(local|remote)_with_active_rq`,
 	}
 }
 

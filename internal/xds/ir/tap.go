@@ -1,6 +1,7 @@
 package ir
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
@@ -33,6 +34,9 @@ const (
 	TapMilliseconds
 	TapStatus
 	TapGRPCStatus
+	// TapDetails are the response code details, then [TapSeparator], and then, with spaces between them, the response flags, the
+	// upstream protocol, the values of [MarkItem] and [WebStatusItem], and the failure of the transport. Release 0.4.0 reads up to
+	// the separator.
 	TapDetails
 	// TapGuards is the route's metadata under [GuardsMetadataKey], as JSON.
 	TapGuards
@@ -41,11 +45,22 @@ const (
 	TapLines
 )
 
+// TapSeparator is in no details of Envoy, which have no spaces.
+const TapSeparator = "[ "
+
 // GuardsMetadataKey has the policies that can refuse the requests of a gateway's route, under the keys below.
 const GuardsMetadataKey = "federator.guards"
 
 // The ways in which a gateway refuses a request.
 const TokenGuard, KeyGuard, RuleGuard, LimitGuard = "jwt", "apiKeys", "rules", "rateLimits"
+
+// PortOfCluster returns the number after the colon in the name of a service's cluster, or 0.
+func PortOfCluster(name string) uint16 {
+	_, rest, _ := strings.Cut(name, ":")
+	digits := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))]
+	number, _ := strconv.ParseUint(digits, 10, 16)
+	return uint16(number)
+}
 
 // ServiceOfTarget returns the federated, local or external service that a target or a cluster belongs to.
 func ServiceOfTarget(target string) catalog.ServiceName {

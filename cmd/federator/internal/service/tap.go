@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/tappb"
+	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/signals/tap"
 )
 
@@ -27,7 +28,7 @@ func (a *app) tapCmd() *cobra.Command {
 	request := &tappb.WatchRequest{}
 	var duration time.Duration
 	cmd := &cobra.Command{
-		Use:   "tap NAMESPACE/NAME",
+		Use:   "tap NAMESPACE/NAME | NAMESPACE/*",
 		Short: "Stream a sample of the live requests to a service",
 		Args:  usage.Args(cobra.ExactArgs(1)),
 		Long: `Print the HTTP and gRPC requests to a service that sidecars, gateways and other Envoys see, in
@@ -37,6 +38,7 @@ The tap requires the role operator, is recorded in the audit log, and stops afte
 With --output json, each request is one line of JSON.`,
 		Example: `  federator tap shop/checkout
   federator tap shop/checkout --failed --duration 5m
+  federator tap 'shop/*' --failed
   federator tap shop/checkout --caller shop/frontend --path /api/ --output json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Service, request.Duration = args[0], durationpb.New(duration)
@@ -150,7 +152,7 @@ func (p *tapPrinter) printRequest(r *tappb.Request) error {
 	if p.shown == 0 {
 		fmt.Fprintf(p.Out, tapColumns, "TIME", "SIDE", "CALLER", "REGION", "STATUS", "DURATION", "REQUEST")
 	}
-	_, err := io.WriteString(p.Out, tapLine(r))
+	_, err := io.WriteString(p.Out, tapLine(r, strings.HasSuffix(p.request.GetService(), "/*")))
 	return err
 }
 
@@ -167,12 +169,15 @@ func (p *tapPrinter) printData(r *tappb.Request) error {
 }
 
 // tapLine describes a request. Its texts come from workloads, so none may control the terminal.
-func tapLine(r *tappb.Request) string {
+func tapLine(r *tappb.Request, withService bool) string {
 	code := "-"
 	if r.GetStatus() != 0 {
 		code = strconv.Itoa(int(r.GetStatus()))
 	}
 	text := r.GetMethod() + " " + r.GetPath()
+	if withService {
+		text = r.GetService() + " " + text
+	}
 	var notes []string
 	if r.GetGrpcStatus() != "" {
 		notes = append(notes, "gRPC "+r.GetGrpcStatus())
@@ -180,8 +185,11 @@ func tapLine(r *tappb.Request) string {
 	if r.GetVersion() != r.GetService() {
 		notes = append(notes, "version "+r.GetVersion())
 	}
-	if r.GetFailure() != "" {
-		notes = append(notes, "Envoy: "+r.GetFailure())
+	if c := signals.Cause(r.GetCause()); c.IsError() && c != signals.ServerError && c != signals.GRPCError {
+		notes = append(notes, r.GetCause())
+	}
+	if failure := cmp.Or(r.GetTransportFailure(), r.GetFailure()); failure != "" {
+		notes = append(notes, "Envoy: "+failure)
 	}
 	if r.GetDeniedBy() != "" {
 		notes = append(notes, "denied: "+r.GetDeniedBy())

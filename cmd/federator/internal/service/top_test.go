@@ -91,3 +91,30 @@ shop/checkout         shop/proxyless  eu-central  eu-central  5.0         -     
 		}
 	}
 }
+
+func TestTopShowsRefusalsAndBrokenResponsesApart(t *testing.T) {
+	key := &loadpb.Key{Service: "shop/api", Caller: "spiffe://x/ns/shop/sa/web", Cause: "denied", Rule: "the rule"}
+	answer := &loadpb.TopResponse{
+		Rows: []*loadpb.TopRow{{
+			Key: key, RequestsPerSecond: 10, ErrorsPerSecond: 2, ErrorPercent: 20, RefusedPerSecond: 7,
+			Statuses: &loadpb.StatusRates{Http_2Xx: 1, Broken: 2, Refused: 7},
+		}},
+		Causes: []*loadpb.TopRow{{Key: key, RequestsPerSecond: 7}},
+	}
+	const note = "\nRefused: 7.0/s from shop/web to shop/api: denied by an access policy (the rule)\n"
+	for statuses, want := range map[bool]string{
+		false: `SERVICE   REQUESTS/S  ERRORS/S  ERROR RATE  REFUSED/S  P50  P95  P99  TLS
+shop/api  10.0        2.0       20.0%       7.0        -    -    -    -
+`,
+		true: `SERVICE   REQUESTS/S  2XX    3XX   4XX   5XX   NO RESP  GRPC ERR  BROKE OFF  REFUSED
+shop/api  10.0        10.0%  0.0%  0.0%  0.0%  0.0%     0.0%      20.0%      70.0%
+`,
+	} {
+		var out strings.Builder
+		p := output.NewPrinter(&out)
+		topView{by: []string{"service"}, statuses: statuses}.show(p, answer)
+		if err := p.End(); err != nil || out.String() != want+note {
+			t.Errorf("expected\n%s\nfound %v\n%s", want+note, err, out.String())
+		}
+	}
+}

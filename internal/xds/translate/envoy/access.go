@@ -16,7 +16,6 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	networkrbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/rbac/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
-	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -105,6 +104,7 @@ func (s ServedPort) httpManager(t access.Table, callerFormat string) *hcmv3.Http
 	action.RetryPolicy = &routev3.RetryPolicy{RetryOn: "reset-before-request", NumRetries: wrapperspb.UInt32(programRetries)}
 	rbac := &rbacfilterv3.RBAC{Rules: translate.TableRules(t)}
 	m := transparentHTTPManager("server")
+	markOwnAnswers(m)
 	m.CommonHttpProtocolOptions.IdleTimeout = durationpb.New(0)
 	m.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{
 		RouteConfig: translate.ForAnyHost(s.name(), &routev3.Route{Match: translate.AnyPath(), Action: &routev3.Route_Route{Route: action}}),
@@ -127,14 +127,7 @@ func (s ServedPort) httpManager(t access.Table, callerFormat string) *hcmv3.Http
 
 // rbacResult selects the requests for which the RBAC filter has recorded a result.
 func rbacResult(key, result string) *accesslogv3.AccessLogFilter {
-	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_MetadataFilter{MetadataFilter: &accesslogv3.MetadataFilter{
-		MatchIfKeyNotFound: wrapperspb.Bool(false),
-		Matcher: &matcherv3.MetadataMatcher{
-			Filter: "envoy.filters.http.rbac",
-			Path:   []*matcherv3.MetadataMatcher_PathSegment{{Segment: &matcherv3.MetadataMatcher_PathSegment_Key{Key: key}}},
-			Value:  &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: translate.Matcher(result)}},
-		},
-	}}}
+	return hasMetadata("envoy.filters.http.rbac", key, result)
 }
 
 // dryRunLog writes a line of JSON to Envoy's standard error for everything that passes a filter.

@@ -87,7 +87,7 @@ func (a *instance) httpListener() *translate.Resource {
 func ClientHTTPManager(routes string) *hcmv3.HttpConnectionManager {
 	m := transparentHTTPManager(HTTPName)
 	m.RouteSpecifier = translate.RoutesByName(routes)
-	m.HttpFilters = append(envoyClientFilters(), retryResets())
+	m.HttpFilters = append(envoyClientFilters(), retryResets(), readCause())
 	m.HttpFilters = append(m.HttpFilters, routerWithBackoff()...)
 	m.StripTrailingHostDot = true
 	m.GenerateRequestId = wrapperspb.Bool(IsObserved(routes)) // it joins the access logs of client and server

@@ -12,6 +12,7 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	statev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/set_filter_state/v3"
+	inspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/tls_inspector/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	setstatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/set_filter_state/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
@@ -74,7 +75,7 @@ func (s ServedPort) Listeners(p *Proxy, policy ServedPolicy, trustDomain string)
 	public, next := SocketListener(s.name(), s.At, nil), s.name()
 	var inner []*translate.Resource
 	if policy.Callers != nil && p.InternalListeners {
-		next, inner = s.tlsName(), []*translate.Resource{s.tlsListener(p.Secrets, trustDomain), s.callersListener(p, policy)}
+		next, inner = s.tlsName(), []*translate.Resource{s.tlsListener(p.Secrets, trustDomain, policy), s.callersListener(p, policy)}
 	}
 	proxy := TCPProxy(next)
 	if p.ListenerKeepalive {
@@ -116,15 +117,22 @@ func (s ServedPort) tlsAddress() *corev3.Address {
 	return &corev3.Address{Address: &corev3.Address_Pipe{Pipe: &corev3.Pipe{Path: "@federator/" + s.tlsName()}}}
 }
 
-func (s ServedPort) tlsListener(secrets, trustDomain string) *translate.Resource {
+func (s ServedPort) tlsListener(secrets, trustDomain string, policy ServedPolicy) *translate.Resource {
 	proxy := TCPProxy(s.callersName())
 	proxy.UpstreamConnectMode, proxy.MaxEarlyDataBytes = tcpv3.UpstreamConnectMode_ON_DOWNSTREAM_TLS_HANDSHAKE, wrapperspb.UInt32(InternalBufferKiB<<10)
 	chains := TerminatingTLS(proxy, secrets, serverport.EveryWorkload(trustDomain))
 	chains[0].Filters = slices.Insert(chains[0].Filters, 0, RecordCaller())
-	return translate.Encode(s.tlsName(), &listenerv3.Listener{
+	l := &listenerv3.Listener{
 		Name: s.tlsName(), Address: s.tlsAddress(), EnableReusePort: wrapperspb.Bool(false), FilterChains: chains,
 		PerConnectionBufferLimitBytes: wrapperspb.UInt32(InternalBufferKiB << 10),
-	})
+	}
+	if policy.tappedAs.IsValid() {
+		inspector := &listenerv3.ListenerFilter_TypedConfig{TypedConfig: translate.Pack(&inspectorv3.TlsInspector{})}
+		l.ListenerFilters = []*listenerv3.ListenerFilter{{Name: "tls_inspector", ConfigType: inspector}}
+		l.ListenerFiltersTimeout = durationpb.New(HandshakeTimeout)
+		CountPlaintext(l, formatLiteral(policy.tappedAs.String()))
+	}
+	return translate.Encode(s.tlsName(), l)
 }
 
 // RecordCaller passes the caller's SPIFFE ID and issuer to the next listener. They must be hashable:

@@ -59,6 +59,7 @@ func offering(protocol, secrets string, servers []string, curves ...string) *cor
 // Forbidding returns the filters that answer every request with 403.
 func Forbidding(message string) []*listenerv3.Filter {
 	m := transparentHTTPManager("denied")
+	markOwnAnswers(m)
 	routes := translate.ForAnyHost("denied", DirectResponse(translate.AnyPath(), http.StatusForbidden, message))
 	m.RouteSpecifier, m.HttpFilters = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes}, []*hcmv3.HttpFilter{translate.Router()}
 	m.CommonHttpProtocolOptions.MaxRequestsPerConnection = wrapperspb.UInt32(1) // so that a caller is served as soon as it is allowed

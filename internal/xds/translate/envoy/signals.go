@@ -1,7 +1,9 @@
 package envoy
 
 import (
+	"slices"
 	"strings"
+	"time"
 
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -13,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -61,19 +64,21 @@ func (a Observer) countRequests(m *hcmv3.HttpConnectionManager, target, endpoint
 	}
 	fields := []string{target, endpoint, tlsField, "%UPSTREAM_PROTOCOL%", "%RESP(:STATUS):1%", "%GRPC_STATUS_NUMBER%", "%RESPONSE_FLAGS%"}
 	// Only a request with a response has a duration in microseconds, and Envoy logs an error for a missing value.
-	answered := &statslogv3.Config_Histogram{
-		Stat:        series(ir.AnsweredRequests, fields),
-		Unit:        statslogv3.Config_Histogram_Microseconds,
-		ValueFormat: "%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%",
+	answered := func(stat *statslogv3.Config_Stat) *statslogv3.Config {
+		return histogram(stat, statslogv3.Config_Histogram_Microseconds, "%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%")
 	}
-	other := &statslogv3.Config_Histogram{
-		Stat:        series(ir.OtherRequests, fields),
-		Unit:        statslogv3.Config_Histogram_Milliseconds,
-		ValueFormat: "%DURATION%",
-	}
+	other := histogram(series(ir.OtherRequests, fields), statslogv3.Config_Histogram_Milliseconds, "%DURATION%")
+	// Only the responses that may be failures pay for finding their cause.
+	withCause := slices.Clone(fields)
+	withCause[len(fields)-1] += causeItems(target == ClusterAsTarget)
+	explained := withReason(series(ir.AnsweredRequests, withCause), ir.ReasonFormat, ir.Reasons, ir.OtherReason)
+	responded := statusIs(accesslogv3.ComparisonFilter_GE, 200)
+	succeeded := both(statusIs(accesslogv3.ComparisonFilter_LE, 399), failedInHeaders(false))
+	failed := either(statusIs(accesslogv3.ComparisonFilter_GE, 400), failedInHeaders(true))
 	m.AccessLog = append(m.AccessLog,
-		statsLog(statusIs(accesslogv3.ComparisonFilter_GE, 200), &statslogv3.Config{Histograms: []*statslogv3.Config_Histogram{answered}}),
-		statsLog(statusIs(accesslogv3.ComparisonFilter_LE, 199), &statslogv3.Config{Histograms: []*statslogv3.Config_Histogram{other}}),
+		statsLog(both(responded, succeeded), answered(series(ir.AnsweredRequests, fields))),
+		statsLog(both(responded, failed), answered(explained)),
+		statsLog(statusIs(accesslogv3.ComparisonFilter_LE, 199), other),
 	)
 	tapCalls(m, target)
 }
@@ -105,12 +110,44 @@ func (a Observer) CountConnections(proxy *tcpv3.TcpProxy, target string, passesT
 		Counters: []*statslogv3.Config_Counter{{Stat: series(ir.OpenedConnections, fields), ValueFixed: one}},
 		Gauges:   []*statslogv3.Config_Gauge{{Stat: series(ir.OpenConnections, fields), ValueFixed: one, AddSubtract: untilTheEnd}},
 	}
-	failed := &statslogv3.Config{Counters: []*statslogv3.Config_Counter{{Stat: series(ir.FailedConnections, fields), ValueFixed: one}}}
 	// These flags say that Envoy has given up. UF would remain after an attempt that a later one made up for.
-	gaveUp := flagged()
-	gaveUp.GetResponseFlagFilter().Flags = []string{"URX", "UH", "UO", "NC", "NR", "DF"}
-	connected := LogType(logdatav3.AccessLogType_TcpUpstreamConnected)
-	proxy.AccessLog = append(proxy.AccessLog, statsLog(connected, opened), statsLog(gaveUp, failed))
+	gaveUp := withFlags("URX", "UH", "UO", "NC", "NR", "DF")
+	// A TCP proxy has no text for a timeout, nor for a server that closes during the handshake. Their durations differ.
+	failed := func(duration *accesslogv3.AccessLogFilter, withoutText signals.Cause) *accesslogv3.AccessLog {
+		stat := series(ir.FailedConnections, []string{target, endpointField, ",%RESPONSE_FLAGS%"})
+		return counterLog(both(gaveUp, duration), withReason(stat, "%UPSTREAM_TRANSPORT_FAILURE_REASON%", ir.ConnectionReasons, string(withoutText)))
+	}
+	silent := series(ir.FailedConnections, append(slices.Clone(fields), ir.ClosedField))
+	endedSoon := both(LogType(logdatav3.AccessLogType_TcpConnectionEnd), lasted(accesslogv3.ComparisonFilter_LE, maxSilence))
+	proxy.AccessLog = append(proxy.AccessLog,
+		statsLog(LogType(logdatav3.AccessLogType_TcpUpstreamConnected), opened),
+		failed(lasted(accesslogv3.ComparisonFilter_LE, minTimeouts-time.Millisecond), signals.Closed),
+		failed(lasted(accesslogv3.ComparisonFilter_GE, minTimeouts), signals.ConnectTimeout),
+		counterLog(endedSoon, withReason(silent, ir.SilenceFormat, ir.SilenceReasons, "")),
+	)
+}
+
+const (
+	// maxSilence is how soon a server must close a connection without a byte, for that to be a failure. Later it has closed an idle one.
+	maxSilence = 4 * time.Second
+	// minTimeouts is the least that all attempts to connect take if they time out.
+	minTimeouts = connectAttempts * plaintextConnectTimeout / 3
+)
+
+func lasted(op accesslogv3.ComparisonFilter_Op, d time.Duration) *accesslogv3.AccessLogFilter {
+	limit := &corev3.RuntimeUInt32{DefaultValue: uint32(d.Milliseconds())}
+	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_DurationFilter{
+		DurationFilter: &accesslogv3.DurationFilter{Comparison: &accesslogv3.ComparisonFilter{Op: op, Value: limit}},
+	}}
+}
+
+func histogram(stat *statslogv3.Config_Stat, unit statslogv3.Config_Histogram_Unit, value string) *statslogv3.Config {
+	return &statslogv3.Config{Histograms: []*statslogv3.Config_Histogram{{Stat: stat, Unit: unit, ValueFormat: value}}}
+}
+
+// counterLog counts what passes a filter, which may be nil.
+func counterLog(filter *accesslogv3.AccessLogFilter, stat *statslogv3.Config_Stat) *accesslogv3.AccessLog {
+	return statsLog(filter, &statslogv3.Config{Counters: []*statslogv3.Config_Counter{{Stat: stat, ValueFixed: wrapperspb.UInt64(1)}}})
 }
 
 func series(statistic string, fields []string) *statslogv3.Config_Stat {
@@ -145,6 +182,12 @@ func statusIs(op accesslogv3.ComparisonFilter_Op, status uint32) *accesslogv3.Ac
 func LogType(only logdatav3.AccessLogType) *accesslogv3.AccessLogFilter {
 	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_LogTypeFilter{
 		LogTypeFilter: &accesslogv3.LogTypeFilter{Types: []logdatav3.AccessLogType{only}},
+	}}
+}
+
+func either(first, second *accesslogv3.AccessLogFilter) *accesslogv3.AccessLogFilter {
+	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_OrFilter{
+		OrFilter: &accesslogv3.OrFilter{Filters: []*accesslogv3.AccessLogFilter{first, second}},
 	}}
 }
 

@@ -56,6 +56,12 @@ func (p ServedPolicy) tap(l *listenerv3.Listener) {
 	}
 }
 
+// tapDetails returns the end of the line [ir.TapDetails].
+func tapDetails(transportFailure string) string {
+	parts := []string{"%RESPONSE_FLAGS%", "%UPSTREAM_PROTOCOL%", answerValue(ir.MarkItem), answerValue(ir.WebStatusItem), transportFailure}
+	return ir.TapSeparator + strings.Join(parts, " ")
+}
+
 // tapLog completes the lines with those that both sides have.
 func tapLog(key string, lines [ir.TapLines]string) *accesslogv3.AccessLog {
 	lines[ir.TapStart] = "%START_TIME%"
@@ -63,7 +69,9 @@ func tapLog(key string, lines [ir.TapLines]string) *accesslogv3.AccessLog {
 	lines[ir.TapMilliseconds] = "%DURATION%"
 	lines[ir.TapStatus] = "%RESPONSE_CODE%"
 	lines[ir.TapGRPCStatus] = "%GRPC_STATUS_NUMBER%"
-	lines[ir.TapDetails] = "%RESPONSE_CODE_DETAILS%"
+	if lines[ir.TapDetails] == "" {
+		lines[ir.TapDetails] = "%RESPONSE_CODE_DETAILS%" + tapDetails("%UPSTREAM_TRANSPORT_FAILURE_REASON%")
+	}
 	lines[ir.TapMethod] = "%REQ(:METHOD):32%"
 	lines[ir.TapPath] = "%PATH(NQ:ORIG_OR_PATH):1024%"
 	config := &otellogv3.OpenTelemetryAccessLogConfig{

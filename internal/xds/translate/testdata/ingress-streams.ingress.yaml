@@ -104,7 +104,11 @@ filters:
                 value_fixed: "1"
                 add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
         - name: signals
-          filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+          filter:
+            and_filter:
+              filters:
+                - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
           typed_config:
             '@type': envoy.extensions.access_loggers.stats.v3.Config
             stats_scope:
@@ -119,7 +123,372 @@ filters:
                   name: failed
                   tags:
                     - name: of
-                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|TLS'
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%'
+                    - name: WHY
+                      value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: certificate_has_expired}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: not_yet_valid}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: 'verify_cert_failed:_SAN'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-wrong-name}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-untrusted}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_CERTIFICATE}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_UNKNOWN_CA}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: SSL_routines}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: Connection_refused}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connection-refused}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '{connection_timeout'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-timeout}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: connect_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: TLS_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: closed}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              update_tag: {new_tag_value: closed}
+                value_fixed: "1"
+        - name: signals
+          filter:
+            and_filter:
+              filters:
+                - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+          typed_config:
+            '@type': envoy.extensions.access_loggers.stats.v3.Config
+            stats_scope:
+              max_counters: 2000
+              max_gauges: 2000
+              max_histograms: 2000
+              enable_eviction: true
+              prefix: golden
+              sharing_name: golden
+            counters:
+              - stat:
+                  name: failed
+                  tags:
+                    - name: of
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%'
+                    - name: WHY
+                      value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: certificate_has_expired}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: not_yet_valid}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: 'verify_cert_failed:_SAN'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-wrong-name}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-untrusted}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_CERTIFICATE}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_UNKNOWN_CA}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: SSL_routines}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: Connection_refused}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connection-refused}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '{connection_timeout'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-timeout}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: connect_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: TLS_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: closed}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              update_tag: {new_tag_value: connect-timeout}
+                value_fixed: "1"
+        - name: signals
+          filter:
+            and_filter:
+              filters:
+                - {log_type_filter: {types: [TcpConnectionEnd]}}
+                - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+          typed_config:
+            '@type': envoy.extensions.access_loggers.stats.v3.Config
+            stats_scope:
+              max_counters: 2000
+              max_gauges: 2000
+              max_histograms: 2000
+              enable_eviction: true
+              prefix: golden
+              sharing_name: golden
+            counters:
+              - stat:
+                  name: failed
+                  tags:
+                    - name: of
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|TLS|closed'
+                    - name: WHY
+                      value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '<0 UR '}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: reset}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: <0 - Normal >}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: silent}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              drop_stat: {}
                 value_fixed: "1"
       max_connect_attempts: 6
       access_log_options: {flush_access_log_on_connected: true}
@@ -158,7 +527,11 @@ filters:
                 value_fixed: "1"
                 add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
         - name: signals
-          filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+          filter:
+            and_filter:
+              filters:
+                - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
           typed_config:
             '@type': envoy.extensions.access_loggers.stats.v3.Config
             stats_scope:
@@ -173,7 +546,372 @@ filters:
                   name: failed
                   tags:
                     - name: of
-                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|TLS'
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%'
+                    - name: WHY
+                      value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: certificate_has_expired}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: not_yet_valid}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: 'verify_cert_failed:_SAN'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-wrong-name}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-untrusted}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_CERTIFICATE}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_UNKNOWN_CA}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: SSL_routines}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: Connection_refused}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connection-refused}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '{connection_timeout'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-timeout}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: connect_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: TLS_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: closed}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              update_tag: {new_tag_value: closed}
+                value_fixed: "1"
+        - name: signals
+          filter:
+            and_filter:
+              filters:
+                - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+          typed_config:
+            '@type': envoy.extensions.access_loggers.stats.v3.Config
+            stats_scope:
+              max_counters: 2000
+              max_gauges: 2000
+              max_histograms: 2000
+              enable_eviction: true
+              prefix: golden
+              sharing_name: golden
+            counters:
+              - stat:
+                  name: failed
+                  tags:
+                    - name: of
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%'
+                    - name: WHY
+                      value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: certificate_has_expired}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: not_yet_valid}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: 'verify_cert_failed:_SAN'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-wrong-name}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-untrusted}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_CERTIFICATE}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_UNKNOWN_CA}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: SSL_routines}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: Connection_refused}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connection-refused}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '{connection_timeout'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-timeout}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: connect_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: TLS_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: closed}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              update_tag: {new_tag_value: connect-timeout}
+                value_fixed: "1"
+        - name: signals
+          filter:
+            and_filter:
+              filters:
+                - {log_type_filter: {types: [TcpConnectionEnd]}}
+                - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+          typed_config:
+            '@type': envoy.extensions.access_loggers.stats.v3.Config
+            stats_scope:
+              max_counters: 2000
+              max_gauges: 2000
+              max_histograms: 2000
+              enable_eviction: true
+              prefix: golden
+              sharing_name: golden
+            counters:
+              - stat:
+                  name: failed
+                  tags:
+                    - name: of
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|TLS|closed'
+                    - name: WHY
+                      value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '<0 UR '}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: reset}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: <0 - Normal >}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: silent}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              drop_stat: {}
                 value_fixed: "1"
       max_connect_attempts: 6
       access_log_options: {flush_access_log_on_connected: true}
@@ -212,7 +950,11 @@ filters:
                 value_fixed: "1"
                 add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
         - name: signals
-          filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+          filter:
+            and_filter:
+              filters:
+                - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
           typed_config:
             '@type': envoy.extensions.access_loggers.stats.v3.Config
             stats_scope:
@@ -227,7 +969,372 @@ filters:
                   name: failed
                   tags:
                     - name: of
-                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%'
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%'
+                    - name: WHY
+                      value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: certificate_has_expired}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: not_yet_valid}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: 'verify_cert_failed:_SAN'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-wrong-name}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-untrusted}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_CERTIFICATE}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_UNKNOWN_CA}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: SSL_routines}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: Connection_refused}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connection-refused}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '{connection_timeout'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-timeout}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: connect_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: TLS_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: closed}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              update_tag: {new_tag_value: closed}
+                value_fixed: "1"
+        - name: signals
+          filter:
+            and_filter:
+              filters:
+                - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+          typed_config:
+            '@type': envoy.extensions.access_loggers.stats.v3.Config
+            stats_scope:
+              max_counters: 2000
+              max_gauges: 2000
+              max_histograms: 2000
+              enable_eviction: true
+              prefix: golden
+              sharing_name: golden
+            counters:
+              - stat:
+                  name: failed
+                  tags:
+                    - name: of
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%'
+                    - name: WHY
+                      value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: certificate_has_expired}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: not_yet_valid}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: 'verify_cert_failed:_SAN'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-wrong-name}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-untrusted}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_CERTIFICATE}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_UNKNOWN_CA}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: SSL_routines}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: Connection_refused}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connection-refused}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '{connection_timeout'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-timeout}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: connect_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: TLS_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: closed}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              update_tag: {new_tag_value: connect-timeout}
+                value_fixed: "1"
+        - name: signals
+          filter:
+            and_filter:
+              filters:
+                - {log_type_filter: {types: [TcpConnectionEnd]}}
+                - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+          typed_config:
+            '@type': envoy.extensions.access_loggers.stats.v3.Config
+            stats_scope:
+              max_counters: 2000
+              max_gauges: 2000
+              max_histograms: 2000
+              enable_eviction: true
+              prefix: golden
+              sharing_name: golden
+            counters:
+              - stat:
+                  name: failed
+                  tags:
+                    - name: of
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|closed'
+                    - name: WHY
+                      value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '<0 UR '}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: reset}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: <0 - Normal >}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: silent}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              drop_stat: {}
                 value_fixed: "1"
       max_connect_attempts: 6
       access_log_options: {flush_access_log_on_connected: true}
@@ -269,7 +1376,11 @@ filters:
                 value_fixed: "1"
                 add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
         - name: signals
-          filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+          filter:
+            and_filter:
+              filters:
+                - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
           typed_config:
             '@type': envoy.extensions.access_loggers.stats.v3.Config
             stats_scope:
@@ -284,7 +1395,372 @@ filters:
                   name: failed
                   tags:
                     - name: of
-                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%'
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%'
+                    - name: WHY
+                      value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: certificate_has_expired}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: not_yet_valid}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: 'verify_cert_failed:_SAN'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-wrong-name}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-untrusted}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_CERTIFICATE}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_UNKNOWN_CA}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: SSL_routines}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: Connection_refused}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connection-refused}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '{connection_timeout'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-timeout}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: connect_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: TLS_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: closed}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              update_tag: {new_tag_value: closed}
+                value_fixed: "1"
+        - name: signals
+          filter:
+            and_filter:
+              filters:
+                - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+          typed_config:
+            '@type': envoy.extensions.access_loggers.stats.v3.Config
+            stats_scope:
+              max_counters: 2000
+              max_gauges: 2000
+              max_histograms: 2000
+              enable_eviction: true
+              prefix: golden
+              sharing_name: golden
+            counters:
+              - stat:
+                  name: failed
+                  tags:
+                    - name: of
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%'
+                    - name: WHY
+                      value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: certificate_has_expired}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: not_yet_valid}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-expired}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: 'verify_cert_failed:_SAN'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-wrong-name}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-untrusted}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_CERTIFICATE}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: _ALERT_UNKNOWN_CA}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-caller-rejected}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: SSL_routines}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: tls-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: Connection_refused}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connection-refused}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '{connection_timeout'}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-timeout}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: connect_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: connect-failed}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: TLS_error}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: closed}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              update_tag: {new_tag_value: connect-timeout}
+                value_fixed: "1"
+        - name: signals
+          filter:
+            and_filter:
+              filters:
+                - {log_type_filter: {types: [TcpConnectionEnd]}}
+                - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+          typed_config:
+            '@type': envoy.extensions.access_loggers.stats.v3.Config
+            stats_scope:
+              max_counters: 2000
+              max_gauges: 2000
+              max_histograms: 2000
+              enable_eviction: true
+              prefix: golden
+              sharing_name: golden
+            counters:
+              - stat:
+                  name: failed
+                  tags:
+                    - name: of
+                      value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|closed'
+                    - name: WHY
+                      value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                      rules:
+                        matcher_list:
+                          matchers:
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: '<0 UR '}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: reset}
+                            - predicate:
+                                single_predicate:
+                                  input:
+                                    name: text
+                                    typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                  value_match: {contains: <0 - Normal >}
+                              on_match:
+                                action:
+                                  name: word
+                                  typed_config:
+                                    '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                    update_tag: {new_tag_value: silent}
+                        on_no_match:
+                          action:
+                            name: word
+                            typed_config:
+                              '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                              drop_stat: {}
                 value_fixed: "1"
       max_connect_attempts: 6
       access_log_options: {flush_access_log_on_connected: true}

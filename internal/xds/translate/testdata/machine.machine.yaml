@@ -84,6 +84,24 @@ listeners:
                             - append:
                                 header: {key: x-envoy-retry-on, value: reset}
                                 append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                - name: read_cause
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.header_to_metadata.v3.Config
+                    response_rules:
+                      - header: x-federator-cause
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: mark
+                          regex_value_rewrite:
+                            pattern:
+                              regex: ^(?:(denied|rate-limited|limiter-unavailable|program-down|reset|protocol-error)|\C*)$
+                            substitution: \1
+                        remove: true
+                      - header: grpc-status
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: web
+                          regex_value_rewrite: {pattern: {regex: '^(?:(1[0-6]|[1-9])|\C*)$'}, substitution: \1}
                 - name: remove_backoff
                   typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
                   disabled: true
@@ -434,6 +452,30 @@ listeners:
                           - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
                     headers_to_add:
                       - header: {key: grpc-status, value: "4"}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {status_code_filter: {comparison: {value: {default_value: 403}}}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: denied}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {status_code_filter: {comparison: {value: {default_value: 429}}}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: rate-limited}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [RLSE]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: limiter-unavailable}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UF, UH]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: program-down}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UC, UR]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: reset}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UPE]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: protocol-error}
                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
         name: port 8080 denied
       - filters:

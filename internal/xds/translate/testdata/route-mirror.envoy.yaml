@@ -84,6 +84,24 @@ listeners:
                             - append:
                                 header: {key: x-envoy-retry-on, value: reset}
                                 append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                - name: read_cause
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.header_to_metadata.v3.Config
+                    response_rules:
+                      - header: x-federator-cause
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: mark
+                          regex_value_rewrite:
+                            pattern:
+                              regex: ^(?:(denied|rate-limited|limiter-unavailable|program-down|reset|protocol-error)|\C*)$
+                            substitution: \1
+                        remove: true
+                      - header: grpc-status
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: web
+                          regex_value_rewrite: {pattern: {regex: '^(?:(1[0-6]|[1-9])|\C*)$'}, substitution: \1}
                 - name: remove_backoff
                   typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
                   disabled: true

@@ -152,6 +152,30 @@ listeners:
                     headers_to_add:
                       - header: {key: grpc-status, value: "4"}
                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {status_code_filter: {comparison: {value: {default_value: 403}}}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: denied}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {status_code_filter: {comparison: {value: {default_value: 429}}}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: rate-limited}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [RLSE]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: limiter-unavailable}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UF, UH]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: program-down}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UC, UR]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: reset}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UPE]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: protocol-error}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
         name: spiffe://acme.example/ns/*
       - filters:
           - name: federator
@@ -346,6 +370,30 @@ listeners:
                           - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
                     headers_to_add:
                       - header: {key: grpc-status, value: "4"}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {status_code_filter: {comparison: {value: {default_value: 403}}}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: denied}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {status_code_filter: {comparison: {value: {default_value: 429}}}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: rate-limited}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [RLSE]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: limiter-unavailable}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UF, UH]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: program-down}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UC, UR]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: reset}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UPE]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: protocol-error}
                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
         name: spiffe://acme.example/ns/* (observed)
     filter_chain_matcher:

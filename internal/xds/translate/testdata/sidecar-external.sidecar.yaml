@@ -141,6 +141,24 @@ listeners:
                             - append:
                                 header: {key: x-envoy-retry-on, value: reset}
                                 append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                - name: read_cause
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.header_to_metadata.v3.Config
+                    response_rules:
+                      - header: x-federator-cause
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: mark
+                          regex_value_rewrite:
+                            pattern:
+                              regex: ^(?:(denied|rate-limited|limiter-unavailable|program-down|reset|protocol-error)|\C*)$
+                            substitution: \1
+                        remove: true
+                      - header: grpc-status
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: web
+                          regex_value_rewrite: {pattern: {regex: '^(?:(1[0-6]|[1-9])|\C*)$'}, substitution: \1}
                 - name: remove_backoff
                   typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
                   disabled: true
@@ -273,7 +291,16 @@ listeners:
                         federator: dry run would deny egress
                         time: '%START_TIME%'
                 - name: signals
-                  filter: {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                        - and_filter:
+                            filters:
+                              - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                  match_if_key_not_found: true
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -289,6 +316,285 @@ listeners:
                           tags:
                             - name: of
                               value_format: '%METADATA(VIRTUAL_HOST:federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%'
+                        unit: Microseconds
+                        value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                        - or_filter:
+                            filters:
+                              - {status_code_filter: {comparison: {op: GE, value: {default_value: 400}}}}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: true}}
+                                  match_if_key_not_found: false
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    histograms:
+                      - stat:
+                          name: answered
+                          tags:
+                            - name: of
+                              value_format: '%METADATA(VIRTUAL_HOST:federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%'
+                            - name: WHY
+                              value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' via_upstream'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: server}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{Jwks_remote_fetch'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: jwks-unavailable}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' jwt_authn_access_denied'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: jwt}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' lua_response'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: script}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' rbac_access_denied'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: rbac}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 403 direct_response}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: forbidden}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' direct_response'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: direct}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' max_duration_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' upstream_reset_after'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: broken-response}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: other}
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
@@ -333,7 +639,7 @@ listeners:
                         %DURATION%
                         %RESPONSE_CODE%
                         %GRPC_STATUS_NUMBER%
-                        %RESPONSE_CODE_DETAILS%
+                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
                         %METADATA(ROUTE:federator.guards)%
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
@@ -422,7 +728,11 @@ listeners:
                         value_fixed: "1"
                         add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
                 - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -437,7 +747,372 @@ listeners:
                           name: failed
                           tags:
                             - name: of
-                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: closed}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: connect-timeout}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS|closed
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
                         value_fixed: "1"
               max_connect_attempts: 2
               access_log_options: {flush_access_log_on_connected: true}
@@ -508,7 +1183,11 @@ listeners:
                         value_fixed: "1"
                         add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
                 - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -523,7 +1202,372 @@ listeners:
                           name: failed
                           tags:
                             - name: of
-                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: closed}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: connect-timeout}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS|closed
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
                         value_fixed: "1"
               max_connect_attempts: 2
               access_log_options: {flush_access_log_on_connected: true}
@@ -598,7 +1642,11 @@ listeners:
                         value_fixed: "1"
                         add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
                 - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -613,7 +1661,372 @@ listeners:
                           name: failed
                           tags:
                             - name: of
-                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: closed}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: connect-timeout}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS|closed
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
                         value_fixed: "1"
               max_connect_attempts: 2
               access_log_options: {flush_access_log_on_connected: true}
@@ -696,7 +2109,11 @@ listeners:
                         value_fixed: "1"
                         add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
                 - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -711,7 +2128,372 @@ listeners:
                           name: failed
                           tags:
                             - name: of
-                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: closed}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: connect-timeout}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS|closed
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
                         value_fixed: "1"
               max_connect_attempts: 2
               access_log_options: {flush_access_log_on_connected: true}
@@ -912,6 +2694,24 @@ listeners:
                             - append:
                                 header: {key: x-envoy-retry-on, value: reset}
                                 append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                - name: read_cause
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.header_to_metadata.v3.Config
+                    response_rules:
+                      - header: x-federator-cause
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: mark
+                          regex_value_rewrite:
+                            pattern:
+                              regex: ^(?:(denied|rate-limited|limiter-unavailable|program-down|reset|protocol-error)|\C*)$
+                            substitution: \1
+                        remove: true
+                      - header: grpc-status
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: web
+                          regex_value_rewrite: {pattern: {regex: '^(?:(1[0-6]|[1-9])|\C*)$'}, substitution: \1}
                 - name: remove_backoff
                   typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
                   disabled: true
@@ -1044,7 +2844,16 @@ listeners:
                         federator: dry run would deny egress
                         time: '%START_TIME%'
                 - name: signals
-                  filter: {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                        - and_filter:
+                            filters:
+                              - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                  match_if_key_not_found: true
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1060,6 +2869,285 @@ listeners:
                           tags:
                             - name: of
                               value_format: '%METADATA(VIRTUAL_HOST:federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%'
+                        unit: Microseconds
+                        value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                        - or_filter:
+                            filters:
+                              - {status_code_filter: {comparison: {op: GE, value: {default_value: 400}}}}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: true}}
+                                  match_if_key_not_found: false
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    histograms:
+                      - stat:
+                          name: answered
+                          tags:
+                            - name: of
+                              value_format: '%METADATA(VIRTUAL_HOST:federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%'
+                            - name: WHY
+                              value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' via_upstream'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: server}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{Jwks_remote_fetch'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: jwks-unavailable}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' jwt_authn_access_denied'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: jwt}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' lua_response'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: script}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' rbac_access_denied'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: rbac}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 403 direct_response}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: forbidden}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' direct_response'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: direct}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' max_duration_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' upstream_reset_after'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: broken-response}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: other}
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
@@ -1104,7 +3192,7 @@ listeners:
                         %DURATION%
                         %RESPONSE_CODE%
                         %GRPC_STATUS_NUMBER%
-                        %RESPONSE_CODE_DETAILS%
+                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
                         %METADATA(ROUTE:federator.guards)%
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
@@ -1193,7 +3281,11 @@ listeners:
                         value_fixed: "1"
                         add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
                 - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1208,7 +3300,372 @@ listeners:
                           name: failed
                           tags:
                             - name: of
-                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: closed}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: connect-timeout}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS|closed
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
                         value_fixed: "1"
               max_connect_attempts: 2
               access_log_options: {flush_access_log_on_connected: true}
@@ -1279,7 +3736,11 @@ listeners:
                         value_fixed: "1"
                         add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
                 - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1294,7 +3755,372 @@ listeners:
                           name: failed
                           tags:
                             - name: of
-                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: closed}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: connect-timeout}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/login.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS|closed
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
                         value_fixed: "1"
               max_connect_attempts: 2
               access_log_options: {flush_access_log_on_connected: true}
@@ -1369,7 +4195,11 @@ listeners:
                         value_fixed: "1"
                         add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
                 - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1384,7 +4214,372 @@ listeners:
                           name: failed
                           tags:
                             - name: of
-                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: closed}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: connect-timeout}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS|closed
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
                         value_fixed: "1"
               max_connect_attempts: 2
               access_log_options: {flush_access_log_on_connected: true}
@@ -1467,7 +4662,11 @@ listeners:
                         value_fixed: "1"
                         add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
                 - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1482,7 +4681,372 @@ listeners:
                           name: failed
                           tags:
                             - name: of
-                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: closed}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: connect-timeout}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/storage/TLS/443/*.storage.example|%UPSTREAM_METADATA(federator:at)%|TLS|closed
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
                         value_fixed: "1"
               max_connect_attempts: 2
               access_log_options: {flush_access_log_on_connected: true}
@@ -1582,6 +5146,21 @@ listeners:
                         destination: '%DOWNSTREAM_LOCAL_ADDRESS%'
                         federator: egress denied
                         time: '%START_TIME%'
+                - name: signals
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags: [{name: of, value_format: refused/egress|no exception in ||egress}]
+                        value_fixed: "1"
               max_connect_attempts: 6
               check_drain_close: true
         name: denied
@@ -1771,6 +5350,21 @@ listeners:
                         destination: '%DOWNSTREAM_LOCAL_ADDRESS%'
                         federator: egress denied
                         time: '%START_TIME%'
+                - name: signals
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags: [{name: of, value_format: refused/egress|no exception in ||egress}]
+                        value_fixed: "1"
               max_connect_attempts: 6
               check_drain_close: true
         name: denied
@@ -1856,7 +5450,11 @@ listeners:
                         value_fixed: "1"
                         add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
                 - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1871,7 +5469,372 @@ listeners:
                           name: failed
                           tags:
                             - name: of
-                              value_format: external/shop/db/TCP/5432|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%
+                              value_format: external/shop/db/TCP/5432|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: closed}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/db/TCP/5432|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: connect-timeout}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: external/shop/db/TCP/5432|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|closed
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
                         value_fixed: "1"
               max_connect_attempts: 2
               access_log_options: {flush_access_log_on_connected: true}
@@ -1916,6 +5879,65 @@ listeners:
               stat_prefix: inbound_mtls
               cluster: inbound/callers
               idle_timeout: 0s
+              access_log:
+                - name: signals
+                  filter:
+                    metadata_filter:
+                      matcher:
+                        filter: envoy.filters.listener.tls_inspector
+                        path: [{key: failure_reason}]
+                        value: {string_match: {exact: ClientHelloNotDetected}}
+                      match_if_key_not_found: false
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags: [{name: of, value_format: refused/%DOWNSTREAM_LOCAL_ADDRESS%|||plaintext}]
+                        value_fixed: "1"
+                - name: tap
+                  filter:
+                    and_filter:
+                      filters:
+                        - metadata_filter:
+                            matcher:
+                              filter: envoy.filters.listener.tls_inspector
+                              path: [{key: failure_reason}]
+                              value: {string_match: {exact: ClientHelloNotDetected}}
+                            match_if_key_not_found: false
+                        - runtime_filter:
+                            runtime_key: federator.tap.served
+                            percent_sampled: {denominator: MILLION}
+                            use_independent_randomness: true
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.open_telemetry.v3.OpenTelemetryAccessLogConfig
+                    grpc_service: {envoy_grpc: {cluster_name: federator}, timeout: 2s}
+                    disable_builtin_labels: true
+                    body:
+                      string_value: |2-
+
+
+
+
+                        %DOWNSTREAM_LOCAL_ADDRESS%
+
+                        %START_TIME%
+                        %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
+                        %DURATION%
+                        %RESPONSE_CODE%
+                        %GRPC_STATUS_NUMBER%
+                        plaintext[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% plaintext from %DOWNSTREAM_REMOTE_ADDRESS%
+
+                        %REQ(:METHOD):32%
+                        %PATH(NQ:ORIG_OR_PATH):1024%
+                    log_name: tap
               max_connect_attempts: 6
               upstream_connect_mode: ON_DOWNSTREAM_TLS_HANDSHAKE
               max_early_data_bytes: 65536
@@ -1987,6 +6009,65 @@ listeners:
               stat_prefix: inbound_mtls
               cluster: inbound/program
               idle_timeout: 0s
+              access_log:
+                - name: signals
+                  filter:
+                    metadata_filter:
+                      matcher:
+                        filter: envoy.filters.listener.tls_inspector
+                        path: [{key: failure_reason}]
+                        value: {string_match: {exact: ClientHelloNotDetected}}
+                      match_if_key_not_found: false
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags: [{name: of, value_format: refused/%DOWNSTREAM_LOCAL_ADDRESS%|||plaintext}]
+                        value_fixed: "1"
+                - name: tap
+                  filter:
+                    and_filter:
+                      filters:
+                        - metadata_filter:
+                            matcher:
+                              filter: envoy.filters.listener.tls_inspector
+                              path: [{key: failure_reason}]
+                              value: {string_match: {exact: ClientHelloNotDetected}}
+                            match_if_key_not_found: false
+                        - runtime_filter:
+                            runtime_key: federator.tap.served
+                            percent_sampled: {denominator: MILLION}
+                            use_independent_randomness: true
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.open_telemetry.v3.OpenTelemetryAccessLogConfig
+                    grpc_service: {envoy_grpc: {cluster_name: federator}, timeout: 2s}
+                    disable_builtin_labels: true
+                    body:
+                      string_value: |2-
+
+
+
+
+                        %DOWNSTREAM_LOCAL_ADDRESS%
+
+                        %START_TIME%
+                        %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
+                        %DURATION%
+                        %RESPONSE_CODE%
+                        %GRPC_STATUS_NUMBER%
+                        plaintext[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% plaintext from %DOWNSTREAM_REMOTE_ADDRESS%
+
+                        %REQ(:METHOD):32%
+                        %PATH(NQ:ORIG_OR_PATH):1024%
+                    log_name: tap
               max_connect_attempts: 6
               upstream_connect_mode: ON_DOWNSTREAM_TLS_HANDSHAKE
               max_early_data_bytes: 65536
@@ -2039,6 +6120,65 @@ listeners:
               stat_prefix: inbound_mtls
               cluster: inbound/program
               idle_timeout: 0s
+              access_log:
+                - name: signals
+                  filter:
+                    metadata_filter:
+                      matcher:
+                        filter: envoy.filters.listener.tls_inspector
+                        path: [{key: failure_reason}]
+                        value: {string_match: {exact: ClientHelloNotDetected}}
+                      match_if_key_not_found: false
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags: [{name: of, value_format: refused/%DOWNSTREAM_LOCAL_ADDRESS%|||plaintext}]
+                        value_fixed: "1"
+                - name: tap
+                  filter:
+                    and_filter:
+                      filters:
+                        - metadata_filter:
+                            matcher:
+                              filter: envoy.filters.listener.tls_inspector
+                              path: [{key: failure_reason}]
+                              value: {string_match: {exact: ClientHelloNotDetected}}
+                            match_if_key_not_found: false
+                        - runtime_filter:
+                            runtime_key: federator.tap.served
+                            percent_sampled: {denominator: MILLION}
+                            use_independent_randomness: true
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.open_telemetry.v3.OpenTelemetryAccessLogConfig
+                    grpc_service: {envoy_grpc: {cluster_name: federator}, timeout: 2s}
+                    disable_builtin_labels: true
+                    body:
+                      string_value: |2-
+
+
+
+
+                        %DOWNSTREAM_LOCAL_ADDRESS%
+
+                        %START_TIME%
+                        %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
+                        %DURATION%
+                        %RESPONSE_CODE%
+                        %GRPC_STATUS_NUMBER%
+                        plaintext[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% plaintext from %DOWNSTREAM_REMOTE_ADDRESS%
+
+                        %REQ(:METHOD):32%
+                        %PATH(NQ:ORIG_OR_PATH):1024%
+                    log_name: tap
               max_connect_attempts: 6
               upstream_connect_mode: ON_DOWNSTREAM_TLS_HANDSHAKE
               max_early_data_bytes: 65536
@@ -2238,7 +6378,7 @@ listeners:
                         %DURATION%
                         %RESPONSE_CODE%
                         %GRPC_STATUS_NUMBER%
-                        %RESPONSE_CODE_DETAILS%
+                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
 
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
@@ -2256,6 +6396,30 @@ listeners:
                           - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
                     headers_to_add:
                       - header: {key: grpc-status, value: "4"}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {status_code_filter: {comparison: {value: {default_value: 403}}}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: denied}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {status_code_filter: {comparison: {value: {default_value: 429}}}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: rate-limited}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [RLSE]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: limiter-unavailable}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UF, UH]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: program-down}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UC, UR]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: reset}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UPE]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: protocol-error}
                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
         name: port 8080 denied
       - filters:
@@ -2383,6 +6547,21 @@ listeners:
                         destination: '%DOWNSTREAM_LOCAL_ADDRESS%'
                         federator: egress denied
                         time: '%START_TIME%'
+                - name: signals
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags: [{name: of, value_format: refused/egress|no exception in ||egress}]
+                        value_fixed: "1"
               max_connect_attempts: 6
               check_drain_close: true
         name: denied
@@ -2515,7 +6694,11 @@ listeners:
                         value_fixed: "1"
                         add_subtract: {add_log_type: TcpUpstreamConnected, sub_log_type: TcpConnectionEnd}
                 - name: signals
-                  filter: {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 1799}}}}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -2530,7 +6713,372 @@ listeners:
                           name: failed
                           tags:
                             - name: of
-                              value_format: '%CLUSTER_METADATA(federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%'
+                              value_format: '%CLUSTER_METADATA(federator:target)%|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%'
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: closed}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {response_flag_filter: {flags: [URX, UH, UO, NC, NR, DF]}}
+                        - {duration_filter: {comparison: {op: GE, value: {default_value: 1800}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: '%CLUSTER_METADATA(federator:target)%|%UPSTREAM_METADATA(federator:at)%|,%RESPONSE_FLAGS%'
+                            - name: WHY
+                              value_format: '%UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: connect-timeout}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - {duration_filter: {comparison: {op: LE, value: {default_value: 4000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: '%CLUSTER_METADATA(federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|closed'
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
                         value_fixed: "1"
               max_connect_attempts: 6
               access_log_options: {flush_access_log_on_connected: true}

@@ -1,0 +1,149 @@
+package envoystats
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/policy/serverport"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/cause"
+	"github.com/federator/federator/internal/xds/ir"
+)
+
+// verdict is the cause of some traffic, and the rule that has refused it.
+type verdict struct {
+	cause signals.Cause
+	rule  string
+}
+
+// denial is the result of [cause.Denial].
+type denial struct {
+	rule   string
+	always bool
+}
+
+// verdictOf completes the cause of a series with what the policies say.
+func (m *reading) verdictOf(s *series, e *cause.Ending, c signals.Cause) verdict {
+	if guard := e.Guard(c); guard != "" {
+		return verdict{c, cause.Printable(s.item(guard))}
+	}
+	if c != signals.Denied && c != signals.RateLimited && !e.MayBeDenial(c) {
+		return verdict{cause: c}
+	}
+	d, exists := m.destinations.accept(s.destination(), m.now)
+	if !exists || d.kind == signals.External {
+		return verdict{cause: c}
+	}
+	call := cause.Call{
+		Caller:    m.Caller,
+		Local:     d.kind == signals.Local,
+		Service:   d.service,
+		Version:   d.version,
+		Cluster:   d.cluster,
+		Port:      ir.PortOfCluster(s.target),
+		Encrypted: s.encryption() == signals.Encrypted,
+	}
+	if c == signals.RateLimited {
+		return verdict{c, cause.Limits(m.destinations.view, call)}
+	}
+	found, known := m.denials[call]
+	if !known && len(m.denials) < maxLookups {
+		found.rule, found.always = cause.Denial(m.destinations.view, call)
+		m.denials[call] = found
+	}
+	if c == signals.Denied || found.always {
+		return verdict{signals.Denied, found.rule}
+	}
+	return verdict{cause: c}
+}
+
+// maxLookups limits the work that one message causes. A true one has far fewer series with a denial.
+const maxLookups = 200
+
+// readEgress adds the connections to the outside that the caller's own Envoy has denied.
+func (m *reading) readEgress(s *series, n uint64) bool {
+	_, namespace := ir.WorkloadName(m.Caller)
+	name := catalog.ServiceName{Namespace: namespace, Name: signals.Outside}
+	d := destination{kind: signals.External, service: name, version: name, region: external.Region, cluster: external.Region}
+	countFailed(&m.Rows[m.rowOf(d, signals.TCP, "", verdict{signals.EgressDenied, cause.Printable(s.endpoint)})], n)
+	return true
+}
+
+// readPlaintext adds the plaintext connections that a server has refused. It is believed only about its own namespace.
+func (m *reading) readPlaintext(s *series, n uint64) bool {
+	at, err := netip.ParseAddrPort(strings.TrimPrefix(s.target, ir.RefusedPrefix))
+	if err != nil {
+		return false
+	}
+	d, found := m.strictServiceAt(netip.AddrPortFrom(at.Addr().Unmap(), at.Port()))
+	if found {
+		rule := "mtlspolicy/" + d.service.String()
+		countFailed(&m.Rows[m.rowOf(d, signals.TCP, "", verdict{signals.PlaintextRefused, rule})], n)
+	}
+	return found
+}
+
+// strictServiceAt returns the service that makes a port of the sender strict.
+func (m *reading) strictServiceAt(at netip.AddrPort) (destination, bool) {
+	view := m.destinations.view
+	_, namespace := ir.WorkloadName(m.Caller)
+	if m.strict == nil {
+		m.strict = strictServers(view, m.Caller)
+	}
+	for _, address := range []netip.AddrPort{at, anyAddress(at.Port())} {
+		if d, found := m.strict[address]; found {
+			return d, true
+		}
+	}
+	if view.Local == nil {
+		return destination{}, false
+	}
+	directory := view.Local.Directory
+	name := directory.Destination(at, namespace).Pod
+	pod := directory.Pod(namespace, name.Name)
+	if pod == nil || name.Namespace != namespace {
+		return destination{}, false
+	}
+	for _, use := range pod.Port(at.Port()).Uses {
+		if directory.Conditions().MTLS[use.Service.String()].Covers(use.Port) {
+			return destination{kind: signals.Local, service: use.Service, version: use.Service}, true
+		}
+	}
+	return destination{}, false
+}
+
+func anyAddress(port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.IPv4Unspecified(), port) }
+
+// strictServers returns the strict endpoints of the federated services in the namespace of an identity. A server behind NAT does not
+// know its registered address, so those that have the identity are also listed under [anyAddress].
+func strictServers(v *ir.View, id string) map[netip.AddrPort]destination {
+	_, namespace := ir.WorkloadName(id)
+	policies := v.Catalog.Conditions().MTLS
+	found := map[netip.AddrPort]destination{}
+	for _, written := range slices.Sorted(maps.Keys(policies)) {
+		name, err := catalog.ParseServiceName(written)
+		if err != nil || name.Namespace != namespace {
+			continue
+		}
+		for _, link := range serverport.Governed(v.Catalog.Service(name)) {
+			if !link.ParentUsesMTLS(policies) {
+				continue
+			}
+			for pool := range link.Pools() {
+				d := destination{kind: signals.Federated, service: name, version: link.Version.Name}
+				declared := slices.Contains(pool.Set.DeclaredSPIFFEIDs(v.TrustDomain), id)
+				for e := range pool.Endpoints() {
+					found[e.At] = d
+					if declared {
+						found[anyAddress(e.At.Port())] = d
+					}
+				}
+			}
+		}
+	}
+	return found
+}

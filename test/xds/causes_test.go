@@ -1,0 +1,187 @@
+//go:build e2e
+
+package xds
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/tappb"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/signals/tap"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/xdsserver"
+	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+)
+
+func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
+	t.Parallel()
+	s := xdsserver.New(t)
+	program := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch strings.TrimSuffix(r.Host, ".shop") {
+		case "web":
+			w.Header().Set("Grpc-Status", "2")
+		case "invents":
+			w.Header().Set("Grpc-Status", "a|b")
+			w.Header().Set("X-Federator-Cause", "a|b")
+			w.WriteHeader(http.StatusBadGateway)
+		case "reset":
+			panic(http.ErrAbortHandler)
+		case "hangs", "checkout":
+			<-r.Context().Done()
+		}
+	}))
+	defer program.Close()
+	alive := program.Listener.Addr().String()
+	for _, name := range []string{"probe", "web", "invents", "reset", "hangs", "checkout"} {
+		s.Export(xdsserver.Set("shop/"+name, "west", alive))
+	}
+	setTrafficPolicy(t, s, `{"timeouts": {"request": "500ms"}}`)
+	serving := func(svid string) string { return plainServer(t, "tls", grpc.Creds(showing(svid))) }
+	for name, address := range map[string]string{
+		"expired":   serving(s.SVID("shop/expired", time.Now().Add(-23*time.Hour))),
+		"misnamed":  serving(s.SVID("shop/other", time.Now())),
+		"untrusted": serving(xdsserver.NewDomain(t, xdsserver.TrustDomain).SVID("shop/untrusted", time.Now())),
+		"plaintext": alive,
+	} {
+		s.Export(servedBy("shop/"+name, []string{"shop/" + name}, address))
+		s.Object(catalog.KindMTLS, "shop/"+name, catalog.MTLS{})
+	}
+	silent := tcpService(t, "shop/silent", func(conn *net.TCPConn) { _, _ = io.Copy(io.Discard, conn) })
+	silent.Identities = []string{"shop/silent"}
+	s.Object(catalog.KindMTLS, "shop/silent", catalog.MTLS{})
+	strict := freeAddress(t)
+	s.Object(catalog.KindMTLS, "shop/strict", catalog.MTLS{})
+	s.Export(
+		silent, servedBy("shop/strict", []string{"shop/frontend"}, strict.String()), xdsserver.Set("shop/refused", "west", freeAddress(t).String()),
+		tcpService(t, "shop/closing", func(conn *net.TCPConn) { _ = conn.Close() }),
+		tcpService(t, "shop/garbage", func(conn *net.TCPConn) {
+			_, _ = conn.Read(make([]byte, 4096))
+			_, _ = io.WriteString(conn, "220 mail\r\n\r\n")
+			_, _ = io.Copy(io.Discard, conn)
+		}),
+	)
+	closing := freeAddress(t)
+	dead := netip.AddrPortFrom(strict.Addr(), strict.Port()+1) // the same identity and port would be strict too
+	s.Export(xdsserver.Set("shop/dead", "west", dead.String()))
+	s.Object(catalog.KindAccessPolicy, "shop/dead", access.Policy{
+		TargetRefs: []access.TargetRef{{Kind: "Service", Name: "dead"}},
+		Deny:       []access.Rule{{Paths: []string{"/admin"}}},
+	})
+	proxy := envoy(t, s.Bootstrap("shop/frontend"), xdsenvoy.Proxy{
+		Forward: map[netip.AddrPort]string{closing: "closing.shop"},
+		Serve:   map[netip.AddrPort]netip.AddrPort{strict: netip.MustParseAddrPort(alive), dead: freeAddress(t)},
+	}, delta)
+
+	var tapped sync.Map // by service
+	ctx, stop := context.WithCancel(t.Context())
+	var tapping sync.WaitGroup
+	defer tapping.Wait()
+	defer stop()
+	tapping.Go(func() {
+		watch := &tappb.WatchRequest{Service: "shop/*", Duration: durationpb.New(tap.MaxDuration), MaxRate: tap.MaxRate}
+		_ = s.Taps.Watch(ctx, watch, func(response *tappb.WatchResponse) error { // it ends with the context
+			for _, r := range response.GetRequests() {
+				tapped.Store(r.GetService(), r.GetCause()+": "+r.GetTransportFailure())
+			}
+			return nil
+		})
+	})
+	awaitTap := func(service, want string, send func()) {
+		await.Until(t, xdsserver.Patience, "a tapped request to "+service, func() error {
+			send()
+			found, _ := tapped.Load(service)
+			return hasPrefix(found, want)
+		})
+	}
+	awaitTap("shop/probe", ": ", func() { ask(t.Context(), proxy, "probe.shop", "/") })
+
+	cases := []struct{ service, cause, line, tapped string }{
+		{"web", "grpc-error", " plaintext [grpc-error]: 2xx=1 grpc=1 errors=1", ""},
+		{"invents", "server-error", " plaintext [server-error]: 5xx=1 errors=1", ""},
+		{"reset", "reset", "", ""},
+		{"hangs", "no-answer", " plaintext [no-answer]: none=1 errors=1", ""},
+		{"checkout", "timeout", "", ""},
+		{"dead", "program-down", "", ""},
+		{"garbage", "protocol-error", "", ""},
+		{"refused", "connection-refused", " [connection-refused]: 5xx=1 errors=1", "delayed connect error: Connection refused"},
+		{"silent", "connect-timeout", " [connect-timeout]: none=1 errors=1", ""},
+		{"expired", "tls-expired", " [tls-expired]: 5xx=1 errors=1", "TLS handshake: CERTIFICATE VERIFY FAILED"},
+		{"misnamed", "tls-wrong-name", " [tls-wrong-name]: 5xx=1 errors=1", "TLS handshake: CERTIFICATE VERIFY FAILED"},
+		{"untrusted", "tls-untrusted", " [tls-untrusted]: 5xx=1 errors=1", "TLS handshake: CERTIFICATE VERIFY FAILED"},
+		{"plaintext", "tls-failed", " [tls-failed]: 5xx=1 errors=1", "TLS handshake: WRONG VERSION NUMBER"},
+	}
+	var asking sync.WaitGroup
+	for _, c := range cases {
+		asking.Go(func() {
+			deadline, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+			defer cancel()
+			ask(deadline, proxy, c.service+".shop", "/")
+		})
+	}
+	asking.Wait()
+	conn, err := net.Dial("tcp", closing.String())
+	ok(t, err)
+	awaitClose(t, conn)
+	_ = conn.Close()
+	ask(t.Context(), strict, "strict.shop", "/")
+	if conn, err := tls.Dial("tcp", strict.String(), &tls.Config{InsecureSkipVerify: true}); err == nil { // as "federator check" does
+		_ = conn.Close()
+	}
+
+	const from = "shop/frontend in west: federated shop/"
+	for _, c := range cases {
+		if c.line == "" {
+			c.line = " plaintext [" + c.cause + "]: 5xx=1 errors=1"
+		}
+		cluster := " in west-1"
+		if c.service == "garbage" || c.service == "silent" {
+			cluster = " in east-1"
+		}
+		s.Received.Await(t, "shop/"+c.service, from+c.service+cluster+c.line)
+		awaitTap("shop/"+c.service, c.cause+": "+c.tapped, func() {})
+	}
+	s.Received.Await(t, "shop/strict", from+"strict [plaintext-refused mtlspolicy/shop/strict]: connections=1")
+	awaitTap("shop/strict", "plaintext-refused: plaintext", func() {})
+	await.Until(t, xdsserver.Patience, "the closed connection", func() error {
+		lines := s.Received.Lines("shop/closing")
+		return hasPrefix(strings.Join(lines, "\n"), from+"closing in east-1 plaintext [closed]: connections=1 failures=1")
+	})
+}
+
+func TestTheCallsOfADeniedCallerToAProxylessServerAreRefusals(t *testing.T) {
+	eachDataPlane(t, func(t *testing.T, s *xdsserver.Server, connect connect) {
+		secured(t, s)
+		s.Object(catalog.KindMTLS, "shop/checkout", catalog.MTLS{Callers: []string{"shop/other"}})
+		c := connect(s.Bootstrap("shop/frontend"), "checkout.shop")
+		await.Until(t, xdsserver.Patience, "the refusals", func() error {
+			c.fails(t, "PermissionDenied")
+			const want = "[denied mtlspolicy/shop/checkout does not list the caller]: 4xx="
+			if found := strings.Join(s.Received.Lines("shop/checkout"), "\n"); !strings.Contains(found, want) {
+				return fmt.Errorf("expected %q, found %q", want, found)
+			}
+			return nil
+		})
+	})
+}
+
+func hasPrefix(found any, prefix string) error {
+	if text, _ := found.(string); !strings.HasPrefix(text, prefix) {
+		return fmt.Errorf("expected %q, found %q", prefix, text)
+	}
+	return nil
+}
