@@ -109,7 +109,8 @@ func CheckTraffic(reported map[Destination]Traffic) (out []feature.Problem) {
 			period, fails := m.failingPeriod(t)
 			if fails && !slices.ContainsFunc(found, func(p feature.Problem) bool { return p.Code == m.code }) {
 				p := m.problem(to, period, t.recent().where(m.includes))
-				if votes := t.recent().Votes; m.failsTotally(t.recent()) {
+				if m.failsTotally(t.recent()) {
+					votes := t.recent().Votes
 					p.Severity = feature.Error
 					p.Found += fmt.Sprintf("; nearly all calls fail for %d of its %d callers", votes.Failing, votes.Callers)
 				}
