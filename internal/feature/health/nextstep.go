@@ -12,8 +12,8 @@ var nextSteps = map[signals.Cause]string{
 	signals.ServerError: "read the server's log; see which requests fail: federator tap NAMESPACE/NAME --failed",
 	signals.GRPCError:   "read the server's log; see which callers and versions fail: federator top NAMESPACE/NAME --by caller,version,region",
 	signals.ProgramDown: "check that the program runs, and listens on the port and address of its endpoint: federator endpoints NAMESPACE/NAME",
-	signals.ConnectionRefused: "start the program, or correct the port if it listens on another one; compare with: " +
-		"federator endpoints NAMESPACE/NAME",
+	signals.ConnectionRefused: "start the program, correct the port if it listens on another one, or open a firewall that rejects it; " +
+		"compare with: federator endpoints NAMESPACE/NAME",
 	signals.ConnectTimeout: "look for a firewall or a NetworkPolicy that drops the packets, or a host that is down, at these addresses: " +
 		"federator endpoints NAMESPACE/NAME",
 	signals.ConnectFailed: "check the routes and firewalls between the caller and these addresses: federator endpoints NAMESPACE/NAME",
