@@ -40,9 +40,10 @@ func (b *Config) withSignals(bootstrap Document) Document {
 		},
 		// Each message goes to the next replica. It is repeated only if no replica can have counted it.
 		"retry_policy": Document{
-			"retry_on":       "connect-failure,refused-stream,reset-before-request",
-			"num_retries":    4,
-			"retry_back_off": Document{"base_interval": "0.025s"},
+			"retry_on":    "connect-failure,refused-stream,reset-before-request",
+			"num_retries": 4,
+			// Envoy also takes the longest pause as the timeout of each try. The default would drop a message after 250 ms.
+			"retry_back_off": Document{"base_interval": "0.025s", "max_interval": seconds(2 * ir.SignalsInterval)},
 		},
 	}
 	// Envoy does not repeat a message of more than 64 KiB, which is 25 histograms. But the bytes of a cluster must be
@@ -110,13 +111,11 @@ func dropAllExcept(patterns []string) Document {
 	name := Document{"name": "name", "typed_config": Document{
 		"@type": "type.googleapis.com/envoy.extensions.matching.common_inputs.stats.v3.StatFullNameMatchInput",
 	}}
-	var kept []Document
-	for _, pattern := range patterns {
-		regex := Document{"safe_regex": Document{"google_re2": Document{}, "regex": pattern}}
-		kept = append(kept, Document{"single_predicate": Document{"input": name, "value_match": regex}})
-	}
+	// Envoy tests every statistic at every flush, also while it is idle. One expression costs less than several.
+	regex := Document{"safe_regex": Document{"google_re2": Document{}, "regex": strings.Join(patterns, "|")}}
+	kept := Document{"single_predicate": Document{"input": name, "value_match": regex}}
 	return Document{"matcher_list": Document{"matchers": []Document{{
-		"predicate": Document{"not_matcher": Document{"or_matcher": Document{"predicate": kept}}},
+		"predicate": Document{"not_matcher": kept},
 		"on_match":  Document{"action": Document{"name": "drop", "typed_config": Document{"@type": sinkType + ".DropAction"}}},
 	}}}}
 }
