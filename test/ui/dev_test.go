@@ -74,7 +74,9 @@ func (b *tab) checkViews() {
 		b.visit(path, texts...)
 		b.fits()
 	}
+	b.visit("/ingress", "shop/edge", "Healthy")
 	b.visit("/graph")
+	b.has(`.edge.encrypted[data-to="shop/accounts"]`)
 	b.has(`.edge.remote[data-from="shop/checkout"][data-to="pay/payments"]`)
 	b.has(`.edge.unobserved[data-to="pay/payments"]`) // proxyless gRPC does not say whether it encrypts
 	b.fill("centre", "pay/payments")

@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/ingress"
@@ -17,11 +21,14 @@ import (
 	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
-const (
-	// gatewayIP is in the client network of zone a of us-west.
-	gatewayIP, gatewayPort = "127.10.1.100", "8680"
-	gatewayProcess         = "envoy"
-)
+const gatewayPort = "8680"
+
+var gatewayIdentity = "shop/" + ingress.Account("edge")
+
+// gatewayIP is in the client network of zone a.
+func (s site) gatewayIP() string { return fmt.Sprintf("127.10.%d.100", s.k) }
+
+func (s site) gatewayProcess() string { return "the Envoy of " + s.region }
 
 const gatewayObjects = `apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
@@ -38,11 +45,14 @@ spec:
   parentRefs:
     - {kind: Gateway, name: edge}
   rules:
-    - backendRefs:
-        - {name: checkout, port: %s}
+    - name: account
+      matches: [{path: {value: /account}}]
+      backendRefs: [{name: accounts}]
+    - name: shop
+      backendRefs: [{name: checkout, port: %s}]
 `
 
-// StartGateway runs an ingress gateway in us-west if Envoy is installed. The demo works without one, so a failure
+// StartGateway runs an ingress gateway in every region if Envoy is installed. The demo works without one, so a failure
 // only changes the guide.
 func (l *Lab) StartGateway(ctx context.Context) {
 	envoy, err := exec.LookPath(cmp.Or(os.Getenv("FEDERATOR_ENVOY"), "envoy"))
@@ -50,9 +60,11 @@ func (l *Lab) StartGateway(ctx context.Context) {
 		l.gatewayGuide = "\nTo try an ingress gateway and see percentiles of latency, install Envoy 1.40 or later, and start the demo again.\n"
 		return
 	}
-	l.progress("an ingress gateway starts in us-west")
+	l.progress("an ingress gateway starts in every region")
 	if err := l.startGateway(ctx, envoy); err != nil {
-		l.expect(gatewayProcess, false)
+		for _, s := range sites() {
+			l.expect(s.gatewayProcess(), false)
+		}
 		l.gatewayGuide = fmt.Sprintf("\nThe ingress gateway did not start; it requires Envoy 1.40 or later: %v\n", err)
 		return
 	}
@@ -66,49 +78,76 @@ Send a request through the ingress gateway of us-west. Then fail that region's e
   curl -X POST %s
   federator get gateway shop/edge        # it is in %s
   federator top --gateway shop/edge --socket %s
-`, gatewayIP, gatewayPort, strings.Join(fail, " "), l.gatewayFile("gateway.yaml"), l.in("us-west")[0].Socket)
+`, sites()[0].gatewayIP(), gatewayPort, strings.Join(fail, " "), l.gatewayFile("gateway.yaml"), l.in("us-west")[0].Socket)
 }
 
-// callGateway sends requests through the gateway, if it runs, until ctx ends. They give "federator top" and the web
-// page percentiles to show.
-func (l *Lab) callGateway(ctx context.Context) {
+// visitGateways sends requests through the Envoys that run, until ctx ends. They give "federator top" and the web page
+// percentiles and encrypted calls to show.
+func (l *Lab) visitGateways(ctx context.Context) {
+	var visiting sync.WaitGroup
+	defer visiting.Wait()
+	for _, s := range sites() {
+		if !l.running(s.gatewayProcess()) {
+			continue
+		}
+		visiting.Go(func() { l.keepCertified(ctx, s.region, gatewayIdentity, l.gatewayFile(s.region)) })
+		visiting.Go(func() { l.keepCertified(ctx, s.region, accountsService, l.accountsSVID(s)) })
+		visiting.Go(func() { visit(ctx, s, orderPath, 2*callPause) })
+		visiting.Go(func() { visit(ctx, s, "/account", 5*callPause) })
+	}
+}
+
+func visit(ctx context.Context, s site, path string, pause time.Duration) {
 	client := &http.Client{Timeout: extraWait, Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
-	for l.running(gatewayProcess) && wait.For(ctx, callPause) {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+gatewayIP+":"+gatewayPort+orderPath, nil)
+	for wait.For(ctx, pause) {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.gatewayIP()+":"+gatewayPort+path, nil)
 		if err != nil {
 			return
 		}
 		if response, err := client.Do(request); err == nil { // Envoy counts the failures
+			_, _ = io.Copy(io.Discard, response.Body)
 			_ = response.Body.Close()
 		}
 	}
 }
 
-func (l *Lab) gatewayFile(name string) string { return filepath.Join(l.dir, "gateway", name) }
+func (l *Lab) gatewayFile(names ...string) string {
+	return filepath.Join(l.dir, "gateway", filepath.Join(names...))
+}
 
+// startGateway also starts [accountsService], which runs until ctx ends.
 func (l *Lab) startGateway(ctx context.Context, envoy string) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	dir, socket := l.gatewayFile(""), l.in("us-west")[0].Socket
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := l.startAccounts(ctx); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
 	_, port, _ := strings.Cut(l.at("us-west", "shop/checkout")[0].Address, ":")
+	if err := os.MkdirAll(l.gatewayFile(), 0o700); err != nil {
+		return err
+	}
 	if err := os.WriteFile(l.gatewayFile("gateway.yaml"), fmt.Appendf(nil, gatewayObjects, gatewayPort, port), 0o600); err != nil {
 		return err
 	}
-	issue := []string{"svid", "issue", "shop/" + ingress.Account("edge"), "--out", dir, "--socket", socket}
-	for _, args := range [][]string{{"apply", "-f", l.gatewayFile("gateway.yaml"), "--socket", socket}, issue} {
-		if _, err := l.Federator(ctx, args...); err != nil {
-			return err
-		}
-	}
-	if err := l.launch("the gateway's certificate", l.gatewayFile("svid.log"), true, append(issue, "--renew")...); err != nil {
+	if _, err := l.Federator(ctx, "apply", "-f", l.gatewayFile("gateway.yaml"), "--socket", l.in("us-west")[0].Socket); err != nil {
 		return err
 	}
-	args := []string{"ingress", "bootstrap", "shop/edge", "--ip", gatewayIP, "--svid", dir, "--socket", socket}
-	config := l.gatewayFile("envoy.yaml")
+	var starting errgroup.Group
+	for _, s := range sites() {
+		starting.Go(func() error { return l.startEnvoy(ctx, s, envoy) })
+	}
+	return starting.Wait()
+}
+
+func (l *Lab) startEnvoy(ctx context.Context, s site, envoy string) error {
+	dir := l.gatewayFile(s.region)
+	socket := l.in(s.region)[0].Socket
+	if _, err := l.Federator(ctx, "svid", "issue", gatewayIdentity, "--out", dir, "--socket", socket); err != nil {
+		return err
+	}
+	args := []string{"ingress", "bootstrap", "shop/edge", "--ip", s.gatewayIP(), "--svid", dir, "--socket", socket}
+	config := l.gatewayFile(s.region, "envoy.yaml")
 	text, err := l.run(ctx, "federator "+strings.Join(args, " ")+" > "+config, args...)
 	if err == nil {
 		err = os.WriteFile(config, text, 0o600)
@@ -116,28 +155,28 @@ func (l *Lab) startGateway(ctx context.Context, envoy string) error {
 	if err != nil {
 		return err
 	}
-	return l.runEnvoy(ctx, exec.Command(envoy, append([]string{"-c", config, "--concurrency", "1"}, envoyprocess.IngressFlags()...)...))
+	return l.runEnvoy(ctx, s, exec.Command(envoy, append([]string{"-c", config, "--concurrency", "1"}, envoyprocess.IngressFlags()...)...))
 }
 
 // runEnvoy returns when Envoy is ready.
-func (l *Lab) runEnvoy(ctx context.Context, cmd *exec.Cmd) error {
+func (l *Lab) runEnvoy(ctx context.Context, s site, cmd *exec.Cmd) error {
 	if err := l.command("%s &", strings.Join(cmd.Args, " ")); err != nil {
 		return err
 	}
-	log := l.gatewayFile("envoy.log")
-	p, err := l.begin(gatewayProcess, log, cmd)
+	log := l.gatewayFile(s.region, "envoy.log")
+	p, err := l.begin(s.gatewayProcess(), log, cmd)
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
-	l.processes[gatewayProcess] = p
+	l.processes[s.gatewayProcess()] = p
 	l.mu.Unlock()
 	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	return l.await(ctx, "Envoy to be ready", func() error {
 		if !p.Running() {
 			return fmt.Errorf("%w: %s", errEnded, child.Tail(log, 3))
 		}
-		answer, err := client.Get(fmt.Sprintf("http://%s:%d%s", gatewayIP, ingress.StatusPort, ingress.ReadyPath))
+		answer, err := client.Get(fmt.Sprintf("http://%s:%d%s", s.gatewayIP(), ingress.StatusPort, ingress.ReadyPath))
 		if err != nil {
 			return err
 		}

@@ -84,12 +84,15 @@ func (l *Lab) asWorkload(ctx context.Context, region, identity string, work func
 	defer renewing.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	renewing.Go(func() {
-		for wait.For(ctx, time.Hour) {
-			l.inRegion(ctx, region, "svid", "issue", identity, "--out", svid)
-		}
-	})
+	renewing.Go(func() { l.keepCertified(ctx, region, identity, svid) })
 	return work(bootstrap)
+}
+
+// keepCertified renews the certificate in a directory until ctx ends.
+func (l *Lab) keepCertified(ctx context.Context, region, identity, dir string) {
+	for wait.For(ctx, time.Hour) {
+		l.inRegion(ctx, region, "svid", "issue", identity, "--out", dir)
+	}
 }
 
 // inRegion runs a command at any replica of a region. It tries until the command succeeds or ctx ends.

@@ -276,7 +276,7 @@ func (l *Lab) RunClients(ctx context.Context) {
 	asking.Go(func() { l.keepCalling(ctx) })
 	asking.Go(func() { l.showCalls(ctx) })
 	asking.Go(func() { l.callDependencies(ctx) })
-	asking.Go(func() { l.callGateway(ctx) })
+	asking.Go(func() { l.visitGateways(ctx) })
 	reported := map[*process]bool{}
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()

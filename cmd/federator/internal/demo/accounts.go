@@ -1,0 +1,85 @@
+package demo
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/federator/federator/peering/svid"
+)
+
+// accountsService requires mTLS from the start. Only an Envoy reports encryption, so it runs only with the gateway.
+const accountsService = "shop/accounts"
+
+const accountsObject = `apiVersion: federator.dev/v1alpha1
+kind: StaticService
+metadata: {name: accounts, namespace: shop}
+spec:
+  identities: [shop/accounts]
+  ports: [{name: http, port: %s}]
+  endpoints: [{address: %s, zone: a}]
+`
+
+func (l *Lab) accountsSVID(s site) string { return filepath.Join(l.dir, s.region, "svid-accounts") }
+
+// startAccounts publishes [accountsService] in every region, and serves it until ctx ends.
+func (l *Lab) startAccounts(ctx context.Context) error {
+	for _, s := range sites() {
+		ip := fmt.Sprintf("127.10.%d.81", s.k)
+		_, port, _ := strings.Cut(l.at(s.region, "")[0].Address, ":")
+		socket := l.in(s.region)[0].Socket
+		path := filepath.Join(l.dir, s.region, "accounts.yaml")
+		if err := os.WriteFile(path, fmt.Appendf(nil, accountsObject, port, ip), 0o600); err != nil {
+			return err
+		}
+		for _, args := range [][]string{{"svid", "issue", accountsService, "--out", l.accountsSVID(s)}, {"apply", "-f", path}} {
+			if _, err := l.Federator(ctx, append(args, "--socket", socket)...); err != nil {
+				return err
+			}
+		}
+		if err := l.serveAccounts(ctx, s, net.JoinHostPort(ip, port)); err != nil {
+			return err
+		}
+	}
+	_, err := l.Federator(ctx, "mtls", "require", accountsService, "--socket", l.in("us-west")[0].Socket)
+	return err
+}
+
+func (l *Lab) serveAccounts(ctx context.Context, s site, address string) error {
+	current := func(*tls.ClientHelloInfo) (*tls.Config, error) { return mutualTLS(l.accountsSVID(s)) }
+	listener, err := tls.Listen("tcp", address, &tls.Config{GetConfigForClient: current})
+	if err != nil {
+		return err
+	}
+	answer := func(w http.ResponseWriter, r *http.Request) {
+		serveOrder(w, r)
+		fmt.Fprintf(w, "%s@%s/a, called with mTLS by %v\n", accountsService, s.region, r.TLS.PeerCertificates[0].URIs)
+	}
+	server := &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: extraWait, ErrorLog: log.New(io.Discard, "", 0)}
+	context.AfterFunc(ctx, func() { _ = server.Close() })
+	go func() { _ = server.Serve(listener) }() // it ends by Close
+	return nil
+}
+
+// mutualTLS returns the configuration of a server with the certificate files of a directory.
+func mutualTLS(dir string) (*tls.Config, error) {
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
+	if err != nil {
+		return nil, err
+	}
+	bundle, err := os.ReadFile(filepath.Join(dir, svid.BundleFile))
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(bundle)
+	return &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert}, nil
+}
