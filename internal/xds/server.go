@@ -125,9 +125,10 @@ func New(c Config) *Server {
 	s.gateways = &pinnedGateways{Directory: c.Ingress, pinned: map[traffic.Name]*ingress.Gateway{}}
 	s.machines = machinecatalog.New(c.Catalog)
 	s.Plaintext = sidecarxds.NewPlaintextLog(c.Local, s.machines)
-	s.Taps = tap.NewHub(tap.Config{View: v, Region: c.Self.Region, Changed: s.tapsChanged, Envoys: s.countTappable})
+	reporters := &ingress.Reporters{Directory: c.Ingress}
+	s.Taps = tap.NewHub(tap.Config{View: v, Gateways: reporters, Region: c.Self.Region, Changed: s.tapsChanged, Envoys: s.countTappable})
 	s.loads = lrs.New(v, c.Zone, s.report)
-	s.signals = envoystats.NewReader(v)
+	s.signals = envoystats.NewReader(v, reporters)
 	refusals := cause.NewLog(c.Log)
 	s.Signals = func(r signals.Report) {
 		refusals.Note(r, time.Now())

@@ -88,7 +88,8 @@ func (s *Server) receiveSignals(ctx context.Context, encoded []byte) error {
 	if err != nil {
 		report = signals.Report{Caller: id.String(), Ignored: 1}
 	}
-	if s.Signals != nil && (len(report.Rows)+len(report.Routes)+len(report.Saturation)+report.Ignored > 0 || report.Dropped+report.DroppedRoutes > 0) {
+	entries := len(report.Rows) + len(report.Routes) + len(report.Saturation) + report.Ignored
+	if s.Signals != nil && (entries > 0 || report.Dropped+report.DroppedRoutes > 0) {
 		s.Signals(report)
 	}
 	return err

@@ -3,12 +3,21 @@
 package ingress
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"regexp"
+	"sync"
 	"testing"
+	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 const ownAnswerPolicies = `---
@@ -40,6 +49,18 @@ func TestAGatewayLogsAndCountsItsOwnAnswers(t *testing.T) {
 	tcp.expect(t, "b", "http://any/")
 	tcp.transport.CloseIdleConnections()
 
+	const from, own = "shop/edge-gateway in west: ", "shop/edge-gateway in west: gateway shop/edge"
+	const denied = "federated shop/web [edge-denied clientAddresses of edgepolicy/shop/office]: 4xx=1"
+	r.Received.Await(t, "shop/edge", own+": 3xx=1", own+" [missing-backend]: 5xx=1 errors=1", own+" [no-route]: 4xx=1")
+	r.Received.Await(t, "shop/edge"+xdsserver.ByRoute,
+		"rule 1 of httproute/shop/web from "+own+" [missing-backend]: 5xx=1 errors=1",
+		"rule 2 of httproute/shop/web from "+own+": 3xx=1",
+		"no rule from "+own+" [no-route]: 4xx=1")
+	r.Received.Await(t, "shop/web"+xdsserver.ByRoute,
+		"rule 1 of httproute/shop/office from "+from+denied,
+		"rule 3 of httproute/shop/web from "+from+"federated shop/web in west-1 plaintext: 2xx=1")
+	equal(t, "ignored entries", r.Received.Ignored(), 0)
+
 	for _, line := range []string{
 		`"backend":"web.shop:80.*"gateway":"shop/edge".*"route":"rule 3 of httproute/shop/web","side":"gateway".*"status":200`,
 		`"path":"/broken".*"route":"rule 1 of httproute/shop/web".*"status":500`,
@@ -53,4 +74,59 @@ func TestAGatewayLogsAndCountsItsOwnAnswers(t *testing.T) {
 			return regexp.MustCompile(line).Match(text)
 		})
 	}
+	checkTapOfGateway(t, r, c)
+}
+
+func checkTapOfGateway(t *testing.T, r *ingresstest.Replica, c client) {
+	ctx, stop := context.WithCancel(t.Context())
+	var tapping sync.WaitGroup
+	defer tapping.Wait()
+	defer stop()
+	var seen sync.Map
+	tapping.Go(func() {
+		request := &tappb.WatchRequest{Service: "shop/edge", OnlyFailed: true, MaxRate: 1000, Duration: durationpb.New(time.Minute)}
+		_ = r.Taps.Watch(ctx, request, func(response *tappb.WatchResponse) error { // it ends with the context
+			for _, one := range response.GetRequests() {
+				seen.Store(one.GetPath(), one.GetCause())
+			}
+			return nil
+		})
+	})
+	await.True(t, patience, "the tap to show the gateway's answers", func() bool {
+		c.expect(t, "404", "http://unknown/wp-admin")
+		c.expect(t, "500", "http://web/broken")
+		unknown, _ := seen.Load("/wp-admin")
+		broken, _ := seen.Load("/broken")
+		return unknown == "no-route" && broken == "missing-backend"
+	})
+}
+
+func TestAGatewayWithMoreBusyRulesThanSeriesCountsEveryRequestOfItsService(t *testing.T) {
+	suite.Full.Require(t)
+	t.Parallel()
+	const routes, rulesEach = 160, 15
+	r := ingresstest.NewReplica(t)
+	r.Export(ingresstest.HTTPSet("shop/web", "west", newBackend(t, "b", nil).address))
+	objects := gateway(httpListener)
+	var urls []string
+	for i := range routes {
+		var rules []string
+		for j := range rulesEach {
+			rules = append(rules, at(fmt.Sprint("/p", j))+to("web"))
+			urls = append(urls, fmt.Sprintf("http://h%d/p%d", i, j))
+		}
+		objects += route(fmt.Sprint("r", i), fmt.Sprint("h", i), rules...)
+	}
+	r.Apply(objects)
+	c := newClient(t, r.StartEnvoy("shop/edge").At(8080), nil)
+	for _, url := range urls {
+		c.expect(t, "b", url)
+	}
+	r.Received.Await(t, "shop/web", fmt.Sprint("shop/edge-gateway in west: federated shop/web in west-1 plaintext: 2xx=", len(urls)))
+	await.Until(t, patience, "each request to be in the figures of a rule, or among their losses", func() error {
+		ofServices, ofRoutes := r.Received.Dropped()
+		rules := len(r.Received.Lines("shop/web" + xdsserver.ByRoute))
+		return expected(fmt.Sprint(0, 1000, len(urls)-1000), fmt.Sprint(ofServices, rules, ofRoutes))
+	})
+	equal(t, "ignored entries", r.Received.Ignored(), 0)
 }

@@ -167,7 +167,7 @@ func (b *build) httpManager(port *ingress.Port) *hcmv3.HttpConnectionManager {
 	}
 	edgefilters.Manager(b.gateway, port, m)
 	b.observer.LogGatewayRequests(m, b.gateway.Name, b.gateway.AccessLog)
-	b.observer.CountRequests(m, envoy.ClusterAsTarget)
+	b.observer.CountGatewayRequests(m)
 
 	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions, setEarly(tableHeader, portName(port))...)
 	return m

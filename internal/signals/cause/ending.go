@@ -33,6 +33,8 @@ type Ending struct {
 	// EdgeLimits is true if the route has rate limits of an EdgePolicy.
 	EdgeLimits bool
 	External   bool
+	// OwnAnswer is true if an ingress gateway has found no backend to send the request to.
+	OwnAnswer bool
 }
 
 // Patience returns after how long a caller that leaves without an answer has been failed by the server. The deadlines of programs
@@ -72,10 +74,15 @@ func (e *Ending) Cause() signals.Cause {
 	switch {
 	case e.Class == "1":
 		return ""
+	case e.Class == "" && e.OwnAnswer:
+		return signals.CallerLeft
 	case e.Class == "":
 		return e.withoutResponse()
 	case e.Class < "4" && code == codes.OK:
 		return e.afterSuccess()
+	}
+	if e.OwnAnswer && !e.hasFlag("NC") { // whatever else Envoy answers there, such as 501, is the fault of the request
+		return cmp.Or(e.ofFilter(), signals.NoRoute)
 	}
 	if own := cmp.Or(e.ofServersEnvoy(), e.ofFilter(), e.ofRouter()); own != "" {
 		return own

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/signals/cause"
 	"github.com/federator/federator/internal/xds/ir"
@@ -22,11 +23,14 @@ const (
 )
 
 // Reader reads the messages of all Envoys of one replica.
-type Reader struct{ destinations destinations }
+type Reader struct {
+	destinations destinations
+	gateways     *ingress.Reporters
+}
 
-// NewReader returns a reader that accepts the destinations of a view.
-func NewReader(v *ir.View) *Reader {
-	return &Reader{destinations{view: v, found: map[destination]foundDestination{}}}
+// NewReader returns a reader that accepts the destinations of a view, and the answers and rules of gateways.
+func NewReader(v *ir.View, gateways *ingress.Reporters) *Reader {
+	return &Reader{destinations{view: v, found: map[destination]foundDestination{}}, gateways}
 }
 
 // reading is the state while one message is read.
@@ -34,6 +38,11 @@ type reading struct {
 	signals.Report
 	destinations *destinations
 	now          time.Time
+	gateways     *ingress.Reporters
+	// gateway is nil unless the sender is an Envoy of one.
+	gateway *ingress.Gateway
+	// route is set while a series is read for the figures of a rule.
+	route string
 	// rows has the index of each row of the report.
 	rows map[signals.Key]int
 	// clusters has the TCP traffic by the result of [statisticsName].
@@ -51,6 +60,8 @@ func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time
 		Report:       signals.Report{Caller: caller, ClientRegion: clientRegion},
 		destinations: &r.destinations,
 		now:          now,
+		gateways:     r.gateways,
+		gateway:      r.gateways.GatewayOf(caller),
 		rows:         map[signals.Key]int{},
 		clusters:     map[string]*clusterTraffic{},
 		pools:        map[string]pool{},
@@ -70,6 +81,7 @@ func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time
 	}
 	m.addSaturation()
 	m.Rows = slices.DeleteFunc(m.Rows, func(row signals.Row) bool { return row.IsZero() })
+	m.separateRoutes()
 	return m.Report, nil
 }
 
@@ -85,16 +97,24 @@ func (m *reading) read(one *metric) bool {
 		return m.readBytes(name, one)
 	case strings.HasPrefix(name, "server.stats_overflow."): // requests and connections for which Envoy had no series left
 		n, ok := one.number(sumField, maxCount)
-		m.Dropped += n
+		if m.gateway != nil && strings.HasSuffix(name, ".histogram") {
+			m.DroppedRoutes += n
+		} else {
+			m.Dropped += n
+		}
 		return ok
 	}
 	s, ok := parseSeries(name)
 	switch {
 	case !ok:
 		return false
+	case s.isOfGatewayRule():
+		m.readGatewayRule(s, one)
+		return true
 	case s.isCountedAgain():
 		return true
 	case s.hasRequests():
+		m.readServiceRule(s, one)
 		return m.readRequests(&s, one)
 	}
 	return m.readConnections(&s, one)
@@ -109,6 +129,9 @@ func (m *reading) row(s *series, protocol signals.Protocol, v verdict) (int, boo
 		}
 	}
 	d, ok := m.destinations.accept(d, m.now)
+	if m.gateway != nil && ir.IsOwnAnswer(s.target) {
+		d, ok = ownAnswers(m.gateway), true
+	}
 	if !ok {
 		return 0, false
 	}
@@ -128,6 +151,7 @@ func (m *reading) rowOf(d destination, protocol signals.Protocol, encryption sig
 		Encryption:   encryption,
 		Cause:        v.cause,
 		Rule:         v.rule,
+		Route:        m.route,
 	}
 	i, exists := m.rows[key]
 	if !exists {

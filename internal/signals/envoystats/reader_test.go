@@ -36,7 +36,7 @@ func newReader(t testing.TB) (*envoystats.Reader, func()) {
 	s.Export(xdsserver.Set("shop/web", "west", "10.0.0.1:80"), east)
 	view := ir.NewView(s.Catalog, xdsserver.TrustDomain)
 	view.Take(catalog.Changes{All: true}, time.Now())
-	return envoystats.NewReader(view), func() {
+	return envoystats.NewReader(view, nil), func() {
 		s.Withdraw(east)
 		view.Take(catalog.Changes{All: true}, time.Now())
 	}

@@ -121,6 +121,7 @@ func (s *series) ending() *cause.Ending {
 		Connected:  s.protocol != "",
 		EdgeLimits: s.item(ir.LimitGuard) != "",
 		External:   ir.IsExternal(s.target),
+		OwnAnswer:  ir.IsOwnAnswer(s.target),
 	}
 }
 

@@ -152,6 +152,7 @@ func (e *entry) ending(r *tappb.Request) *cause.Ending {
 		WaitedLong: e.duration() >= cause.Patience(r.GetCaller()),
 		EdgeLimits: e.guard(ir.LimitGuard) != "",
 		External:   ir.IsExternal(e[ir.TapTarget]),
+		OwnAnswer:  ir.IsOwnAnswer(e[ir.TapTarget]),
 	}
 	if r.GetStatus() > 0 {
 		ending.Class = e[ir.TapStatus][:1]

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/internal/api/tappb"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/xds/ir"
 )
 
@@ -29,8 +30,9 @@ const (
 
 // Config holds the dependencies of a [Hub].
 type Config struct {
-	View   *ir.View
-	Region string
+	View     *ir.View
+	Gateways *ingress.Reporters
+	Region   string
 	// Changed is called when the result of [Hub.Layer] has changed. It must not block.
 	Changed func()
 	// Envoys counts the connected Envoys that can be tapped, and those that cannot.
@@ -67,7 +69,7 @@ func (h *Hub) Layer(namespace string) map[string]uint32 {
 
 // Watch sends the requests that match a valid request, until its duration is over. The first response has the start.
 func (h *Hub) Watch(ctx context.Context, r *tappb.WatchRequest, send func(*tappb.WatchResponse) error) error {
-	s := newSession(h.View, h.Region, r)
+	s := newSession(h.View, h.Gateways, h.Region, r)
 	if err := h.add(s); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/signals"
@@ -27,9 +28,10 @@ const Client, Server = "client", "server"
 
 // session is one tap on one replica.
 type session struct {
-	view   *ir.View
-	region string
-	filter *tappb.WatchRequest
+	view     *ir.View
+	gateways *ingress.Reporters
+	region   string
+	filter   *tappb.WatchRequest
 	// service has the name "*" if all services of its namespace are tapped. services are those that exist at the start.
 	service  catalog.ServiceName
 	services []catalog.ServiceName
@@ -53,8 +55,8 @@ type server struct {
 	port uint16
 }
 
-func newSession(v *ir.View, region string, r *tappb.WatchRequest) *session {
-	s := &session{view: v, region: region, filter: r, limit: NewLimiter(r), pending: &tappb.WatchResponse{}}
+func newSession(v *ir.View, gateways *ingress.Reporters, region string, r *tappb.WatchRequest) *session {
+	s := &session{view: v, gateways: gateways, region: region, filter: r, limit: NewLimiter(r), pending: &tappb.WatchResponse{}}
 	s.service.Namespace, s.service.Name, _ = strings.Cut(r.GetService(), "/")
 	s.services = []catalog.ServiceName{s.service}
 	if s.service.Name == ir.Wildcard {
@@ -128,7 +130,8 @@ func (s *session) start() *tappb.Start {
 	isTapped := func(e *external.Service) bool {
 		return s.taps(catalog.ServiceName{Namespace: e.Namespace, Name: e.Name})
 	}
-	if slices.ContainsFunc(s.view.External.Services(s.service.Namespace), isTapped) {
+	isGateway := func(g *ingress.Gateway) bool { return s.taps(catalog.ServiceName(g.AsService())) }
+	if slices.ContainsFunc(s.view.External.Services(s.service.Namespace), isTapped) || slices.ContainsFunc(s.gateways.All(), isGateway) {
 		start.Exists, start.CarriesHttp = true, true
 	}
 	return start
@@ -234,6 +237,11 @@ func (s *session) nameRule(r *tappb.Request, e *entry, ending *cause.Ending, cal
 // readCall reads an entry of the calling side. The request is nil unless it went to the tapped service.
 func (s *session) readCall(identity string, e *entry) (r *tappb.Request, called catalog.ServiceName, to server) {
 	called = ir.ServiceOfTarget(e[ir.TapTarget])
+	if ir.IsOwnAnswer(e[ir.TapTarget]) {
+		if g := s.gateways.GatewayOf(identity); g != nil {
+			called = catalog.ServiceName(g.AsService())
+		}
+	}
 	region, cluster, version := ir.ParseEndpointLabel(brief.Clip(e[ir.TapEndpoint], 256, ""))
 	to = server{version: cmp.Or(version, called), cluster: cluster, port: ir.PortOfCluster(e[ir.TapCluster])}
 	// A gateway's internal listener for the service logs the requests that reach it.

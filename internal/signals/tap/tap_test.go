@@ -145,7 +145,7 @@ func FuzzEntries(f *testing.F) {
 	f.Add(message(1, denied))
 	view := newHub().View
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s := newSession(view, "west", request())
+		s := newSession(view, nil, "west", request())
 		for e := range entriesOf(data) {
 			s.offer(web, e)
 		}

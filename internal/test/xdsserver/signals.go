@@ -13,10 +13,14 @@ import (
 
 // Signals adds up the golden signals that a server has received.
 type Signals struct {
-	mu      sync.Mutex
-	sums    map[signals.Key]*signals.Counts
-	ignored int
+	mu                     sync.Mutex
+	sums                   map[signals.Key]*signals.Counts
+	ignored                int
+	dropped, droppedRoutes uint64
 }
+
+// ByRoute ends the name of a service in [Signals.Lines] and [Signals.Await].
+const ByRoute = " by route"
 
 // Receive adds a report.
 func (s *Signals) Receive(r signals.Report) {
@@ -26,7 +30,9 @@ func (s *Signals) Receive(r signals.Report) {
 		s.sums = map[signals.Key]*signals.Counts{}
 	}
 	s.ignored += r.Ignored
-	for _, row := range r.Rows {
+	s.dropped += r.Dropped
+	s.droppedRoutes += r.DroppedRoutes
+	for _, row := range slices.Concat(r.Rows, r.Routes) {
 		if s.sums[row.Key] == nil {
 			s.sums[row.Key] = &signals.Counts{}
 		}
@@ -41,18 +47,31 @@ func (s *Signals) Ignored() int {
 	return s.ignored
 }
 
+// Dropped returns the sums of those fields of the reports.
+func (s *Signals) Dropped() (ofServices, ofRoutes uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.dropped, s.droppedRoutes
+}
+
 // Lines describes the sums of a service NAMESPACE/NAME in order, with one line for each key. For example:
 //
 //	shop/frontend in west: federated shop/web-v2 in east-1 encrypted: 2xx=3 5xx=1 errors=1
+//
+// With [ByRoute] after the name, it describes the figures of the service's rules, each of which begins with its rule.
 func (s *Signals) Lines(service string) (lines []string) {
+	service, byRoute := strings.CutSuffix(service, ByRoute)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k, c := range s.sums {
-		if k.Service.String() != service {
+		if k.Service.String() != service || byRoute != (k.Route != "") {
 			continue
 		}
 		_, caller, _ := strings.Cut(strings.Replace(k.Caller, "/sa/", "/", 1), "/ns/")
 		words := []string{caller, "in", k.ClientRegion + ":", string(k.Kind), k.Version.String()}
+		if byRoute {
+			words[0] = k.Route + " from " + caller
+		}
 		if k.Cluster != "" {
 			words = append(words, "in", k.Cluster)
 		}

@@ -52,6 +52,19 @@ const TCPStatisticsSuffix = "/tcp"
 // ObservedPrefix starts the name of a cluster that leads to the internal listener of a service, which counts the requests itself.
 const ObservedPrefix = "observed/"
 
+// RouteItem is the item among the flags that has the rule which matched, as package traffic names it.
+const RouteItem = "route"
+
+// An ingress gateway can have thousands of rules, so it counts each request again in a scope with a limit of its own. The target
+// of such a series begins with RuleTargetPrefix, and its protocol with RuleProtocolPrefix. Replicas of release 0.4.0 take it
+// for that of an internal listener, and skip it.
+const RuleTargetPrefix, RuleProtocolPrefix = ObservedPrefix + "rule/", "+"
+
+// IsOwnAnswer reports whether a target is a status, which an ingress gateway has for the requests that lead to no cluster.
+func IsOwnAnswer(target string) bool {
+	return target != "" && strings.Trim(target, "0123456789") == ""
+}
+
 // Target returns the target for all ports of a service. It is the same for all consumers.
 func (o *Config) Target() string {
 	if o.IsLocal() {

@@ -102,6 +102,7 @@ func routesOfPort(o *ir.Config, p catalog.Port, names hostNames, cluster string)
 	for i := range rules {
 		routes = append(routes, limitGRPCStreams(routesOfRule(&rules[i], names), rules[i].GRPC, p)...)
 	}
+	limitCountedRules(routes)
 	if !slices.ContainsFunc(rules, func(r ir.Rule) bool { return r.Match.All() }) {
 		message := fmt.Sprintf("no rule of the routes of service %s matches this request; see \"federator resolve %[1]s --path PATH\"", o.Name)
 		routes = append(routes, DirectResponse(translate.AnyPath(), http.StatusNotFound, message))

@@ -62,7 +62,21 @@ func (a Observer) countRequests(m *hcmv3.HttpConnectionManager, target, endpoint
 	if !a.Signals {
 		return
 	}
-	fields := []string{target, endpoint, tlsField, "%UPSTREAM_PROTOCOL%", "%RESP(:STATUS):1%", "%GRPC_STATUS_NUMBER%", "%RESPONSE_FLAGS%"}
+	counted := requestSeries{target: target, endpoint: endpoint, items: routeItem}
+	m.AccessLog = append(m.AccessLog, counted.logs(sharedScope(ir.SignalsScope, maxSeries))...)
+	tapCalls(m, target)
+}
+
+// requestSeries has the format strings in which the series of requests differ. items follow the flags.
+type requestSeries struct {
+	target, endpoint, protocolPrefix, items string
+	atGateway                               bool
+}
+
+// logs returns the access logs of which exactly one counts each request.
+func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
+	protocol := s.protocolPrefix + "%UPSTREAM_PROTOCOL%"
+	fields := []string{s.target, s.endpoint, tlsField, protocol, "%RESP(:STATUS):1%", "%GRPC_STATUS_NUMBER%", "%RESPONSE_FLAGS%" + s.items}
 	// Only a request with a response has a duration in microseconds, and Envoy logs an error for a missing value.
 	answered := func(stat *statslogv3.Config_Stat) *statslogv3.Config {
 		return histogram(stat, statslogv3.Config_Histogram_Microseconds, "%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%")
@@ -70,17 +84,16 @@ func (a Observer) countRequests(m *hcmv3.HttpConnectionManager, target, endpoint
 	other := histogram(series(ir.OtherRequests, fields), statslogv3.Config_Histogram_Milliseconds, "%DURATION%")
 	// Only the responses that may be failures pay for finding their cause.
 	withCause := slices.Clone(fields)
-	withCause[len(fields)-1] += causeItems(target == ClusterAsTarget)
+	withCause[len(fields)-1] += causeItems(s.atGateway)
 	explained := withReason(series(ir.AnsweredRequests, withCause), ir.ReasonFormat, ir.Reasons, ir.OtherReason)
 	responded := statusIs(accesslogv3.ComparisonFilter_GE, 200)
 	succeeded := both(statusIs(accesslogv3.ComparisonFilter_LE, 399), failedInHeaders(false))
 	failed := either(statusIs(accesslogv3.ComparisonFilter_GE, 400), failedInHeaders(true))
-	m.AccessLog = append(m.AccessLog,
-		statsLog(both(responded, succeeded), answered(series(ir.AnsweredRequests, fields))),
-		statsLog(both(responded, failed), answered(explained)),
-		statsLog(statusIs(accesslogv3.ComparisonFilter_LE, 199), other),
-	)
-	tapCalls(m, target)
+	return []*accesslogv3.AccessLog{
+		scopedLog(scope, both(responded, succeeded), answered(series(ir.AnsweredRequests, fields))),
+		scopedLog(scope, both(responded, failed), answered(explained)),
+		scopedLog(scope, statusIs(accesslogv3.ComparisonFilter_LE, 199), other),
+	}
 }
 
 // CountConnections makes a TCP proxy of the calling side record golden signals. It must get its other access logs
@@ -155,17 +168,26 @@ func series(statistic string, fields []string) *statslogv3.Config_Stat {
 	return &statslogv3.Config_Stat{Name: statistic, Tags: []*statslogv3.Config_Tag{tag}}
 }
 
-// statsLog completes a log. All logs share their statistics, which therefore outlive a listener that is replaced.
+// statsLog completes a log of the usual scope.
 func statsLog(filter *accesslogv3.AccessLogFilter, config *statslogv3.Config) *accesslogv3.AccessLog {
-	most := wrapperspb.UInt32(maxSeries)
-	config.StatsScope = &typev3.Scope{
+	return scopedLog(sharedScope(ir.SignalsScope, maxSeries), filter, config)
+}
+
+// sharedScope returns a scope whose statistics all logs with its name share, so that they outlive a listener that is replaced.
+func sharedScope(name string, limit uint32) *typev3.Scope {
+	most := wrapperspb.UInt32(limit)
+	return &typev3.Scope{
 		Prefix:         ir.SignalsScope,
-		SharingName:    ir.SignalsScope,
+		SharingName:    name,
 		EnableEviction: true,
 		MaxCounters:    most,
 		MaxGauges:      most,
 		MaxHistograms:  most,
 	}
+}
+
+func scopedLog(scope *typev3.Scope, filter *accesslogv3.AccessLogFilter, config *statslogv3.Config) *accesslogv3.AccessLog {
+	config.StatsScope = scope
 	packed := &accesslogv3.AccessLog_TypedConfig{TypedConfig: translate.Pack(config)}
 	return &accesslogv3.AccessLog{Name: "signals", Filter: filter, ConfigType: packed}
 }

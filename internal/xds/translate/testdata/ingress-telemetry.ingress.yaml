@@ -194,7 +194,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%
+                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
@@ -222,7 +222,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%
+                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -492,7 +492,7 @@ listeners:
                           name: other
                           tags:
                             - name: of
-                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%
+                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
                         unit: Milliseconds
                         value_format: '%DURATION%'
                 - name: tap
@@ -860,7 +860,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%'
+                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%'
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
@@ -888,7 +888,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%'
+                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%'
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -1158,7 +1158,7 @@ listeners:
                           name: other
                           tags:
                             - name: of
-                              value_format: '%UPSTREAM_CLUSTER_RAW%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%'
+                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%'
                         unit: Milliseconds
                         value_format: '%DURATION%'
                 - name: tap
@@ -1173,7 +1173,7 @@ listeners:
                     disable_builtin_labels: true
                     body:
                       string_value: |-
-                        %UPSTREAM_CLUSTER_RAW%
+                        %COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%
                         %UPSTREAM_CLUSTER_RAW%
                         %UPSTREAM_METADATA(federator:at)%
                         %UPSTREAM_TLS_VERSION%
@@ -1189,6 +1189,332 @@ listeners:
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
                     log_name: tap
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                        - and_filter:
+                            filters:
+                              - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                  match_if_key_not_found: true
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 1000
+                      max_gauges: 1000
+                      max_histograms: 1000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden-rules
+                    histograms:
+                      - stat:
+                          name: answered
+                          tags:
+                            - name: of
+                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
+                        unit: Microseconds
+                        value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                        - or_filter:
+                            filters:
+                              - {status_code_filter: {comparison: {op: GE, value: {default_value: 400}}}}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: true}}
+                                  match_if_key_not_found: false
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 1000
+                      max_gauges: 1000
+                      max_histograms: 1000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden-rules
+                    histograms:
+                      - stat:
+                          name: answered
+                          tags:
+                            - name: of
+                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%
+                            - name: WHY
+                              value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' via_upstream'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: server}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{Jwks_remote_fetch'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: jwks-unavailable}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' jwt_authn_access_denied'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: jwt}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' lua_response'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: script}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' rbac_access_denied'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: rbac}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 403 direct_response}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: forbidden}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' direct_response'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: direct}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' max_duration_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' upstream_reset_after'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: broken-response}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: certificate_has_expired}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: not_yet_valid}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-expired}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: 'verify_cert_failed:_SAN'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-wrong-name}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: CERTIFICATE_VERIFY_FAILED}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-untrusted}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_CERTIFICATE}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: _ALERT_UNKNOWN_CA}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-caller-rejected}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: SSL_routines}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: tls-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: Connection_refused}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connection-refused}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '{connection_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: connect_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: connect-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: TLS_error}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: closed}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      update_tag: {new_tag_value: other}
+                        unit: Microseconds
+                        value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
+                - name: signals
+                  filter: {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 1000
+                      max_gauges: 1000
+                      max_histograms: 1000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden-rules
+                    histograms:
+                      - stat:
+                          name: other
+                          tags:
+                            - name: of
+                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
+                        unit: Milliseconds
+                        value_format: '%DURATION%'
               use_remote_address: true
               early_header_mutation_extensions:
                 - name: client

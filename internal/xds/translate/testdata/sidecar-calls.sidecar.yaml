@@ -169,7 +169,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: checkout.shop.local|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%
+                              value_format: checkout.shop.local|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
@@ -197,7 +197,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: checkout.shop.local|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%
+                              value_format: checkout.shop.local|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -467,7 +467,7 @@ listeners:
                           name: other
                           tags:
                             - name: of
-                              value_format: checkout.shop.local|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%
+                              value_format: checkout.shop.local|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
                         unit: Milliseconds
                         value_format: '%DURATION%'
                 - name: tap
@@ -686,7 +686,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%
+                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
@@ -714,7 +714,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%
+                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -984,7 +984,7 @@ listeners:
                           name: other
                           tags:
                             - name: of
-                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%
+                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
                         unit: Milliseconds
                         value_format: '%DURATION%'
                 - name: tap
