@@ -1,5 +1,7 @@
 package signals
 
+import "maps"
+
 // Cause says why a request or a connection did not get an ordinary answer. It is empty for one that did, and for the
 // failures of a client that reports no causes. The words are values of metrics, so none may change.
 type Cause string
@@ -99,6 +101,9 @@ var meanings = map[Cause]string{
 
 // Meaning explains a cause in a few words. It is empty for an unknown one.
 func (c Cause) Meaning() string { return meanings[c] }
+
+// Meanings returns the [Cause.Meaning] of every cause.
+func Meanings() map[Cause]string { return maps.Clone(meanings) }
 
 // IsRefusal reports whether the mesh has refused the traffic on purpose. That is not an error.
 func (c Cause) IsRefusal() bool {

@@ -56,8 +56,8 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 		return streamed(a, livepb.Live_WatchExternal_FullMethodName, &livepb.ExternalRequest{}, &livepb.ExternalServices{}, parameters, 0)
 	case "maintenance":
 		return streamed(a, livepb.Live_WatchMaintenance_FullMethodName, &livepb.MaintenanceRequest{}, &livepb.Maintenance{}, parameters, 0)
-	case "top", "breakdown": // a view can group the same traffic in two ways
-		return polled(a, loadpb.Load_Top_FullMethodName, &loadpb.TopRequest{}, &loadpb.TopResponse{}, parameters, time.Second)
+	case "top", "breakdown", "flows", "causes", "routes": // a view can group the same traffic in several ways
+		return polled(a, loadpb.Load_Top_FullMethodName, &loadpb.TopRequest{}, &loadpb.TopResponse{}, parameters, topPause(parameters))
 	case "history":
 		return polled(a, loadpb.Load_History_FullMethodName, &loadpb.HistoryRequest{}, &loadpb.HistoryResponse{}, parameters, 5*time.Second)
 	case "ca":
@@ -68,6 +68,15 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 		return s.demoSource, nil
 	}
 	return nil, errors.New("no such topic")
+}
+
+// topPause is longer for a window other than the default, for which the agent asks every other region.
+func topPause(parameters []byte) time.Duration {
+	var request loadpb.TopRequest
+	if protojson.Unmarshal(parameters, &request) == nil && request.GetWindow() != nil {
+		return 5 * time.Second
+	}
+	return time.Second
 }
 
 // encode returns the JSON that the browser gets.

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/federator/federator/internal/signals"
 )
 
 const (
-	maxTopics = 8
+	maxTopics = 10
 	// heartbeatEvery lets the page notice a server that has stopped without closing the connection.
 	heartbeatEvery = 2 * time.Second
 	writeTimeout   = 30 * time.Second
@@ -18,6 +20,8 @@ const (
 type session struct {
 	AllowChanges bool `json:"allowChanges"`
 	Demo         bool `json:"demo"`
+	// Causes explains the words for why traffic fails.
+	Causes map[signals.Cause]string `json:"causes"`
 }
 
 // line is one line of the response to a watch. A heartbeat is empty.
@@ -74,7 +78,7 @@ func (s *Server) serveWatch(w http.ResponseWriter, r *http.Request) {
 		defer leave()
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	lines := []line{{Session: &session{AllowChanges: s.config.AllowChanges, Demo: s.config.Demo != nil}}}
+	lines := []line{{Session: &session{AllowChanges: s.config.AllowChanges, Demo: s.config.Demo != nil, Causes: signals.Meanings()}}}
 	for {
 		for _, sub := range subscriptions {
 			if latest := s.hub.latest(sub.feed); latest != sub.sent {

@@ -104,6 +104,8 @@ func (s *scene) listen(address string) *http.Server {
 	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		wait.For(r.Context(), time.Duration(rand.ExpFloat64()*float64(15*time.Millisecond)))
 		switch {
+		case r.URL.Path == "/slow":
+			wait.For(r.Context(), 800*time.Millisecond)
 		case r.URL.Path == "/missing":
 			w.WriteHeader(http.StatusNotFound)
 		case r.URL.Path == "/flaky" && rand.N(8) == 0:
@@ -157,6 +159,14 @@ func (s *scene) startTraffic() {
 		pause     time.Duration
 	}{
 		{gateway + ":8680/", "shop.example", 100 * time.Millisecond},
+		{gateway + ":8680/search", "shop.example", 500 * time.Millisecond},
+		{gateway + ":8680/old", "shop.example", time.Second},
+		{gateway + ":8680/flaky", "shop.example", 300 * time.Millisecond},
+		{gateway + ":8680/", "admin.shop.example", 700 * time.Millisecond},
+		{gateway + ":8680/wp-login.php", "scanner.example", 400 * time.Millisecond},
+		{frontend + "/slow", "checkout.shop", time.Millisecond},
+		{frontend + "/", "payments.pay", 500 * time.Millisecond},
+		{checkout + "/admin/keys", "payments.pay", time.Second},
 		{frontend + "/", "checkout.shop", 100 * time.Millisecond},
 		{frontend + "/missing", "checkout.shop", time.Second},
 		{frontend + "/", "catalog.shop", 200 * time.Millisecond},
@@ -171,6 +181,7 @@ func (s *scene) startTraffic() {
 
 func keepCalling(ctx context.Context, url, host string, pause time.Duration) {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	for wait.For(ctx, pause) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -48,14 +49,16 @@ func TestEveryViewAtEverySize(t *testing.T) {
 			}
 			b.visit("/", fmt.Sprintf(" of %d regions are reachable", size.regions))
 			views := []view{
-				{"overview", "/", size.flows},
+				{"overview", "/", all(size.flows, "#urgent li", ".measured[data-from="+homeRegion+"]")},
+				{"overview-resolved", "/?flows=resolved", "[data-from=" + homeRegion + "]:not(.measured)"},
 				{"problems", "/problems", "#problems .edge-bad .command:not(.destructive) + .command.destructive"},
 				{"services", "/services", "tbody tr:first-child .status.bad"},
-				{"service", "/services/shop/checkout", "#percentiles"},
-				{"service-mtls", "/services/pay/payments", "#callers .encrypted"},
+				{"service", "/services/shop/checkout", all("#percentiles", "#saturation .meter", "#routes .signals")},
+				{"service-mtls", "/services/pay/payments", all("#callers .encrypted", "#causes [data-cause=denied] + .soft")},
 				{"service-tcp", "/services/stock/database", "#connections"},
-				{"graph", "/graph", `.edge.encrypted[data-to="pay/payments"]`},
-				{"ingress", "/ingress", `[data-gateway="shop/edge"] tbody`},
+				{"graph", "/graph", all(`.edge.encrypted[data-to="pay/payments"]`, `.edge.denied[data-from="shop/frontend"]`, "#history .track")},
+				{"graph-range", "/graph?range=300s", `.edge.refusing:not(.denied)[data-to="pay/payments"]`},
+				{"ingress", "/ingress", all(`[data-gateway="shop/edge"] .wrapping.signals`, "[data-cause=no-route]", "[data-cause=edge-denied]")},
 				{"external", "/external", "tbody .status.unknown"},
 				{"sidecars", "/sidecars", "#plaintext tbody"},
 				{"maintenance", "/maintenance", ".facts"},
@@ -77,6 +80,9 @@ func TestEveryViewAtEverySize(t *testing.T) {
 
 // view is a page, with a selector for the content that it must have.
 type view struct{ name, path, content string }
+
+// all returns a selector that matches if each of some others does.
+func all(selectors ...string) string { return "body:has(" + strings.Join(selectors, "):has(") + ")" }
 
 func (b *tab) linkTo(prefix string) string {
 	selector := fmt.Sprintf("td a[href^=%q]", prefix)

@@ -6,7 +6,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/federation/catalog"
@@ -14,7 +13,6 @@ import (
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature/health"
-	"github.com/federator/federator/peering/pb"
 )
 
 const (
@@ -26,12 +24,16 @@ const (
 func healthProto(h health.Health) *livepb.Health {
 	out := &livepb.Health{Level: h.Level.String(), MoreReasons: uint32(h.More)}
 	for _, r := range h.Reasons {
-		out.Reasons = append(out.Reasons, &livepb.Reason{
-			Level: r.Level.String(), Code: r.Code, Subject: r.Subject, Service: r.Service,
-			Text: brief.Characters(hide.InMessage(r.Text), maxReasonText),
-		})
+		out.Reasons = append(out.Reasons, reasonProto(r))
 	}
 	return out
+}
+
+func reasonProto(r health.Reason) *livepb.Reason {
+	return &livepb.Reason{
+		Level: r.Level.String(), Code: r.Code, Subject: r.Subject, Service: r.Service,
+		Text: brief.Characters(hide.InMessage(r.Text), maxReasonText),
+	}
 }
 
 // trafficProto returns nil if no client has reported traffic to the destination.
@@ -44,6 +46,7 @@ func trafficProto(result *health.Result, to health.Destination) *livepb.Traffic 
 		RequestsPerSecond: perSecond(t.Requests, t), ErrorRate: shareOf(t.Errors, t.Requests),
 		P50Seconds: t.P50.Seconds(), P95Seconds: t.P95.Seconds(), P99Seconds: t.P99.Seconds(),
 		ConnectionsPerSecond: perSecond(t.Connections, t), ConnectionFailureRate: shareOf(t.Failures, t.Connections),
+		RefusedRate: shareOf(t.Refused+t.RefusedConnections, t.Requests+t.Connections),
 	}
 }
 
@@ -75,6 +78,7 @@ func addHealth(out *livepb.Overview, result *health.Result) {
 	for _, p := range result.Examination.Check.GetProblems() {
 		out.ProblemsBySeverity[p.GetSeverity()]++
 	}
+	addUrgent(out, result.Examination.Check.GetProblems())
 	if began := result.Examination.Began; !began.IsZero() {
 		out.Checked = timestamppb.New(began)
 	}
@@ -102,25 +106,4 @@ func (s *Server) WatchHealth(r *livepb.HealthRequest, stream grpc.ServerStreamin
 		}
 		return out
 	})
-}
-
-// WatchProblems implements [livepb.LiveServer].
-func (s *Server) WatchProblems(_ *livepb.ProblemsRequest, stream grpc.ServerStreamingServer[livepb.Problems]) error {
-	return follow(s, stream, func(*snapshot) *livepb.Problems {
-		result := s.Health.Current(stream.Context())
-		out := &livepb.Problems{Checked: result.Examination.Check.GetChecked(), Health: healthProto(result.Federation)}
-		for _, p := range result.Examination.Check.GetProblems() {
-			out.Problems = append(out.Problems, problemProto(p))
-		}
-		return out
-	})
-}
-
-func problemProto(p *pb.Problem) *livepb.Problem {
-	out := &livepb.Problem{Problem: proto.CloneOf(p)}
-	out.Problem.Found = hide.InMessage(p.GetFound())
-	for _, c := range health.Commands(p.GetAction()) {
-		out.Commands = append(out.Commands, &livepb.Command{Line: c.Line, Destructive: c.Destructive})
-	}
-	return out
 }

@@ -50,7 +50,7 @@ export function firstReason(health, name) {
 
 // reasonList says why something is not healthy, with links to the services and the problems.
 export function reasonList(page, health) {
-  if (!health?.reasons.length) return null;
+  if (!health?.reasons.length && !health?.moreReasons) return null;
   const link = r => {
     if (r.service && r.service !== page.id) return h('a', {href: serviceURL(r.service)}, 'Service');
     return r.code && h('a', {href: '/problems'}, 'Problem');
@@ -60,7 +60,7 @@ export function reasonList(page, health) {
       status(...stateOf(page, r)),
       h('span', r.subject ? [h('strong', r.subject), ': ', r.text] : sentence(r.text)),
       link(r))),
-    health.moreReasons > 0 && h('li', h('span'), h('span.soft', `and ${count(health.moreReasons)} more`)));
+    health.moreReasons > 0 && h('li', h('span'), h('a', {href: '/problems'}, `and ${count(health.moreReasons)} more`)));
 }
 
 // regionColour returns the class that gives a region the same colour in every view. Colours that repeat would mislead.

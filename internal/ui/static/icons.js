@@ -12,6 +12,7 @@ const paths = {
   idle: circle + 'M7 10h6',
   unknown: circle + 'M7.8 8.2a2.2 2.2 0 1 1 3.3 1.9c-.7.4-1.1.8-1.1 1.5M10 14v.1',
   info: circle + 'M10 9.3v4.2M10 6.5v.1',
+  refused: circle + 'M4.7 4.7l10.6 10.6',
   overview: 'M2.5 4.5c7.5 0 7.5 11 15 11M2.5 15.5c7.5 0 7.5-11 15-11',
   services: 'M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h.1M6 14h.1',
   graph: 'M2 8h4.5v4H2zM13.5 3H18v4h-4.5zM13.5 13H18v4h-4.5zM6.5 10c4 0 3-5 7-5M6.5 10c4 0 3 5 7 5',

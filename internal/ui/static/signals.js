@@ -1,25 +1,31 @@
 // Shows the golden signals. The replica merges the histograms: percentiles of several rows cannot be combined here.
 
 import {h} from './dom.js';
-import {count, latency, percent, rate} from './format.js';
+import {count, latency, percent, rate, seconds, sentence, span} from './format.js';
 import {icon} from './icons.js';
-import {notice, status, tile} from './widgets.js';
+import {note, notice, status, tile} from './widgets.js';
 
 export const PERCENTILES = ['p50', 'p95', 'p99'];
 
 const none = () => h('span.soft', '–');
 
-// volume is the rate of a row's requests and TCP connections, and failures that of those which failed.
+// volume is the rate of a row's requests and TCP connections. failures is that of those which failed, and refusals that
+// of those which a policy of the mesh refused. Nothing is in both.
 export const volume = row => row.requestsPerSecond + (row.tcp?.connectionsPerSecond ?? 0);
 export const failures = row => row.errorsPerSecond + (row.tcp?.failuresPerSecond ?? 0);
+export const refusals = row => (row.refusedPerSecond ?? 0) + (row.tcp?.refusedPerSecond ?? 0);
 
-// cells returns the rate, the errors and the three percentiles. The figures of TCP get a line of their own.
-function cells(requests, errorRate, connections, failureRate, percentiles) {
+// cells returns the rate, the errors and the three percentiles. The figures of TCP, and refusals, get lines of their own.
+function cells(requests, errorRate, connections, failureRate, refusedRate, percentiles) {
   const tcp = text => h('div', text, h('span.soft', ' TCP'));
   if (!requests && !connections) return [none(), none(), ...PERCENTILES.map(none)];
   return [
     [requests > 0 && h('div', rate(requests)), connections > 0 && tcp(rate(connections))],
-    [requests > 0 && h('div', percent(errorRate)), connections > 0 && h('div', percent(failureRate))],
+    [
+      requests > 0 && h('div', percent(errorRate)),
+      connections > 0 && h('div', percent(failureRate)),
+      refusedRate > 0 && h('div.refused', `${percent(refusedRate)} refused`),
+    ],
     ...PERCENTILES.map(p => percentiles?.[p + 'Seconds'] ? latency(percentiles[p + 'Seconds']) : none()),
   ];
 }
@@ -27,10 +33,13 @@ function cells(requests, errorRate, connections, failureRate, percentiles) {
 export const SIGNAL_COLUMNS = ['#Requests/s', '#Errors', ...PERCENTILES.map(p => '#' + p)];
 
 // trafficCells takes the traffic of a live stream, and rowCells a row of top.
-export const trafficCells = (t = {}) => cells(t.requestsPerSecond, t.errorRate, t.connectionsPerSecond, t.connectionFailureRate, t);
+export const trafficCells = (t = {}) =>
+  cells(t.requestsPerSecond, t.errorRate, t.connectionsPerSecond, t.connectionFailureRate, t.refusedRate, t);
 
-export function rowCells({requestsPerSecond, errorPercent, tcp, percentiles, latencySeconds}) {
-  const all = cells(requestsPerSecond, errorPercent / 100, tcp?.connectionsPerSecond, tcp?.failurePercent / 100, percentiles);
+export function rowCells(row = {}) {
+  const {requestsPerSecond, errorPercent, tcp, percentiles, latencySeconds} = row;
+  const refused = refusals(row) / volume(row);
+  const all = cells(requestsPerSecond, errorPercent / 100, tcp?.connectionsPerSecond, tcp?.failurePercent / 100, refused, percentiles);
   if (!percentiles && latencySeconds) all[2] = h('span.soft', `mean ${latency(latencySeconds)}`);
   return all;
 }
@@ -66,13 +75,25 @@ export function totalOf(top) {
 
 const isIncomplete = top => top?.gaps.length > 0 || top?.dropped.length > 0;
 
-export function requestTiles(top, detail) {
-  const total = totalOf(top);
+// period says how far back the figures of the replica's own region really reach. An older agent does not tell.
+export const period = top => top?.periods?.length ? `the last ${span(seconds(top.periods[0].covered))}` : 'the last few seconds';
+
+// otherPeriods names the regions whose figures do not cover the period that was asked for.
+export function otherPeriods({periods = []}) {
+  const groups = Map.groupBy(periods.filter(p => p.reason), p => p.reason);
+  return [...groups].slice(0, 3).map(([reason, alike]) => {
+    const regions = alike.length > 3 ? `${count(alike.length)} regions` : alike.map(p => p.region).join(', ');
+    return note(`The figures of ${regions} cover ${span(Math.min(...alike.map(p => seconds(p.covered))))}. ${sentence(reason)}.`);
+  });
+}
+
+export function requestTiles(top, detail, total = totalOf(top)) {
   const requests = total.requestsPerSecond;
   const basis = isIncomplete(top) ? status('warn', 'reports are missing') : requests ? detail : 'no client reports any';
   return [
     tile('Requests per second', requests ? rate(requests) : '–', basis),
-    tile('Error rate', requests ? percent(total.errorsPerSecond / requests) : '–', 'in the last 10 seconds'),
+    tile('Error rate', requests ? percent(total.errorsPerSecond / requests) : '–', `in ${period(top)}`),
+    total.refusedPerSecond > 0 && tile('Refused', percent(total.refusedPerSecond / requests), 'by policies, besides the errors'),
     latencyTile(total),
   ];
 }

@@ -1,4 +1,4 @@
-// The building blocks that views share. A tone is good, warn, bad, unknown, busy, info or idle.
+// The building blocks that views share. A tone is good, warn, bad, refused, unknown, busy, info or idle.
 
 import {h, render} from './dom.js';
 import {clock, count, sentence, span} from './format.js';

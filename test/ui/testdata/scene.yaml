@@ -15,7 +15,26 @@ spec:
   rules:
     - matches: [{path: {type: PathPrefix, value: /search}}]
       backendRefs: [{name: serach, port: 8080}] # misspelt
+    - matches: [{path: {type: PathPrefix, value: /old}}]
+      filters: [{type: RequestRedirect, requestRedirect: {hostname: www.shop.example}}]
+    - matches: [{path: {type: PathPrefix, value: /flaky}}, {path: {type: Exact, value: /beta}}]
+      backendRefs: [{name: search, port: 8080}]
     - backendRefs: [{name: checkout, port: 8080}]
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: admin, namespace: shop}
+spec:
+  parentRefs: [{kind: Gateway, name: edge}]
+  hostnames: [admin.shop.example]
+  rules: [{backendRefs: [{name: catalog, port: 8080}]}]
+---
+apiVersion: federator.dev/v1alpha1
+kind: EdgePolicy
+metadata: {name: office, namespace: shop}
+spec:
+  targetRefs: [{kind: HTTPRoute, name: admin}]
+  clientAddresses: {allow: [192.0.2.0/24]}
 ---
 apiVersion: federator.dev/v1alpha1
 kind: ExternalService
@@ -40,6 +59,7 @@ spec:
   targetRefs: [{kind: Service, name: checkout}]
   timeouts: {request: 5s}
   retry: {attempts: 2, codes: [503]}
+  circuitBreaker: {maxRequests: 20}
 ---
 apiVersion: federator.dev/v1alpha1
 kind: AccessPolicy

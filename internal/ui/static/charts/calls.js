@@ -8,7 +8,7 @@ import {layOut} from './layers.js';
 
 const [NODE_WIDTH, NODE_HEIGHT, MIN_GAP, MAX_GAP] = [156, 68, 170, 300];
 
-// callChart takes edges of {from, to, requests, errors, remote, encryption}. nodeOf returns the {state, href} of a node.
+// callChart takes edges of {from, to, requests, errors, refused, remote, encryption}. nodeOf returns the {state, href} of a node.
 export function callChart(edges, centre, nodeOf) {
   const {columns, paths} = layOut(edges);
   const rows = Math.max(...columns.map(c => c.length));
@@ -42,6 +42,9 @@ function spreadArrivals(paths) {
   }
 }
 
+// isDenied allows for the rounding of sums.
+const isDenied = edge => edge.refused > edge.requests * (1 - 1e-6);
+
 function arrow({edge, points, backward}, busiest, failing) {
   const [first, last] = [points[0], points.at(-1)];
   let d = `M${first.x + NODE_WIDTH + (backward ? 8 : 0)},${first.y}`;
@@ -49,19 +52,24 @@ function arrow({edge, points, backward}, busiest, failing) {
     const mid = (points[i].x + NODE_WIDTH + to.x) / 2;
     d += `C${mid},${points[i].y} ${mid},${to.y} ${to.x - (to === last && !backward ? 9 : 0)},${to.y}` + (to === last ? '' : `h${NODE_WIDTH}`);
   });
-  const head = backward ? `M${first.x + NODE_WIDTH},${first.y}l11,-6.5v13z` : `M${last.x},${last.y}l-11,-6.5v13z`;
-  const classes = [edge.remote > 0 && 'remote', failing && 'failing', edge.encryption.kind].filter(Boolean).join(' ');
+  const [x, y, back] = backward ? [first.x + NODE_WIDTH, first.y, 1] : [last.x, last.y, -1];
+  const head = isDenied(edge) ? `M${x + 5 * back},${y - 9}h${5 * back}v18h${-5 * back}z` : `M${x},${y}l${11 * back},-6.5v13z`;
+  const states = [edge.remote > 0 && 'remote', failing && 'failing', edge.refused > 0 && 'refusing', isDenied(edge) && 'denied'];
+  const classes = [...states, edge.encryption.kind].filter(Boolean).join(' ');
   return h('g.edge', {class: classes, 'data-from': edge.from, 'data-to': edge.to},
     h('path', {d, 'stroke-width': 1.5 + 3.5 * Math.sqrt(edge.requests / busiest)}), h('path.head', {d: head}));
 }
 
 function label({edge, points: [from, to]}, failing) {
-  const text = `${rate(edge.requests)}/s` + (edge.errors > 0 ? ` · ${percent(edge.errors / edge.requests)} fail` : '');
-  const symbols = [edge.encryption.symbol, edge.remote > 0 && 'globe'].filter(Boolean);
+  // There is room for one share. The table has both.
+  const [amount, outcome] = edge.refused > edge.errors ? [edge.refused, 'refused'] : [edge.errors, 'fail'];
+  const text = `${rate(edge.requests)}/s` + (amount > 0 ? ` · ${percent(amount / edge.requests)} ${outcome}` : '');
+  const symbols = [isDenied(edge) ? 'refused' : edge.encryption.symbol, edge.remote > 0 && 'globe'].filter(Boolean);
   const width = 16 + text.length * 6.4 + symbols.length * 17;
   const x = (from.x + NODE_WIDTH + to.x - width) / 2;
   const y = (from.y + to.y) / 2;
-  return h('g.pill', {class: [failing && 'bad', edge.encryption.kind].filter(Boolean).join(' ')},
+  const classes = [failing ? 'bad' : edge.refused > 0 && 'refusing', !isDenied(edge) && edge.encryption.kind];
+  return h('g.pill', {class: classes.filter(Boolean).join(' ')},
     h('title', `${edge.from} to ${edge.to}. Encryption: ${edge.encryption.text}`),
     h('rect', {x, y: y - 12, width, height: 24, rx: 12}),
     symbols.map((name, i) => icon(name, {x: x + 8 + i * 17, y: y - 7, width: 14, height: 14})),

@@ -1,7 +1,7 @@
 // Draws a table with a row and a column for each region. It takes the place of the charts in a large federation.
 
 import {h, sized} from '../dom.js';
-import {latency, percent, seconds} from '../format.js';
+import {latency, percent, rate, seconds} from '../format.js';
 import {regionState} from '../health.js';
 import {icon} from '../icons.js';
 import {scrolling, status} from '../widgets.js';
@@ -14,9 +14,14 @@ const MIN_SUMMARY = 230;
 
 export const isLarge = page => page.regions.length > MAX_CHARTED;
 
+export function describeFlow({from, to, share, rate: measured}) {
+  if (measured) return `${percent(share)} of the measured traffic from ${from} goes to ${to}: ${rate(measured)}/s`;
+  return `Clients in ${from} resolve to ${to} with a share of ${percent(share)}; not measured`;
+}
+
 // flowMatrix shows the share of each region's traffic that each of the targets gets.
 export function flowMatrix(page, flows, targets) {
-  const shares = new Map(flows.map(f => [`${f.from} ${f.to}`, f.share]));
+  const byPair = new Map(flows.map(f => [`${f.from} ${f.to}`, f]));
   const byRegion = Map.groupBy(flows, f => f.from);
   return matrix(page, {
     label: 'Where clients are sent',
@@ -24,17 +29,22 @@ export function flowMatrix(page, flows, targets) {
     columns: targets,
     unit: 'Percent of the row’s traffic',
     cell: (from, to) => {
-      const share = shares.get(`${from} ${to}`);
-      return share && {
-        text: share < 0.005 ? '·' : Math.round(share * 100),
-        strength: Math.sqrt(share),
+      const flow = byPair.get(`${from} ${to}`);
+      return flow && {
+        text: flow.share < 0.005 ? '·' : Math.round(flow.share * 100),
+        strength: Math.sqrt(flow.share),
         local: from === to,
-        title: `${percent(share)} of the traffic from ${from} goes to ${to}`,
+        measured: flow.rate > 0,
+        title: describeFlow(flow),
       };
     },
     summaryTitle: 'Sent to',
     summary: from => destinations(byRegion.get(from) ?? []),
-    legend: [h('li', h('span.swatch.local'), 'Stays in the region'), h('li', h('span.swatch'), 'Crosses regions')],
+    legend: [
+      h('li', h('span.swatch.local'), 'Stays in the region'),
+      h('li', h('span.swatch'), 'Crosses regions'),
+      h('li', h('span.swatch.measured'), 'Framed: measured. The others are resolutions'),
+    ],
   });
 }
 
@@ -42,7 +52,7 @@ function destinations(flows) {
   const largest = flows.toSorted((a, b) => b.share - a.share);
   const named = largest.slice(0, 2).map(f => `${percent(f.share)} ${f.from === f.to ? 'local' : f.to}`);
   if (largest.length > 2) named.push(`${largest.length - 2} more`);
-  return named.join(', ') || 'nowhere';
+  return named.length ? `${named.join(', ')} (${flows[0].rate ? 'measured' : 'resolved'})` : 'nowhere';
 }
 
 // linkMatrix shows the round-trip times between the regions that are reachable.
@@ -104,7 +114,7 @@ const stateInWords = ([tone, word]) => tone !== 'good' && h('strong', h('span', 
 
 function cell(value, from, to, dead) {
   if (!value) return h('td', {class: dead && 'dead'});
-  const classes = [value.local && 'local', dead && 'dead'].filter(Boolean).join(' ');
+  const classes = [value.local && 'local', value.measured && 'measured', dead && 'dead'].filter(Boolean).join(' ');
   return h('td.filled', {class: classes, '--strength': value.strength.toFixed(2), title: value.title, 'data-from': from, 'data-to': to},
     value.text);
 }

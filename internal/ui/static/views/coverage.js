@@ -25,7 +25,7 @@ function details(page, c) {
       tile('Endpoints with a sidecar', count(sum(c.clusters, x => x.withSidecar)),
         `of ${count(sum(c.clusters, x => x.endpoints))} exported`),
       tile('Services not fully meshed', count(c.totalServices), `of ${count(page.overview.status.services)}`),
-      tile('Calls in plaintext', count(c.totalPlaintext), 'made by Envoys')),
+      tile('Calls in plaintext', c.totalPlaintext === 0 && c.gaps.length > 0 ? '–' : count(c.totalPlaintext), 'made by Envoys')),
     card({title: 'Calls in plaintext', id: 'plaintext', hint: 'Made by Envoys in the last minute'}, plaintext(page, c)),
     c.callers?.length > 0 && card({title: 'Callers without a sidecar', hint: 'In the last 5 minutes. They would fail under mTLS'},
       table(['Service', 'Port', 'Caller'], c.callers.map(call => [serviceLink(call.service), call.port, call.caller]))),
@@ -43,7 +43,8 @@ function some(names, total = names.length) {
   return h('span.soft', shown.join(', '), total > shown.length && ` and ${count(total - shown.length)} more`);
 }
 
-function plaintext(page, {plaintext, totalPlaintext}) {
+function plaintext(page, {plaintext, totalPlaintext, gaps}) {
+  if (plaintext.length === 0 && gaps.length > 0) return empty('Plaintext calls are unknown', h('p', 'Some reports are missing.'));
   if (plaintext.length === 0) return empty('No Envoy reports a call in plaintext');
   return [
     table(['Service', 'Caller', 'From', '#Requests/s', '#Connections/s'], plaintext.map(call => [

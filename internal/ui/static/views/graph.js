@@ -5,26 +5,37 @@ import {h} from '../dom.js';
 import {callerName, count, list, percent, sum} from '../format.js';
 import {stateOf} from '../health.js';
 import {icon} from '../icons.js';
-import {SIGNAL_COLUMNS, encryptionLabel, encryptionOf, failures, missingReports, rowCells, volume} from '../signals.js';
+import {
+  SIGNAL_COLUMNS, encryptionLabel, encryptionOf, failures, missingReports, otherPeriods, period, refusals, rowCells, volume,
+} from '../signals.js';
 import {card, checkbox, command, empty, heading, loaded, note, select, serviceURL, status, table} from '../widgets.js';
+import {causeTable} from './causes.js';
+import {historyCard} from './episodes.js';
 
 const [MAX_DRAWN, MAX_LISTED] = [40, 200];
 // The region of every external service.
 const EXTERNAL = 'external';
 // Other regions do not share the names of their callers, so all of those are one node.
 const UNNAMED = 'other regions';
+const RANGES = [['', '10 seconds'], ['60s', '1 minute'], ['300s', '5 minutes'], ['900s', '15 minutes'], ['3600s', '1 hour']];
+
+const rangeOf = page => RANGES.find(([value]) => value === page.query.range)?.[0] ?? '';
 
 export default {
   section: 'graph',
   title: () => 'Graph',
   topics: page => ({
-    top: {by: ['service', 'caller'], limit: 2000},
-    breakdown: {limit: 2000},
+    top: {by: ['service', 'caller'], limit: 2000, window: rangeOf(page) || undefined},
+    breakdown: {limit: 2000, window: rangeOf(page) || undefined},
+    problems: {history: true},
     health: namesOf(chosen(page, edgesOf(page)).slice(0, MAX_LISTED)),
   }),
   render: page => [
-    heading('Graph', `Who calls whom, as the clients of ${page.overview.status.self.region} reported it in the last 10 seconds`),
+    heading('Graph',
+      `Who calls whom, as the clients of ${page.overview.status.self.region} reported it in ${period(page.topics.top?.data)}`,
+      select('Time range', 'range', rangeOf(page), RANGES, value => page.setQuery({range: value}))),
     loaded(page.topics.top, top => graph(page, top)),
+    historyCard(page),
   ],
 };
 
@@ -32,7 +43,8 @@ const idOf = key => `${key.caller} ${key.service} ${key.destinationKind}`;
 
 // edgesOf returns an edge for each caller and service, the busiest first.
 function edgesOf(page) {
-  const rows = (page.topics.top?.data?.rows ?? []).filter(row => volume(row) > 0 && page.overview);
+  const isCall = row => volume(row) > 0 && row.key.destinationKind !== 'gateway'; // the Ingress view has a gateway's own answers
+  const rows = (page.topics.top?.data?.rows ?? []).filter(row => isCall(row) && page.overview);
   const byLocality = Map.groupBy(page.topics.breakdown?.data?.rows ?? [], row => idOf(row.key));
   const federated = new Set(rows.filter(row => row.key.destinationKind === 'federated').map(row => row.key.service));
   return rows.map(row => {
@@ -40,16 +52,19 @@ function edgesOf(page) {
     const localities = byLocality.get(idOf(row.key)) ?? [];
     const external = destinationKind === EXTERNAL || localities.some(l => !destinationKind && l.key.region === EXTERNAL);
     const remote = localities.filter(({key}) => !external && key.region && key.region !== key.clientRegion);
+    // A caller of the own region has no name only if it was refused for calling in plaintext.
+    const anonymous = localities.length > 0 && localities.every(l => l.key.clientRegion === page.overview.status.self.region);
     const ambiguous = destinationKind === 'local' && federated.has(service);
     return {
       id: idOf(row.key),
       row,
       service,
       external,
-      from: caller ? callerName(caller, page.overview.status.trustDomain) : UNNAMED,
+      from: caller ? callerName(caller, page.overview.status.trustDomain) : anonymous ? 'no identity' : UNNAMED,
       to: service + (external ? ' (external)' : '') + (ambiguous ? ' (local)' : ''),
       requests: volume(row),
       errors: failures(row),
+      refused: refusals(row),
       encryption: encryptionOf(row),
       remote: sum(remote, volume) / sum(localities, volume) || 0,
       regions: [...new Set(remote.map(l => l.key.region))].sort(),
@@ -101,6 +116,8 @@ function graph(page, top) {
   const busiest = n => edges.slice(0, n).sort((a, b) => a.id.localeCompare(b.id)); // a stable order keeps the layout still
   const node = name => nodeOf(page, reported, name);
   const more = `Only the busiest calls are drawn, out of ${top.omitted ? 'more than ' : ''}${count(edges.length)}.`;
+  const shown = new Set(edges.map(e => e.id));
+  const causes = (top.causes ?? []).filter(row => shown.has(idOf(row.key)));
   return [
     missingReports(top),
     h('section.card', filters(page, reported),
@@ -109,10 +126,14 @@ function graph(page, top) {
       h('ul.legend',
         h('li', 'Width: rate'),
         h('li', icon('globe'), 'Dashed: crosses regions'),
+        h('li', icon('refused'), 'A policy refuses calls. A bar at the end: all of them'),
         h('li', icon('lock'), 'Encrypted'),
         h('li', icon('unlocked'), 'Plaintext'),
         h('li', icon('unknown'), 'No Envoy saw whether it was encrypted')),
-      (edges.length > MAX_DRAWN || top.omitted > 0) && note(more, ' Filter by namespace, or centre on a service.')),
+      (edges.length > MAX_DRAWN || top.omitted > 0) && note(more, ' Filter by namespace, or centre on a service.'),
+      otherPeriods(top)),
+    causes.length > 0 && card({title: 'Errors and refusals', id: 'causes', hint: 'The most frequent causes'},
+      causeTable(page, causes, 'Caller', 'Service')),
     edges.length > 0 && card({title: 'Calls'}, calls(busiest(MAX_LISTED), node)),
   ];
 }

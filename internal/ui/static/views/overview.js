@@ -9,6 +9,7 @@ import {changeList, firstReason, reasonList, regionName, regionState, stateOf} f
 import {icon} from '../icons.js';
 import {requestTiles} from '../signals.js';
 import {badge, card, empty, heading, meter, note, notice, select, status, tile} from '../widgets.js';
+import {crossingRegions, flowHeader, flowTopic, flowsOf} from './flows.js';
 import {networkCards} from './networks.js';
 import {severityBadges} from './problems.js';
 import {exportHelp} from './services.js';
@@ -16,10 +17,10 @@ import {exportHelp} from './services.js';
 export default {
   section: 'overview',
   title: () => 'Overview',
-  topics: () => ({top: {by: ['client-region', 'region'], limit: 2000}, demo: {}}),
+  topics: () => ({top: flowTopic(), demo: {}}),
   render: page => [
     headline(page),
-    page.overview.health?.reasons.length > 0 && h('section.card', {id: 'reasons'}, reasonList(page, page.overview.health)),
+    reasons(page),
     h('div.stack', activities(page)),
     tiles(page),
     charts(page),
@@ -51,6 +52,20 @@ function headline(page) {
     counts.length > 0 && h('a.row', {href: '/problems'}, counts));
 }
 
+// reasons lists the problems that make calls fail, and then the other reasons of the federation's health.
+function reasons(page) {
+  const {health, urgent = [], totalUrgent} = page.overview;
+  if (!health?.reasons.length) return null;
+  const others = health.reasons.filter(r => !urgent.some(u => u.code === r.code && u.subject === r.subject));
+  const unlisted = totalUrgent - urgent.length;
+  const moreReasons = Math.max(0, health.reasons.length + health.moreReasons - totalUrgent - others.length);
+  return h('section.card.stack', {id: 'reasons'},
+    urgent.length > 0 && h('div', {id: 'urgent'}, h('h3', 'Calls are failing'), reasonList(page, {reasons: urgent}),
+      unlisted > 0 && note(h('a', {href: '/problems'}, `${count(unlisted)} more problems make calls fail`))),
+    others.length + moreReasons > 0 && h('div',
+      urgent.length > 0 && h('h3', 'Other problems'), reasonList(page, {reasons: others, moreReasons})));
+}
+
 function failover(overview, region) {
   const moved = overview.flows.filter(f => f.from === region && f.to !== region).sort((a, b) => b.share - a.share);
   const where = list(moved.slice(0, MAX_NAMED).map(f => `${f.to} (${percent(f.share)})`));
@@ -76,25 +91,24 @@ function tiles(page) {
   const byLevel = ['unhealthy', 'degraded', 'unknown'].filter(level => overview.servicesByLevel[level] > 0)
     .map(level => status(stateOf(page, {level})[0], `${count(overview.servicesByLevel[level])} ${level}`));
   const affected = byLevel.length > 0 && h('a.row', {href: '/services?unhealthy=1'}, byLevel);
-  const rows = topics.top?.data?.rows ?? [];
-  const requests = some => sum(some, r => r.requestsPerSecond);
-  const remote = rows.filter(({key}) => key.region && key.region !== key.clientRegion && key.region !== 'external');
   return h('div.tiles',
     tile('Services', count(services), affected || `in ${plural(clusters.length, 'cluster')}`),
     tile('Healthy endpoints', count(sum(Object.values(overview.healthyEndpoints), n => n)), `of ${count(endpoints)}`),
-    requestTiles(topics.top?.data, `${percent(requests(remote) / requests(rows))} cross regions`));
+    requestTiles(topics.top?.data, crossingRegions(page, topics.top?.data)));
 }
 
 function charts(page) {
-  const {flows, servicesInFlows, status: {services}} = page.overview;
+  const {servicesInFlows, status: {services}} = page.overview;
+  const flows = flowsOf(page, page.overview.flows, page.topics.top?.data);
   const basis = servicesInFlows < services ? `a sample of ${count(servicesInFlows)} of ${count(services)} services` : plural(services, 'service');
-  const traffic = {title: 'Where clients are sent', hint: services > 0 && `The share of each region’s traffic, averaged over ${basis}`};
+  const traffic = flowHeader(page, flows, `how names resolve, averaged over ${basis}`);
   const links = {title: 'Links', hint: 'Round-trip times between regions'};
   const chart = () => services > 0 ? flowChart(page, flows) : empty('Export a service to see its traffic', exportHelp());
   if (!isLarge(page)) return h('div.columns', card(traffic, chart()), card({...links, class: 'centred'}, linkChart(page)));
   const {matrix = ''} = page.query;
-  const controls = select('Show', 'matrix', matrix, [['', 'Traffic'], ['links', 'Round trips']], value => page.setQuery({matrix: value}));
-  return matrix === 'links' ? card({...links, controls}, linkMatrix(page)) : card({...traffic, controls}, chart());
+  const controls = select('Show', 'matrix', matrix, [['', 'Flows'], ['links', 'Round trips']], value => page.setQuery({matrix: value}));
+  if (matrix === 'links') return card({...links, controls}, linkMatrix(page));
+  return card({...traffic, controls: [traffic.controls, controls]}, chart());
 }
 
 // regionCards folds away the healthy regions of a large federation.

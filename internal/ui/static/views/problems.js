@@ -4,6 +4,7 @@ import {h} from '../dom.js';
 import {plural, sentence} from '../format.js';
 import {reasonList, stateOf} from '../health.js';
 import {ago, badge, card, command, empty, heading, loaded, serviceLink, status, tag} from '../widgets.js';
+import {historyCard} from './episodes.js';
 
 const severities = {error: 'bad', warning: 'warn', info: 'info'};
 const MAX_SHOWN = 100;
@@ -12,10 +13,11 @@ const MAX_LINKS = 5;
 export default {
   section: 'problems',
   title: () => 'Problems',
-  topics: () => ({problems: {}}),
+  topics: () => ({problems: {history: true}}),
   render: page => [
     heading('Problems', `What federator check finds from ${page.overview.status.self.region}`),
     h('div.stack', {id: 'problems'}, loaded(page.topics.problems, found => findings(page, found))),
+    historyCard(page),
   ],
 };
 
@@ -42,8 +44,9 @@ function noProblems(page, checked, health) {
   return h('section.card', empty(title, passed, h('p', 'The federation: ', status(...stateOf(page, health)))), reasonList(page, health));
 }
 
+// problemCards keeps the order of the replica, and folds no problem away that makes calls fail.
 export function problemCards(page, problems) {
-  const groups = Map.groupBy(problems, ({problem}) => problem.severity + problem.code);
+  const groups = Map.groupBy(problems, p => p.hurtsUsers ? p : p.problem.severity + p.problem.code);
   return h('div.stack', [...groups.values()].map(alike => problemCard(page, alike)));
 }
 
@@ -55,7 +58,8 @@ function problemCard(page, [first, ...others]) {
     p.since && [' · began ', ago(p.since, page.now)],
     p.replicas.length > 0 && ` · found by ${p.replicas.join(', ')}`,
   ];
-  return card({key: code, title: subject, hint: [code, origin(first)], controls: badge(tone, severity), class: 'edge-' + tone},
+  const controls = [first.hurtsUsers && tag('calls fail'), badge(tone, severity)];
+  return card({key: code, title: subject, hint: [code, origin(first)], controls, class: 'edge-' + tone},
     finding(first),
     others.length > 0 && h('details.alike', h('summary', `${others.length} more like this`),
       others.map(p => [h('h3', p.problem.subject, h('span.soft', origin(p))), finding(p)])));

@@ -2,19 +2,28 @@
 
 import {h} from '../dom.js';
 import {percent, sentence, sum} from '../format.js';
+import {SIGNAL_COLUMNS, rowCells} from '../signals.js';
 import {note, serviceLink, status, table, tag} from '../widgets.js';
 
-export function ruleTable(rules) {
-  return table(['Requests', 'Go to'], rules.map(rule => {
+// ruleTable has figures if any of the rows of top, which are grouped by route, is that of a rule.
+export function ruleTable(rules, rows = []) {
+  const traffic = new Map(rows.map(row => [row.key.route, row]));
+  const measured = rules.some(rule => traffic.has(rule.name));
+  // The matches of one rule are counted together, so only the first has the figures.
+  const figures = rule => rule.name && rules.find(r => r.name === rule.name) !== rule
+    ? SIGNAL_COLUMNS.map((_, i) => i === 0 && h('span.soft', 'see above'))
+    : rowCells(traffic.get(rule.name));
+  return table(['Requests', 'Go to', ...measured ? SIGNAL_COLUMNS : []], rules.map(rule => {
     const total = sum(rule.backends, b => b.weight) || 1;
     const backend = b => h('div',
       h('strong', percent(b.weight / total)), ' ', serviceLink(b.service), b.problem && h('div', status('bad', sentence(b.problem))));
-    const origin = [rule.source, rule.port && `port ${rule.port}`].filter(Boolean).join(' · ');
+    const origin = [rule.name || rule.source, rule.port && `port ${rule.port}`].filter(Boolean).join(' · ');
     return [
       [h('div', sentence(rule.conditions.join(', and ') || 'all requests')), h('div.soft', origin)],
       [rule.backends.map(backend), rule.effects.map(effect => h('div.soft', sentence(effect)))],
+      ...measured ? figures(rule) : [],
     ];
-  }), 'wrapping');
+  }), measured ? 'wrapping signals' : 'wrapping');
 }
 
 export function settingTable(settings) {

@@ -5,6 +5,7 @@ import {h} from '../dom.js';
 import {count, plural, sentence} from '../format.js';
 import {changeList, endpointStatus, reasonList, regionName, stateOf} from '../health.js';
 import {badge, card, empty, firstOf, folded, heading, loaded, note, notice, status, tag} from '../widgets.js';
+import {flowHeader, flowTopic, flowsOf} from './flows.js';
 import {resolutionCard} from './resolution.js';
 import {accessPolicy, ruleTable, settingTable} from './rules.js';
 import {features, portName} from './services.js';
@@ -18,6 +19,7 @@ export default {
   title: page => page.id,
   topics: page => ({
     service: {resolve: {service: page.id, from: page.query.from ?? '', port: page.query.port ?? ''}},
+    flows: flowTopic({service: page.id}),
     ...trafficTopics(page),
   }),
   render: page => [h('a.back', {href: '/services'}, '← Services'), loaded(page.topics.service, service => details(page, service))],
@@ -32,7 +34,8 @@ function details(page, service) {
       trafficCards(page),
     ];
   }
-  const targets = page.regions.filter(r => summary.regions.some(s => s.region === r.name) || service.flows.some(f => f.to === r.name));
+  const flows = flowsOf(page, service.flows, page.topics.flows?.data);
+  const targets = page.regions.filter(r => summary.regions.some(s => s.region === r.name) || flows.some(f => f.to === r.name));
   const facts = [
     `${count(summary.healthy)} of ${plural(summary.endpoints, 'endpoint')} healthy`,
     summary.inMaintenance > 0 && `${summary.inMaintenance} in maintenance`,
@@ -43,11 +46,10 @@ function details(page, service) {
     summary.health?.reasons.length > 0 && h('section.card', {id: 'reasons'}, reasonList(page, summary.health)),
     trafficCards(page),
     h('div.columns.even', {class: page.regions.length > MANY_REGIONS && 'single'},
-      card({title: 'Where clients are sent', hint: 'The share of each region’s traffic'},
-        flowChart(page, service.flows, {height: 240, targets})),
+      card(flowHeader(page, flows, 'how its name resolves'), flowChart(page, flows, {height: 240, targets})),
       resolutionCard(page, service)),
     card({title: 'Endpoints'}, endpoints(page, service.endpoints), firstOf(service.endpoints.length, summary.endpoints)),
-    card({title: 'Routes and policies', id: 'routes'}, configuration(service)),
+    card({title: 'Routes and policies', id: 'routes'}, configuration(service, page.topics.routes?.data?.rows)),
     page.overview.health && h('div.columns.even',
       card({title: 'Access', id: 'access', hint: 'Who may call it. Deny rules take precedence'}, access(service.access)),
       card({title: 'DNS names', id: 'names'}, folded(service.dnsNames, 6, dnsNames))),
@@ -78,7 +80,7 @@ function endpoints(page, all) {
     plain.length > 0 && h('details', h('summary', `${plural(plain.length, 'region')} with only healthy endpoints`), draw(plain)));
 }
 
-function configuration({rules, settings: all, access, problems}) {
+function configuration({rules, settings: all, access, problems}, traffic) {
   const settings = all.filter(s => access.length === 0 || !['access', 'mTLS required'].includes(s.name)); // Access has them
   const notices = h('div.stack', problems.map(problem => notice('warn', problem)));
   if (rules.length + settings.length === 0) {
@@ -86,7 +88,7 @@ function configuration({rules, settings: all, access, problems}) {
   }
   return [
     notices,
-    rules.length > 0 ? folded(rules, 8, ruleTable) : note('No routes.'),
+    rules.length > 0 ? folded(rules, 8, some => ruleTable(some, traffic)) : note('No routes.'),
     settings.length > 0 ? settingTable(settings) : note('No policies.'),
   ];
 }

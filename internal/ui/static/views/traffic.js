@@ -5,21 +5,27 @@ import {h} from '../dom.js';
 import {bytes, callerName, latency, percent, rate, seconds} from '../format.js';
 import {regionName} from '../health.js';
 import {
-  PERCENTILES, SIGNAL_COLUMNS, encryptionLabel, encryptionOf, missingReports, requestTiles, rowCells, totalOf, volume,
+  PERCENTILES, SIGNAL_COLUMNS, encryptionLabel, encryptionOf, missingReports, otherPeriods, period, refusals, requestTiles, rowCells,
+  totalOf, volume,
 } from '../signals.js';
 import {card, empty, firstOf, loaded, meter, note, table, tile} from '../widgets.js';
+import {causeTable} from './causes.js';
+import {saturationCard} from './saturation.js';
 
 const MAX_ROWS = 50;
 const statusClasses = [
   ['http2xx', '2xx'], ['http3xx', '3xx'], ['http4xx', '4xx'], ['http5xx', '5xx'],
-  ['noResponse', 'No response'], ['grpcErrors', 'gRPC errors'], ['unknown', 'Not known'],
+  ['noResponse', 'No response'], ['broken', 'Broke off'], ['refused', 'Refused'], ['abandoned', 'Caller left'],
+  ['grpcErrors', 'gRPC errors'], ['unknown', 'Not known'],
 ];
+const statusTones = {http5xx: 'bad', noResponse: 'bad', broken: 'bad', grpcErrors: 'bad', refused: 'refused'};
 
 export function trafficTopics({id}) {
   const request = {filter: {service: id}};
   return {
-    top: {...request, by: ['caller', 'client-region'], limit: MAX_ROWS},
+    top: {...request, by: ['caller', 'client-region'], limit: MAX_ROWS, saturation: true},
     breakdown: {...request, by: ['version', 'region'], limit: MAX_ROWS},
+    routes: {...request, by: ['route']},
     history: {...request, length: '600s'},
   };
 }
@@ -31,32 +37,37 @@ export function trafficCards(page) {
   const reported = volume(total) > 0;
   return [
     top && missingReports(top),
-    h('div.tiles', total.requestsPerSecond > 0 && requestTiles(top, 'in all regions'), total.tcp && tcpTiles(total.tcp)),
+    h('div.tiles', total.requestsPerSecond > 0 && requestTiles(top, 'in all regions'), total.tcp && tcpTiles(top, total.tcp)),
+    top && h('div', {id: 'periods'}, otherPeriods(top)),
+    top?.causes?.length > 0 && card({title: 'Errors and refusals', id: 'causes', hint: `The most frequent causes in ${period(top)}`},
+      causeTable(page, top.causes, 'Caller')),
+    saturationCard(total.saturation),
     card({title: 'The last 10 minutes', hint: `As the clients of ${region} report them`},
       loaded(page.topics.history, history => charts(page, history))),
     total.statuses && card({title: 'Responses', id: 'statuses', hint: 'By status class, in all regions'}, statuses(total)),
-    card({title: 'Callers', id: 'callers', hint: `In the last 10 seconds. Callers are known by name only in ${region}`},
+    card({title: 'Callers', id: 'callers', hint: `In ${period(top)}. Callers are known by name only in ${region}`},
       loaded(page.topics.top, found => callers(page, found))),
     reported && card({title: 'Versions and regions', hint: 'Where those calls went'},
       loaded(page.topics.breakdown, found => destinations(page, found))),
   ];
 }
 
-function tcpTiles(tcp) {
+function tcpTiles(top, tcp) {
   return [
     tile('Connections per second', rate(tcp.connectionsPerSecond), `TCP, with ${rate(tcp.openConnections)} open`),
-    tile('Failed connections', percent(tcp.failurePercent / 100), 'in the last 10 seconds'),
+    tile('Failed connections', percent(tcp.failurePercent / 100), `in ${period(top)}`),
+    tcp.refusedPerSecond > 0 && tile('Refused connections', percent(tcp.refusedPerSecond / tcp.connectionsPerSecond), 'by policies'),
     tile('Bytes per second', bytes(tcp.sentBytesPerSecond + tcp.receivedBytesPerSecond),
       `${bytes(tcp.sentBytesPerSecond)} to it · ${bytes(tcp.receivedBytesPerSecond)} back`),
   ];
 }
 
-function statuses({statuses, requestsPerSecond}) {
+export function statuses({statuses, requestsPerSecond}) {
   const shown = statusClasses.filter(([field], i) => i < 5 || statuses[field] > 0);
   return h('dl.statuses', shown.map(([field, name]) => h('div',
     h('dt', name),
     h('dd', h('strong', percent(statuses[field] / requestsPerSecond)), h('span.soft', ` ${rate(statuses[field])}/s`),
-      meter(statuses[field] / requestsPerSecond, ['http5xx', 'noResponse', 'grpcErrors'].includes(field) ? 'bad' : 'busy')))));
+      meter(statuses[field] / requestsPerSecond, statusTones[field] ?? 'busy')))));
 }
 
 // ratesOf returns the rates of a step. An older agent sends only its counts.
@@ -88,6 +99,7 @@ function charts(page, history) {
       seriesChart('Error rate', [line(p => p.errorsPerSecond / p.requestsPerSecond)],
         {format: percent, floor: 0.02, tone: has(p => p.errorsPerSecond) ? 'bad' : 'busy'}),
     ],
+    has(refusals) && seriesChart('Refused', [line(p => refusals(p) / volume(p))], {format: percent, floor: 0.02, tone: 'refused'}),
     measured && seriesChart('Latency', PERCENTILES.map(name => line(p => p.percentiles?.[name + 'Seconds'], name)),
       {...duration, id: 'percentiles'}),
     !measured && has(p => p.latencySeconds) && seriesChart('Mean latency', [line(p => p.latencySeconds)], duration),
