@@ -48,6 +48,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		external.Feature(r.external),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
 		r.xds.Feature(),
+		feature.Feature{Snapshot: func() feature.Snapshot { return &r.probeFault.checks }},
 		xdsclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
 		feature.Feature{Run: []func(context.Context) error{examine}},
 	)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/source/probe"
 )
@@ -18,6 +19,8 @@ type probeFault struct {
 	mu          sync.Mutex
 	first, last time.Time
 	err         error
+	// checks has the errors for which the endpoints are to blame.
+	checks diagnose.HealthChecks
 }
 
 // watch wraps the function that makes one health check.
@@ -31,6 +34,8 @@ func (f *probeFault) watch(once func(context.Context, probe.Target) error) func(
 				f.first = time.Now()
 			}
 			f.last, f.err = time.Now(), err
+		} else if err != nil && ctx.Err() == nil {
+			f.checks.NoteFailure(t, err, time.Now())
 		}
 		return err
 	}

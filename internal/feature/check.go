@@ -21,6 +21,12 @@ type StatusWriter interface {
 	WriteStatus(*Facts, *pb.StatusResponse)
 }
 
+// CheckErrorSource is a [Snapshot] that knows why health checks fail.
+type CheckErrorSource interface {
+	// CheckErrors returns the address and the quoted error of one failing endpoint of each set.
+	CheckErrors() map[catalog.SetKey]string
+}
+
 // Facts are what the replica knew when the snapshots were taken. State that belongs to one feature is
 // in that feature's [Snapshot].
 type Facts struct {

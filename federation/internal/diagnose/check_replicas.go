@@ -161,7 +161,7 @@ func (m *merger) addExaminations(reports []Report) map[string]string {
 }
 
 // addProblems adds the problems of a report that no replica before it found, and adds the
-// replica's name to the rest.
+// replica's name to the rest. A finding that continues the known one replaces it, because its replica knows more.
 func (m *merger) addProblems(r Report, names map[string]string) {
 	m.replicas++
 	named := "replica " + r.Replica
@@ -170,6 +170,9 @@ func (m *merger) addProblems(r Report, names map[string]string) {
 		known := m.index[keyOf(p)]
 		if len(known) > 0 && known[0].Replicas[0] != r.Replica {
 			for _, k := range known {
+				if len(p.Found) > len(k.Found) && strings.HasPrefix(p.Found, k.Found) {
+					k.Found = reword.Replace(p.Found)
+				}
 				if !slices.Contains(k.Replicas, r.Replica) {
 					k.Replicas = append(k.Replicas, r.Replica)
 				}

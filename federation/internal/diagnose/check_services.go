@@ -1,13 +1,16 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/machine/setmerge"
 )
 
 // Problem dns-off (info): A replica does not serve DNS.
@@ -23,7 +26,7 @@ import (
 //
 // Problem no-endpoints (info): A cluster exports a service without endpoints, as after a scale to zero.
 //
-// Problem health-unknown (warning): None of a service's endpoints has a health check result yet.
+// Problem health-unknown (warning): None of a service's endpoints has a result 20 s after its first health check was due.
 //
 // Problem no-healthy-endpoint (error): A service has no healthy endpoint in any region.
 //
@@ -64,19 +67,71 @@ func (v *View) checkSources() []feature.Problem {
 // checkServices reports conflicting exports, and services without healthy endpoints.
 func (v *View) checkServices() []feature.Problem {
 	var out []feature.Problem
+	var unknown []*catalog.Service
+	checkErrors := sync.OnceValue(func() map[catalog.SetKey]string { return checkErrorsOf(v.Features) })
 	for _, s := range v.Services {
 		for _, conflict := range s.Conflicts {
 			out = append(out, feature.Problem{Severity: warning, Code: "service-conflict", Subject: "service " + s.Name.String(),
 				Affects:  feature.OfService(s.Name),
 				Expected: "the same properties in every cluster", Found: conflict.Message, Action: "export the service with the same properties in every cluster; until then the oldest export takes precedence (KEP-1645)"})
 		}
-		out = append(out, checkEndpoints(s)...)
+		problems, isUnknown := checkEndpoints(s, checkErrors)
+		out = append(out, problems...)
+		if isUnknown {
+			unknown = append(unknown, s)
+		}
+	}
+	for _, snapshot := range v.Features {
+		if checks, is := snapshot.(*HealthChecks); is {
+			unknown = checks.overdue(unknown, v.Now)
+		}
+	}
+	for _, s := range unknown {
+		total := 0
+		for _, b := range s.Backends {
+			total += len(b.Health)
+		}
+		out = append(out, feature.Problem{Severity: warning, Code: "health-unknown", Subject: "service " + s.Name.String(),
+			Affects:  feature.OfService(s.Name),
+			Expected: "health check results for its endpoints",
+			Found:    fmt.Sprintf("none of %d endpoints has a result yet", total),
+			Action:   "make sure that a replica of the service's cluster is running: federator members"})
 	}
 	return out
 }
 
-func checkEndpoints(s *catalog.Service) []feature.Problem {
-	var out []feature.Problem
+func checkErrorsOf(snapshots []feature.Snapshot) map[catalog.SetKey]string {
+	all := map[catalog.SetKey]string{}
+	for _, snapshot := range snapshots {
+		if source, is := snapshot.(feature.CheckErrorSource); is {
+			maps.Copy(all, source.CheckErrors())
+		}
+	}
+	return all
+}
+
+// whyUnhealthy returns the end of a finding about the endpoints of a region, or of all regions if that is empty. Only the
+// replica that runs a check knows its error, so that comes last; see [merger.addProblems].
+func whyUnhealthy(s *catalog.Service, region string, checkErrors map[catalog.SetKey]string) string {
+	why, last := "; their source reports them as unhealthy", ""
+	for _, b := range s.Backends {
+		switch {
+		case region != "" && b.Region != region, !slices.Contains(b.Health, catalog.Unhealthy):
+		case b.Set.Check != nil || setmerge.HasOrigins(b.Set):
+			why = "; their health check fails"
+			last = cmp.Or(last, checkErrors[b.Set.SetKey])
+		case b.Set.Source == kubeOrigin:
+			why = "; their pods are not ready"
+		}
+	}
+	if last != "" {
+		return why + ", last at " + last
+	}
+	return why
+}
+
+// checkEndpoints reports the endpoints of a service, unless none has a result yet.
+func checkEndpoints(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) (out []feature.Problem, isUnknown bool) {
 	counts := map[catalog.Health]int{}
 	total := 0
 	for _, b := range s.Backends {
@@ -95,24 +150,22 @@ func checkEndpoints(s *catalog.Service) []feature.Problem {
 	switch {
 	case total == counts[catalog.Draining]: // which stop on purpose
 	case counts[catalog.Healthy]+counts[catalog.Degraded] > 0:
-		out = append(out, deadRegions(s)...)
+		out = append(out, deadRegions(s, checkErrors)...)
 	case counts[catalog.Unknown]+counts[catalog.Draining] == total:
-		out = append(out, feature.Problem{Severity: warning, Code: "health-unknown", Subject: "service " + s.Name.String(),
-			Affects:  feature.OfService(s.Name),
-			Expected: "health check results for its endpoints",
-			Found:    fmt.Sprintf("none of %d endpoints has a result yet", total), Action: "wait for a few health check intervals; if this persists, make sure that a replica of the service's cluster is running"})
+		return out, true
 	default:
 		out = append(out, feature.Problem{Severity: severe, Code: "no-healthy-endpoint", Subject: "service " + s.Name.String(),
 			Affects:  feature.OfService(s.Name),
 			Expected: "a healthy endpoint in at least one region",
-			Found:    fmt.Sprintf("none of %d endpoints is healthy; clients are sent to all of them (panic mode), unless the policy disables that", total),
-			Action:   "check the service and its health check: federator endpoints " + s.Name.String()})
+			Found: fmt.Sprintf("none of %d endpoints is healthy; clients are sent to all of them (panic mode), "+
+				"unless the policy disables that%s", total, whyUnhealthy(s, "", checkErrors())),
+			Action: "check the service and its health check: federator endpoints " + s.Name.String()})
 	}
-	return out
+	return out, false
 }
 
 // deadRegions reports the regions in which all endpoints of a service are unavailable.
-func deadRegions(s *catalog.Service) []feature.Problem {
+func deadRegions(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) []feature.Problem {
 	total, serving := map[string]int{}, map[string]int{}
 	for _, b := range s.Backends {
 		for _, h := range b.Health {
@@ -129,7 +182,9 @@ func deadRegions(s *catalog.Service) []feature.Problem {
 		if serving[region] == 0 {
 			out = append(out, feature.Problem{Severity: warning, Code: "no-healthy-endpoint-in-region", Subject: "service " + s.Name.String() + " in region " + region,
 				Affects:  feature.OfService(s.Name),
-				Expected: "a healthy endpoint in that region", Found: fmt.Sprintf("none of %d endpoints is healthy; the region's clients are sent to other regions", total[region]),
+				Expected: "a healthy endpoint in that region",
+				Found: fmt.Sprintf("none of %d endpoints is healthy; the region's clients are sent to other regions%s",
+					total[region], whyUnhealthy(s, region, checkErrors())),
 				Action: fmt.Sprintf("see which endpoints fail: federator endpoints %s --region %s", s.Name, region)})
 		}
 	}

@@ -11,12 +11,13 @@ import (
 // maxReason limits the reason of a failure, in bytes.
 const maxReason = 300
 
-// Failure says why a service of the machine has no endpoint. Release 0.4 ignores it.
+// Failure says why a service of the machine has no healthy endpoint. Release 0.4 ignores it.
 type Failure struct {
 	Service catalog.ServiceName `json:"service"`
 	Reason  string              `json:"reason"`
-	// Crashed is true if the program has ended. Otherwise its checks have not passed yet.
-	Crashed bool `json:"crashed,omitempty"`
+	// Crashed is true if the program has ended, and Registered if its checks have passed before. Otherwise they never have.
+	Crashed    bool `json:"crashed,omitempty"`
+	Registered bool `json:"registered,omitempty"`
 }
 
 // ValidateFailures checks those of one update.

@@ -47,6 +47,16 @@ func (l lazySnapshot) Examine(f *feature.Facts) []feature.Examination {
 	return s.Examine(f)
 }
 
+// CheckErrors implements [feature.CheckErrorSource].
+func (l lazySnapshot) CheckErrors() (all map[catalog.SetKey]string) {
+	l.keeper.change(func(time.Time) {
+		if t := l.keeper.table; t != nil {
+			all = t.checkErrors()
+		}
+	})
+	return all
+}
+
 // Snapshot is the state of the leases on a health owner.
 type Snapshot struct {
 	Cluster  string

@@ -3,6 +3,7 @@ package leases
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -78,6 +79,7 @@ func (t *table) noteFailures(c *client, failures []lease.Failure, now time.Time)
 	for _, f := range failures {
 		switch {
 		case c.grant.AllowsService(f.Service) != nil:
+		case f.Registered: // see [table.checkErrors]
 		case f.Crashed:
 			t.noteLoss(Loss{Service: f.Service, At: now, Machine: c.from, Crash: brief.Clip(cmp.Or(f.Reason, "unknown"), maxLossReason, "")})
 		default:
@@ -88,6 +90,19 @@ func (t *table) noteFailures(c *client, failures []lease.Failure, now time.Time)
 			c.waiting = append(c.waiting, w)
 		}
 	}
+}
+
+// checkErrors returns why the checks of registered endpoints fail, as their machines say.
+func (t *table) checkErrors() map[catalog.SetKey]string {
+	all := map[catalog.SetKey]string{}
+	for c := range t.clients {
+		for _, f := range c.update.Failures {
+			if i := slices.IndexFunc(c.leases(), func(e *entry) bool { return e.Service == f.Service }); f.Registered && i >= 0 {
+				all[catalog.SetKey{Cluster: t.cluster, Service: f.Service}] = fmt.Sprintf("%s: %q", c.leases()[i].endpoint, f.Reason)
+			}
+		}
+	}
+	return all
 }
 
 // recordLosses takes over the losses of an earlier owner, and keeps the cluster's record current until ctx ends.

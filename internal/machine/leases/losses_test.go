@@ -75,6 +75,13 @@ func TestAProgramWaitsFromItsFirstFailureUntilItIsRegistered(t *testing.T) {
 	if r.set(m, registration(1)); len(r.table.snapshot().Waiting) != 0 {
 		t.Error("it still waits")
 	}
+	failing := lease.Update{Seq: 9, Registrations: m.update.Registrations}
+	failing.Failures = []lease.Failure{{Service: checkout, Reason: "status 503", Registered: true}}
+	r.table.apply(m.client, failing, r.now)
+	found := r.table.checkErrors()[catalog.SetKey{Cluster: "c", Service: checkout}]
+	if !strings.HasSuffix(found, `"status 503"`) || len(r.table.snapshot().Waiting) != 0 {
+		t.Errorf("after a later failure: found %q and %+v", found, r.table.snapshot())
+	}
 }
 
 func TestTheLargestRecordOfLossesCanBeStored(t *testing.T) {

@@ -253,7 +253,7 @@ func (r *Registrar) noteResult(e *endpoint, name catalog.ServiceName, result che
 }
 
 // send gives the lease client the endpoints whose checks have passed at some time, if they have changed. It also
-// says why the other services have none.
+// says why services have no healthy endpoint.
 func (r *Registrar) send() (status Status) {
 	var registrations []lease.Registration
 	var failures []lease.Failure
@@ -268,8 +268,9 @@ func (r *Registrar) send() (status Status) {
 				Service: e.Name, Address: e.address, Ports: e.Ports, Zone: e.Zone, Weight: e.Weight,
 				Sidecar: r.config.Sidecar, Health: e.result.Health,
 			})
-		} else {
-			failures = append(failures, lease.Failure{Service: e.Name, Reason: cmp.Or(e.result.Reason, "no result yet")})
+		}
+		if e.result.Health != catalog.Healthy {
+			failures = append(failures, lease.Failure{Service: e.Name, Reason: cmp.Or(e.result.Reason, "no result yet"), Registered: e.passed})
 		}
 	}
 	for _, s := range r.services {

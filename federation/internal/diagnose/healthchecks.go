@@ -1,0 +1,84 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/source/probe"
+)
+
+// firstResultWithin is how much longer than the interval of its health check a service may be without a result.
+const firstResultWithin = 20 * time.Second
+
+// HealthChecks remembers why this replica's health checks fail, and since when services have been without a result.
+// The zero value is ready, and safe for concurrent use.
+type HealthChecks struct {
+	mu      sync.Mutex
+	failed  map[catalog.SetKey]failedCheck
+	unknown map[catalog.ServiceName]time.Time
+}
+
+type failedCheck struct {
+	address string
+	err     error
+	// until is when the next checks have either failed too, or passed.
+	until time.Time
+}
+
+// NoteFailure keeps the error of a check.
+func (h *HealthChecks) NoteFailure(t probe.Target, err error, now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.failed == nil {
+		h.failed = map[catalog.SetKey]failedCheck{}
+	}
+	h.failed[t.Set] = failedCheck{t.Address, err, now.Add(2*t.Check.Interval + t.Check.Timeout + firstResultWithin)}
+}
+
+// Examine implements [feature.Snapshot]. It finds nothing by itself, and forgets what is outdated.
+func (h *HealthChecks) Examine(facts *feature.Facts) []feature.Examination {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	maps.DeleteFunc(h.failed, func(_ catalog.SetKey, f failedCheck) bool { return facts.Now.After(f.until) })
+	return nil
+}
+
+// CheckErrors implements [feature.CheckErrorSource].
+func (h *HealthChecks) CheckErrors() map[catalog.SetKey]string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	all := map[catalog.SetKey]string{}
+	for set, f := range h.failed {
+		all[set] = fmt.Sprintf("%s: %.300q", f.address, f.err.Error())
+	}
+	return all
+}
+
+// overdue takes all services that have no result, and returns those that should have one by now.
+func (h *HealthChecks) overdue(unknown []*catalog.Service, now time.Time) (late []*catalog.Service) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	earlier := h.unknown
+	h.unknown = map[catalog.ServiceName]time.Time{}
+	for _, s := range unknown {
+		since, known := earlier[s.Name]
+		if !known {
+			since = now
+		}
+		h.unknown[s.Name] = since
+		var interval time.Duration
+		for _, b := range s.Backends {
+			if b.Set.Check != nil {
+				interval = max(interval, b.Set.Check.Interval)
+			}
+		}
+		if now.Sub(since) >= interval+firstResultWithin {
+			late = append(late, s)
+		}
+	}
+	return late
+}

@@ -1,0 +1,53 @@
+package diagnose
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/source/probe"
+)
+
+func TestEveryReplicaQuotesTheErrorThatOnlyTheHealthOwnerKnows(t *testing.T) {
+	region := []*View{healthyView(), healthyViewOn("us-west-1")}
+	for _, v := range region {
+		v.Services = []*catalog.Service{serviceOf("checkout", catalog.Unhealthy)}
+		v.Services[0].Backends[0].Set.Check = &catalog.Check{}
+	}
+	checks := &HealthChecks{}
+	target := probe.Target{Key: probe.Key{Set: region[0].Services[0].Backends[0].Set.SetKey}, Address: "10.0.0.7:80"}
+	checks.NoteFailure(target, errors.New("found 503"), noon)
+	region[0].Features = append(region[0].Features, checks)
+	for _, result := range askEach(t, region...) {
+		if found := result.GetProblems()[0].GetFound(); !strings.HasSuffix(found, `health check fails, last at 10.0.0.7:80: "found 503"`) {
+			t.Errorf("found %s", found)
+		}
+	}
+	region[0].Now = noon.Add(time.Minute)
+	region[0].examine()
+	if old := checks.CheckErrors(); len(old) != 0 {
+		t.Errorf("found %v", old)
+	}
+}
+
+func TestANewServiceHasTimeForItsFirstHealthCheck(t *testing.T) {
+	v := healthyView()
+	v.Features = append(v.Features, &HealthChecks{})
+	for i, step := range []struct {
+		after    time.Duration
+		health   catalog.Health
+		problems int
+	}{
+		{0, catalog.Unknown, 0}, {firstResultWithin, catalog.Unknown, 0}, {time.Minute, catalog.Unknown, 1},
+		{time.Second, catalog.Healthy, 0}, {time.Second, catalog.Unknown, 0},
+	} {
+		v.Now = v.Now.Add(step.after)
+		v.Services = []*catalog.Service{serviceOf("checkout", step.health)}
+		v.Services[0].Backends[0].Set.Check = &catalog.Check{Interval: time.Minute}
+		if found := v.checkServices(); len(found) != step.problems {
+			t.Errorf("step %d: found %v", i, found)
+		}
+	}
+}
