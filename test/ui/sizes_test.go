@@ -57,7 +57,7 @@ func TestEveryViewAtEverySize(t *testing.T) {
 				{"service-mtls", "/services/pay/payments", all("#callers .encrypted", "#causes [data-cause=denied] + .soft")},
 				{"service-tcp", "/services/stock/database", "#connections"},
 				{"graph", "/graph", all(`.edge.encrypted[data-to="pay/payments"]`, `.edge.denied[data-from="shop/frontend"]`, "#history .track")},
-				{"graph-range", "/graph?range=300s", `.edge.refusing:not(.denied)[data-to="pay/payments"]`},
+				{"graph-range", "/graph?range=300s", all(".edge.refusing:not(.denied)", `.node.edge-bad[data-node="shop/edge-gateway"]`)},
 				{"ingress", "/ingress", all(`[data-gateway="shop/edge"] .wrapping.signals`, "[data-cause=no-route]", "[data-cause=edge-denied]")},
 				{"external", "/external", "tbody .status.unknown"},
 				{"sidecars", "/sidecars", "#plaintext tbody"},

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/grpc"
@@ -13,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 const (
@@ -98,7 +100,11 @@ func (s *Server) WatchHealth(r *livepb.HealthRequest, stream grpc.ServerStreamin
 		// A caller's name need not be that of a service. It then parses as the zero name, whose health is unknown.
 		for _, written := range r.GetServices() {
 			name, _ := catalog.ParseServiceName(written)
-			out.Services[written] = &livepb.NodeHealth{Health: healthProto(result.Service(name)), Exported: latest.find(name) != nil}
+			node := &livepb.NodeHealth{Health: healthProto(result.Service(name)), Exported: latest.find(name) != nil}
+			if !node.Exported {
+				node.Health = cmp.Or(s.healthOfAccount(stream.Context(), result, traffic.Name(name)), node.Health)
+			}
+			out.Services[written] = node
 		}
 		for _, written := range r.GetExternalServices() {
 			name, _ := catalog.ParseServiceName(written)

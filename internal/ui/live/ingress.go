@@ -46,7 +46,7 @@ func (s *Server) ingress(ctx context.Context) *livepb.Ingress {
 		out.Gaps = append(out.Gaps, "the replica has not read its Gateways yet")
 	}
 	if len(gateways) > 0 {
-		envoys = s.envoys.get(func() envoyList { return s.listEnvoys(context.WithoutCancel(ctx)) }) // other streams use it too
+		envoys = s.sharedEnvoys(ctx)
 	}
 	out.Total = uint32(len(gateways))
 	out.Gaps = append(out.Gaps, envoys.gaps...)
@@ -70,11 +70,7 @@ func (s *Server) ingress(ctx context.Context) *livepb.Ingress {
 				shown[p] = true
 			}
 		}
-		h := result.Objects(objects...)
-		if len(view.Envoys) == 0 {
-			h = h.With(health.Reason{Level: health.Unknown, Text: "none of its Envoys is connected to this region"})
-		}
-		view.Health = healthProto(h)
+		view.Health = gatewayHealth(result, objects, view.Envoys)
 		out.Gateways = append(out.Gateways, view)
 	}
 	for _, p := range problems {
@@ -83,6 +79,31 @@ func (s *Server) ingress(ctx context.Context) *livepb.Ingress {
 		}
 	}
 	return out
+}
+
+func gatewayHealth(result *health.Result, objects []string, envoys []*livepb.Envoy) *livepb.Health {
+	h := result.Objects(objects...)
+	if len(envoys) == 0 {
+		h = h.With(health.Reason{Level: health.Unknown, Text: "none of its Envoys is connected to this region"})
+	}
+	return healthProto(h)
+}
+
+// healthOfAccount returns that of the Gateway whose Envoys have a service account, or nil if there is none.
+func (s *Server) healthOfAccount(ctx context.Context, result *health.Result, account traffic.Name) *livepb.Health {
+	name, isGateway := strings.CutSuffix(account.Name, ingress.Account(""))
+	if !isGateway || !s.Ingress.Ready() {
+		return nil
+	}
+	g := s.Ingress.Gateway(traffic.Name{Namespace: account.Namespace, Name: name})
+	if g == nil {
+		return nil
+	}
+	return gatewayHealth(result, objectsOf(g), s.sharedEnvoys(ctx).byAccount[account])
+}
+
+func (s *Server) sharedEnvoys(ctx context.Context) envoyList {
+	return s.envoys.get(func() envoyList { return s.listEnvoys(context.WithoutCancel(ctx)) }) // other streams use it too
 }
 
 // objectsOf returns the sorted names of a Gateway, its certificates and its routes, as problems have them.

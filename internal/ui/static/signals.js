@@ -62,7 +62,8 @@ export const encryptionLabel = ({kind, symbol, text}) => h('span.status', {class
 
 // latencyTile shows the 99th percentile, or else the mean that servers report by ORCA.
 function latencyTile({percentiles: p, latencySeconds}) {
-  if (p) return tile('Latency, p99', latency(p.p99Seconds), `p50 ${latency(p.p50Seconds)} · p95 ${latency(p.p95Seconds)}`);
+  const part = name => h('span.unbroken', `${name} ${latency(p[name + 'Seconds'])}`);
+  if (p) return tile('Latency, p99', latency(p.p99Seconds), [part('p50'), ' · ', part('p95')]);
   return tile(latencySeconds ? 'Mean latency' : 'Latency', latency(latencySeconds), 'percentiles need an Envoy');
 }
 

@@ -86,7 +86,7 @@ cover less than the window. DNS and kube-proxy clients report nothing.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&request.By, "by", []string{"service", "caller", "client-region", "region"}, "group by these fields: "+topFields())
 	flags.StringVar(&request.Filter.Caller, "caller", "", "show only this caller, as NAMESPACE/SERVICEACCOUNT or a SPIFFE ID")
-	flags.StringVar(&gateway, "gateway", "", "show only the requests that this Gateway forwards, as NAMESPACE/NAME")
+	flags.StringVar(&gateway, "gateway", "", "show only the requests that this Gateway forwards or answers, as NAMESPACE/NAME")
 	flags.StringVar(&request.Filter.ClientRegion, "from", "", "show only requests from clients in this region")
 	flags.StringVar(&request.Filter.Region, "to", "", "show only requests to endpoints in this region")
 	flags.DurationVar(&window, "window", 10*time.Second, "average over this period, from 2s to 1h")

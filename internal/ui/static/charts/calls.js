@@ -7,6 +7,7 @@ import {scrolling} from '../widgets.js';
 import {layOut} from './layers.js';
 
 const [NODE_WIDTH, NODE_HEIGHT, MIN_GAP, MAX_GAP] = [156, 68, 170, 300];
+const LABEL_HEIGHT = 24;
 
 // callChart takes edges of {from, to, requests, errors, refused, remote, encryption}. nodeOf returns the {state, href} of a node.
 export function callChart(edges, centre, nodeOf) {
@@ -25,6 +26,7 @@ export function callChart(edges, centre, nodeOf) {
       stop.y = height / 2 + stop.row * rowHeight;
     }
     spreadArrivals(paths);
+    spreadLabels(paths);
     return h('svg.chart.calls', {viewBox: `0 0 ${width} ${height}`, '--width': width / 16 + 'rem', role: 'group', 'aria-label': 'Call graph. The table below has the same data.'},
       h('g', paths.map(path => arrow(path, busiest, isFailing(path.edge)))),
       h('g', paths.map(path => label(path, isFailing(path.edge)))),
@@ -39,6 +41,18 @@ function spreadArrivals(paths) {
     const arriving = paths.filter(p => p.stops.at(-1) === last).sort((a, b) => a.stops.at(-2).y - b.stops.at(-2).y);
     const offset = (arriving.indexOf(path) - (arriving.length - 1) / 2) * Math.min(16, (NODE_HEIGHT - 12) / arriving.length);
     path.points = path.stops.map(stop => ({x: stop.x, y: stop.y + (stop === last ? offset : 0)}));
+  }
+}
+
+// spreadLabels puts each label in the middle of its path's first curve, or as near to that as the others allow.
+function spreadLabels(paths) {
+  const middle = ({points: [from, to]}) => (from.y + to.y) / 2;
+  for (const column of Map.groupBy(paths, path => path.points[0].x).values()) {
+    const sorted = column.toSorted((a, b) => middle(a) - middle(b));
+    sorted.forEach((path, i) => path.labelY = Math.max(middle(path), (sorted[i - 1]?.labelY ?? -Infinity) + LABEL_HEIGHT + 1));
+    // Half of the greatest shift upwards keeps the labels on both sides of their paths.
+    const shift = Math.max(...sorted.map(path => path.labelY - middle(path))) / 2;
+    for (const path of sorted) path.labelY -= shift;
   }
 }
 
@@ -60,18 +74,17 @@ function arrow({edge, points, backward}, busiest, failing) {
     h('path', {d, 'stroke-width': 1.5 + 3.5 * Math.sqrt(edge.requests / busiest)}), h('path.head', {d: head}));
 }
 
-function label({edge, points: [from, to]}, failing) {
+function label({edge, points: [from, to], labelY: y}, failing) {
   // There is room for one share. The table has both.
   const [amount, outcome] = edge.refused > edge.errors ? [edge.refused, 'refused'] : [edge.errors, 'fail'];
   const text = `${rate(edge.requests)}/s` + (amount > 0 ? ` · ${percent(amount / edge.requests)} ${outcome}` : '');
   const symbols = [isDenied(edge) ? 'refused' : edge.encryption.symbol, edge.remote > 0 && 'globe'].filter(Boolean);
   const width = 16 + text.length * 6.4 + symbols.length * 17;
   const x = (from.x + NODE_WIDTH + to.x - width) / 2;
-  const y = (from.y + to.y) / 2;
   const classes = [failing ? 'bad' : edge.refused > 0 && 'refusing', !isDenied(edge) && edge.encryption.kind];
   return h('g.pill', {class: classes.filter(Boolean).join(' ')},
     h('title', `${edge.from} to ${edge.to}. Encryption: ${edge.encryption.text}`),
-    h('rect', {x, y: y - 12, width, height: 24, rx: 12}),
+    h('rect', {x, y: y - LABEL_HEIGHT / 2, width, height: LABEL_HEIGHT, rx: LABEL_HEIGHT / 2}),
     symbols.map((name, i) => icon(name, {x: x + 8 + i * 17, y: y - 7, width: 14, height: 14})),
     h('text', {x: x + 8 + symbols.length * 17 + text.length * 3.2, y: y + 4}, text));
 }

@@ -15,7 +15,7 @@ export function saturationCard(s) {
   return card({title: 'Saturation', id: 'saturation', hint: 'What its clients have in progress. A dash means unknown'},
     h('dl.statuses',
       figure('Open requests', s.openRequests),
-      figure('Waiting for an answer', s.waitingRequests, longest),
+      figure('Waiting', s.waitingRequests, longest),
       s.hangingRequests > 0 && figure('Hanging', s.hangingRequests, 'the server has stopped answering'),
       figure('Open connections', s.openConnections),
       figure('Queued', s.queuedRequests),
