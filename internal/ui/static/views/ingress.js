@@ -32,10 +32,18 @@ function trafficTopics(gateways) {
 
 const rowsOf = (topic, g) => (topic?.data?.rows ?? []).filter(row => g.identity && row.key.caller === g.identity);
 
+// ofOwnRegion leaves out the notes about other regions, whose callers have no names and so never count for a gateway here.
+function ofOwnRegion(page) {
+  const top = page.topics.top?.data;
+  const own = (notes = []) => notes.filter(one => one.region === top.region);
+  return top && {...top, gaps: own(top.gaps), dropped: own(top.dropped), periods: own(top.periods)};
+}
+
 function gateways(page, {gateways, total, otherProblems, gaps}) {
+  const top = ofOwnRegion(page);
   return [
     gapNotices(gaps),
-    page.topics.top?.data && missingReports(page.topics.top.data),
+    top && missingReports(top),
     problemCards(page, otherProblems),
     total === 0 && h('section.card', empty('No ingress gateway',
       h('p', 'A Gateway of the Gateway API lets requests from outside reach the services of every region. Apply one with:'),
@@ -57,7 +65,7 @@ function gatewayCard(page, g) {
 }
 
 function traffic(page, g) {
-  const top = page.topics.top?.data;
+  const top = ofOwnRegion(page);
   const [total] = rowsOf(page.topics.top, g);
   if (!total) return top && h('div.part', note(`Its Envoys have reported no traffic in ${period(top)}.`));
   const causes = rowsOf(page.topics.causes, g).filter(row => row.key.cause);
@@ -69,7 +77,7 @@ function traffic(page, g) {
         total.requestsPerSecond > 0 && requestTiles(top, 'including its own answers', total),
         tcp && tile('Connections per second', rate(tcp.connectionsPerSecond), `TCP and TLS; ${percent(tcp.failurePercent / 100)} fail`)),
       total.statuses && statuses(total),
-      otherPeriods({periods: top.periods?.slice(0, 1)})),
+      otherPeriods(top)),
     causes.length > 0 && h('div.part', h('h3', 'Errors, refusals and its own answers'), folded(causes, 8, some => causeTable(page, some))),
     routes.length > 0 && h('div.part', h('h3', 'Routes'), folded(byRoute(routes), 8, routeTable),
       page.topics.routes.data.dropped.length > 0 && note('Too many rules have traffic, so the figures of some are incomplete.')),
