@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -181,6 +182,15 @@ func TestEveryQueryReturnsDataFromDev(t *testing.T) {
 	for _, record := range regexp.MustCompile(`- record: (\S+)`).FindAllStringSubmatch(read(t, shipped+"rules.yaml"), -1) {
 		queries = append(queries, record[1])
 	}
+	// These have no series without trouble, or without a policy.
+	trouble := regexp.MustCompile(`\(federator_(saturation_|traffic_failures|traffic_refusals|problems)|federator_objective_`)
+	var ofTrouble []string
+	queries = slices.DeleteFunc(queries, func(query string) bool {
+		if trouble.MatchString(query) {
+			ofTrouble = append(ofTrouble, "last_over_time(("+strings.ReplaceAll(query, "shop/checkout", "shop/troubled")+")[10m:2s])")
+		}
+		return trouble.MatchString(query)
+	})
 	// A healthy federation has nine ready replicas, and raises no alert.
 	queries = append(queries, "sum(federator_replica_ready) == 9", `absent(ALERTS{alertstate="firing"})`)
 	for _, query := range queries {
@@ -189,5 +199,18 @@ func TestEveryQueryReturnsDataFromDev(t *testing.T) {
 		}
 		await.Until(t, patience, "data", func() error { return p.returnsNumbers(query) })
 	}
-	t.Logf("%d queries returned data", len(queries))
+
+	causeTrouble(t, binary, dir)
+	ofTrouble = append(ofTrouble,
+		// The errors were the first counts of their series. Prometheus extrapolates a little.
+		`50 <= sum(increase(federator_traffic_errors_total{destination_service="shop/burst"}[10m])) < 56`,
+		`50 <= sum(increase(federator_traffic_failures_total{destination_service="shop/burst"}[10m])) < 56`,
+		`ALERTS{alertname="FederatorRequestsHanging",service="shop/troubled"}`,
+		`ALERTS{alertname="FederatorCircuitBreakerSaturated",service="shop/troubled"}`,
+		`ALERTS{alertname="FederatorCircuitBreakerOverflowing",service="shop/troubled",alertstate="firing"}`,
+	)
+	for _, query := range ofTrouble {
+		await.Until(t, patience, "data", func() error { return p.returnsNumbers(query) })
+	}
+	t.Logf("%d queries returned data", len(queries)+len(ofTrouble))
 }
