@@ -53,11 +53,12 @@ func (s *Snapshot) checkGateways(f *feature.Facts) (out []feature.Problem) {
 	}
 	for network, regions := range regionsByNetwork(t) {
 		if t.Separate() && t.PoolOf(regions[0]) == nil {
-			out = append(out, feature.Problem{Severity: feature.Error, Code: "network-without-gateway", Subject: "network " + network,
+			p := feature.Problem{Severity: feature.Error, Code: "network-without-gateway", Subject: "network " + network,
 				Affects:  feature.OfRegion(regions...),
 				Expected: "a gateway in every network",
 				Found:    "no gateway is registered in " + brief.List(regions, feature.MaxListed) + ", so no call enters or leaves this network",
-				Action:   "if its gateways are just starting, wait. Otherwise add one. " + howToAddGateway(network)})
+				Action:   "if its gateways are just starting, wait. Otherwise add one. " + howToAddGateway(network)}
+			out = append(out, withStranded(p, f, cutOffBy(t, network)))
 		}
 	}
 	for _, region := range slices.Sorted(maps.Keys(t.Pools)) {
@@ -93,6 +94,7 @@ func unadvertisedGateways(f *feature.Facts, pool *catalog.GatewayPool) []feature
 	if len(pool.Advertised()) == 0 && f.Conditions.Topology.Separate() {
 		p.Severity = feature.Error
 		p.Found = p.Found + ", so other networks cannot call the region's services"
+		p = withStranded(p, f, []string{pool.Region})
 	}
 	return []feature.Problem{p}
 }
@@ -112,12 +114,13 @@ func (s *Snapshot) checkOwnGateways(f *feature.Facts, pool *catalog.GatewayPool)
 	switch {
 	case !t.Separate():
 	case states[catalog.GatewayReady] == 0 && states[""] == 0:
-		out = append(out, feature.Problem{Severity: feature.Error, Code: "no-ready-gateway", Subject: subject,
+		p := feature.Problem{Severity: feature.Error, Code: "no-ready-gateway", Subject: subject,
 			Affects:  feature.OfRegion(t.Region),
 			Expected: "at least one ready gateway",
 			Found: fmt.Sprintf("%d unreachable and %d draining, so the clients of region %s cannot call other networks",
 				states[catalog.GatewayUnreachable], states[catalog.GatewayDraining], t.Region),
-			Action: "if they are restarting, wait. Otherwise start them, or add one. " + howToAddGateway(t.Network())})
+			Action: "if they are restarting, wait. Otherwise start them, or add one. " + howToAddGateway(t.Network())}
+		out = append(out, withStranded(p, f, cutOffBy(t, t.Network())))
 	case len(pool.Gateways) == 1:
 		out = append(out, feature.Problem{Severity: feature.Info, Code: "single-gateway", Subject: subject, Expected: "at least two gateways",
 			Found:  "only " + pool.Gateways[0].Name + ", so calls between networks fail whenever it stops",
@@ -152,12 +155,17 @@ func (s *Snapshot) checkPaths(f *feature.Facts) (out []feature.Problem) {
 			continue
 		}
 		remote := t.PoolOf(region)
-		out = append(out, feature.Problem{Severity: feature.Error, Code: "path-down", Subject: "path to region " + region, Since: probe.Since,
+		found := "no local gateway reaches them"
+		if remote != nil && !slices.ContainsFunc(remote.Gateways, func(g catalog.Gateway) bool { return !g.Withdrawn }) {
+			found = "network " + t.NetworkOf(region) + " has no ready gateway, as region " + remote.Region + " reports"
+		}
+		p := feature.Problem{Severity: feature.Error, Code: "path-down", Subject: "path to region " + region, Since: probe.Since,
 			Affects:  feature.OfRegion(region),
 			Expected: "a tunnel to the gateways of network " + t.NetworkOf(region) + " at " + brief.List(remote.Advertised(), feature.MaxListed),
-			Found:    strings.TrimSuffix("no local gateway reaches them, so clients here use other regions where they can: "+probe.Error, ": "),
+			Found:    strings.TrimSuffix(found+", so clients here use other regions where they can: "+probe.Error, ": "),
 			Action: fmt.Sprintf("check that the gateways of region %s are ready, with federator status in that region; then that their load balancer forwards to them; "+
-				"then that the firewalls allow TCP from network %s to that address, which leads to port %d of the gateways", remote.Region, t.Network(), catalog.GatewayTunnelPort)})
+				"then that the firewalls allow TCP from network %s to that address, which leads to port %d of the gateways", remote.Region, t.Network(), catalog.GatewayTunnelPort)}
+		out = append(out, withStranded(p, f, []string{region}))
 	}
 	return out
 }

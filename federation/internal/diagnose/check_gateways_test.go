@@ -92,6 +92,16 @@ func gatewayCases() []problemCase {
 		{"there is one gateway", withNetworks(func(_ *View, t *catalog.Topology) { t.Pools["us-west"].Gateways = t.Pools["us-west"].Gateways[:1] }),
 			"info single-gateway gateways of region us-west", "only a"},
 		{"a path is down", withNetworks(cutPath(eastwest.Probe{Since: noon, Error: "gateway a: status 503"})), "error path-down path to region eu-central", "status 503"},
+		{"the only gateways of a service are down", withNetworks(func(v *View, t *catalog.Topology) {
+			cutPath(eastwest.Probe{Since: noon, Error: "status 503"})(v, t)
+			for i := range t.Pools["eu-central"].Gateways {
+				t.Pools["eu-central"].Gateways[i].Withdrawn = true
+			}
+			v.Services[0].Backends = v.Services[0].Backends[1:]
+			v.Services[0].Ports = []catalog.Port{{Number: 80, Protocol: catalog.TCP}}
+		}), "error path-down path to region eu-central",
+			"network gcp has no ready gateway, as region eu-central reports, so clients here use other regions where they can: status 503; " +
+				"clients in us-west cannot reach the services that run only behind these gateways: shop/checkout"},
 		{"a silent region cannot be probed", withNetworks(func(v *View, t *catalog.Topology) { t.Health, v.region("eu-central").Reach = nil, catalog.Silent }),
 			"warning region-silent region eu-central", "cannot be probed"},
 		{"a path has not been probed yet", withNetworks(cutPath(eastwest.Probe{Since: noon})), "", ""},
