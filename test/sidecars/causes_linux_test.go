@@ -64,7 +64,9 @@ func TestSidecarsSayWhyCallsFailOrAreRefused(t *testing.T) {
 	w.is("the first request", client.get(limited, "/"), "200")
 	w.is("the second request", client.get(limited, "/"), "429")
 	w.is("plaintext", plain.get(server.port(84), "/"), "failed")
-	for _, at := range []netip.AddrPort{mail, closing, netip.MustParseAddrPort("192.0.2.1:443")} {
+	// Egress to an address within the ranges of the pods takes another way.
+	node := netip.AddrPortFrom(w.Machine(region, "node").IP(), 443)
+	for _, at := range []netip.AddrPort{mail, closing, node, netip.MustParseAddrPort("192.0.2.1:443")} {
 		s := client.connect(at)
 		w.is(at.String(), s.server, "closed")
 		w.Must(s.Close())
@@ -96,5 +98,5 @@ func TestSidecarsSayWhyCallsFailOrAreRefused(t *testing.T) {
 	}
 	w.Received.Await(t, "shop/strict", "shop/server in west: local shop/strict [plaintext-refused mtlspolicy/shop/strict]: connections=1")
 	w.Received.Await(t, "team/outside-addresses",
-		"team/client in west: external team/outside-addresses in external [egress-denied no exception in egresspolicy/team/closed]: connections=1")
+		"team/client in west: external team/outside-addresses in external [egress-denied no exception in egresspolicy/team/closed]: connections=2")
 }

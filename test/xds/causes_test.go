@@ -47,7 +47,7 @@ func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
 	}))
 	defer program.Close()
 	alive := program.Listener.Addr().String()
-	for _, name := range []string{"probe", "web", "invents", "reset", "hangs", "checkout"} {
+	for _, name := range []string{"web", "invents", "reset", "hangs", "checkout"} {
 		s.Export(xdsserver.Set("shop/"+name, "west", alive))
 	}
 	setTrafficPolicy(t, s, `{"timeouts": {"request": "500ms"}}`)
@@ -108,6 +108,7 @@ func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
 			return hasPrefix(found, want)
 		})
 	}
+	s.Export(xdsserver.Set("shop/probe", "west", alive)) // a tap follows the services of its namespace
 	awaitTap("shop/probe", ": ", func() { ask(t.Context(), proxy, "probe.shop", "/") })
 
 	cases := []struct{ service, cause, line, tapped string }{

@@ -10,7 +10,7 @@ import (
 // nextSteps says what to do about each cause. NAMESPACE/NAME stands for the service, and NAMESPACE/ACCOUNT for the caller.
 var nextSteps = map[signals.Cause]string{
 	signals.ServerError: "read the server's log; see which requests fail: federator tap NAMESPACE/NAME --failed",
-	signals.GRPCError:   "read the server's log; see which callers and versions fail: federator top NAMESPACE/NAME --by caller,version,region",
+	signals.GRPCError:   "read the server's log; see which calls fail, and their statuses: federator tap NAMESPACE/NAME --failed",
 	signals.ProgramDown: "check that the program runs, and listens on the port and address of its endpoint: federator endpoints NAMESPACE/NAME",
 	signals.ConnectionRefused: "start the program, correct the port if it listens on another one, or open a firewall that rejects it; " +
 		"compare with: federator endpoints NAMESPACE/NAME",
@@ -56,6 +56,10 @@ var nextSteps = map[signals.Cause]string{
 
 // externalSteps replace those that speak of endpoints and of the federation's certificates.
 var externalSteps = map[signals.Cause]string{
+	signals.ServerError:       "check the provider's status; see which requests fail: federator tap NAMESPACE/NAME --failed",
+	signals.GRPCError:         "check the provider's status; see which calls fail: federator tap NAMESPACE/NAME --failed",
+	signals.Reset:             "check the provider's status; see which requests fail: federator tap NAMESPACE/NAME --failed",
+	signals.BrokenResponse:    "check the provider's status; see which requests break off: federator tap NAMESPACE/NAME --failed",
 	signals.ConnectionRefused: "check that the provider is up, and the host and port of the ExternalService",
 	signals.ConnectTimeout:    "check that the provider is up, and that no firewall drops the packets to it",
 	signals.ConnectFailed:     "check the routes and firewalls between the caller and the provider",
@@ -72,6 +76,14 @@ func nextStep(to Destination, o Outcome) string {
 	step := cmp.Or(nextSteps[o.Cause], "see why Envoy ends the requests: federator tap NAMESPACE/NAME --failed")
 	if to.External {
 		step = cmp.Or(externalSteps[o.Cause], step)
+	}
+	switch {
+	case o.Proxyless && o.Cause == signals.GRPCError: // which no tap sees
+		step = "read the server's log; see which callers and versions fail: federator top NAMESPACE/NAME --by caller,version,region"
+	case o.TCP && o.Cause == signals.TLSFailed:
+		step = "check that the server speaks TLS on this port"
+	case o.TCP && o.Cause == signals.Denied:
+		step = "if the caller needs this access, correct the policy; see the decision: federator resolve NAMESPACE/NAME --as NAMESPACE/ACCOUNT"
 	}
 	switch o.Cause {
 	case signals.ConnectionRefused, signals.ConnectTimeout, signals.ConnectFailed, signals.Closed, signals.Reset:

@@ -53,7 +53,6 @@ func refusal(to Destination, outcomes []Outcome) (feature.Problem, bool) {
 	p := problemOf(to, "")
 	if to.External && to.Name.Name == signals.Outside {
 		p.Subject = "outside calls of namespace " + to.Name.Namespace
-		p.Affects = feature.Scope{}
 	}
 	p.Expected = "no caller is refused steadily"
 	p.Found = fmt.Sprintf("%d recent %s from %s were %s", o.Count, what, from, o.Cause.Meaning())

@@ -40,7 +40,7 @@ func (d destination) address() netip.AddrPort { return ir.ParseDestination(d.nam
 // egressFilters returns the filters that log the connections to an outside address which the egress rules deny, or
 // would deny, or that look for an external service. It returns nil if there is nothing to do.
 // Nodes, for example, can be inside the ranges of the pods.
-func (d destination) egressFilters(v *ir.View, observer envoy.Observer) []*listenerv3.Filter {
+func (d destination) egressFilters(v *ir.View) []*listenerv3.Filter {
 	if filters, _ := d.externalFilters(v); filters != nil {
 		return filters
 	}
@@ -48,9 +48,7 @@ func (d destination) egressFilters(v *ir.View, observer envoy.Observer) []*liste
 	case !d.address().IsValid():
 		return nil
 	case !egress.Enforced.Allows(d.address()):
-		denied := deniedProxy(d.address().String())
-		observer.CountEgressDenials(denied, egress.Enforced.Policies)
-		return envoy.NetworkFilters(denied)
+		return envoy.NetworkFilters(deniedProxy(d.address().String()))
 	case !egress.DryRun.Allows(d.address()):
 		return envoy.NetworkFilters(dryRunProxy(d.outsideCluster(), d.address().String()))
 	}
@@ -99,13 +97,20 @@ type destinationClustersBuilder struct {
 func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 	found, s, port := b.resolve(v, m)
 	hasListener := s != nil && envoy.Observer{}.DialedFilters(s, port, b.name) != nil
-	if found.Kind == sidecar.Outside && b.egressFilters(v, envoy.Observer{}) != nil {
+	if found.Kind == sidecar.Outside && b.egressFilters(v) != nil {
 		return b.checkedOutside(v)
 	}
-	var target *corev3.Metadata // for the connections that no listener of the service counts
-	if s != nil {
-		target = envoy.Observer{Signals: b.signals}.TargetMetadata(s.Cluster(port))
-	}
+	// The target is for the connections that no listener of the service counts. The virtual address of a service that has
+	// vanished keeps it, because programs still dial that.
+	target := translate.Remember(m, func(last *corev3.Metadata) *corev3.Metadata {
+		switch {
+		case s != nil:
+			return envoy.Observer{Signals: b.signals}.TargetMetadata(s.Cluster(port))
+		case found.Kind == sidecar.FederatedService:
+			return last
+		}
+		return nil
+	})
 	if s == nil || found.Kind == sidecar.Direct && !hasListener {
 		return []*translate.Resource{b.withoutService(v, found, target)}
 	}
@@ -144,6 +149,7 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 func (b destinationClustersBuilder) withoutService(v *ir.View, found sidecar.Destination, target *corev3.Metadata) *translate.Resource {
 	if found.Kind != sidecar.Direct && found.Kind != sidecar.Outside { // a cluster without endpoints closes the connection
 		c := translate.StaticCluster(b.name)
+		c.Metadata = target
 		c.AltStatName = destinationStats
 		return translate.Encode(b.name, c)
 	}
@@ -174,9 +180,14 @@ func (b destinationClustersBuilder) checkedOutside(v *ir.View) []*translate.Reso
 	onward := withSmallBuffers(passThrough(b.outsideCluster(), destinationStats))
 	toListener.AltStatName = destinationStats
 	leadTo(onward, b.address())
+	// The listener sees each attempt to connect to it, so a denial is counted before it.
+	filters, clusters := b.externalFilters(v)
+	if rules := b.lookup(v).Egress(b.namespace).Enforced; filters == nil && !rules.Allows(b.address()) {
+		toListener.Metadata = envoy.Observer{Signals: b.signals}.TargetMetadata(ir.EgressTarget(b.namespace, rules.Policies))
+	}
 	own := translate.Encode(b.name, toListener)
 	own.HasListener = true
-	_, own.Clusters = b.externalFilters(v)
+	own.Clusters = clusters
 	return []*translate.Resource{translate.Encode(onward.GetName(), onward), own}
 }
 
@@ -214,7 +225,7 @@ func (b destinationListenerBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 	case s != nil:
 		filters = b.observer.DialedFilters(s, port, b.name)
 	case found.Kind == sidecar.Outside:
-		filters = b.egressFilters(v, b.observer)
+		filters = b.egressFilters(v)
 	}
 	if filters == nil {
 		return nil

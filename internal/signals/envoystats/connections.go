@@ -78,6 +78,9 @@ func (m *reading) readConnections(s *series, one *metric) bool {
 	if !ok {
 		return false
 	}
+	if strings.HasPrefix(s.target, ir.EgressPrefix) {
+		return m.readEgress(s, n)
+	}
 	if s.statistic == ir.FailedConnections {
 		return n == 0 || m.readFailed(s, n)
 	}
@@ -100,8 +103,6 @@ func (m *reading) readConnections(s *series, one *metric) bool {
 
 func (m *reading) readFailed(s *series, n uint64) bool {
 	switch s.kind {
-	case ir.EgressField:
-		return m.readEgress(s, n)
 	case ir.PlaintextField:
 		return m.readPlaintext(s, n)
 	case ir.ClosedField:

@@ -20,6 +20,13 @@ type destination struct {
 	region, cluster  string
 }
 
+func (d destination) grace() time.Duration {
+	if d.region == "" && d.cluster == "" {
+		return serviceGrace
+	}
+	return grace
+}
+
 func (d destination) exists(v *ir.View) bool {
 	if d.kind == signals.External {
 		declared := v.External.Services(d.service.Namespace)
@@ -63,6 +70,8 @@ const (
 	// grace is how long a destination is accepted after it was last found, because the last requests to a
 	// version that was rolled back are reported after its removal.
 	grace = 4 * ir.SignalsInterval
+	// serviceGrace is the same for the traffic that reaches no endpoint. Programs keep the address of a service that has vanished.
+	serviceGrace = 10 * time.Minute
 )
 
 // destinations keeps clients from inventing services, versions and localities. It remembers when each reported
@@ -73,6 +82,8 @@ type destinations struct {
 	mu    sync.Mutex
 	found map[destination]foundDestination
 	swept time.Time
+
+	denied recentDenials
 }
 
 type foundDestination struct {
@@ -85,7 +96,7 @@ func (known *destinations) accept(d destination, now time.Time) (destination, bo
 	known.mu.Lock()
 	defer known.mu.Unlock()
 	if now.Sub(known.swept) > grace {
-		maps.DeleteFunc(known.found, func(_ destination, f foundDestination) bool { return now.Sub(f.at) > grace })
+		maps.DeleteFunc(known.found, func(_ destination, f foundDestination) bool { return now.Sub(f.at) > f.grace() })
 		known.swept = now
 	}
 	f, seen := known.found[d]
@@ -95,8 +106,12 @@ func (known *destinations) accept(d destination, now time.Time) (destination, bo
 		}
 		f.at = now
 		known.found[f.destination] = f
+		if f.kind != signals.External {
+			service := destination{kind: f.kind, service: f.service, version: f.service}
+			known.found[service] = foundDestination{service, now}
+		}
 	}
-	return f.destination, now.Sub(f.at) <= grace
+	return f.destination, now.Sub(f.at) <= d.grace()
 }
 
 func (d destination) clone() destination {

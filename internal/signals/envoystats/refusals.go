@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress/external"
@@ -24,6 +26,42 @@ type verdict struct {
 type denial struct {
 	rule   string
 	always bool
+}
+
+// recentDenials has what the policies have denied within the [grace]. The last calls that a policy has denied are reported
+// after its removal, and must not look like failures of the server.
+type recentDenials struct {
+	mu    sync.Mutex
+	found map[cause.Call]datedDenial
+	swept time.Time
+}
+
+type datedDenial struct {
+	denial
+	at time.Time
+}
+
+const maxRecentDenials = 10_000
+
+// orRecent returns the current denial of a call, or without one the recent one.
+func (r *recentDenials) orRecent(call cause.Call, current denial, now time.Time) denial {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Sub(r.swept) > grace {
+		maps.DeleteFunc(r.found, func(_ cause.Call, d datedDenial) bool { return now.Sub(d.at) > grace })
+		r.swept = now
+	}
+	last, known := r.found[call]
+	switch {
+	case current.rule == "" && now.Sub(last.at) <= grace:
+		return last.denial
+	case current.rule == "":
+	case r.found == nil:
+		r.found = map[cause.Call]datedDenial{call: {current, now}}
+	case known || len(r.found) < maxRecentDenials:
+		r.found[call] = datedDenial{current, now}
+	}
+	return current
 }
 
 // verdictOf completes the cause of a series with what the policies say.
@@ -53,6 +91,7 @@ func (m *reading) verdictOf(s *series, e *cause.Ending, c signals.Cause) verdict
 	found, known := m.denials[call]
 	if !known && len(m.denials) < maxLookups {
 		found.rule, found.always = cause.Denial(m.destinations.view, call)
+		found = m.destinations.denied.orRecent(call, found, m.now)
 		m.denials[call] = found
 	}
 	if c == signals.Denied || found.always {
@@ -64,12 +103,17 @@ func (m *reading) verdictOf(s *series, e *cause.Ending, c signals.Cause) verdict
 // maxLookups limits the work that one message causes. A true one has far fewer series with a denial.
 const maxLookups = 200
 
-// readEgress adds the connections to the outside that the caller's own Envoy has denied.
+// readEgress adds the connections to the outside that the caller's own Envoy has denied. Those that it denies in an internal listener
+// count as failed or as opened, whichever comes first.
 func (m *reading) readEgress(s *series, n uint64) bool {
+	if s.statistic == ir.OpenConnections || s.kind != "" {
+		return true
+	}
+	rule := cause.Printable(strings.TrimPrefix(s.target, ir.EgressPrefix))
 	_, namespace := ir.WorkloadName(m.Caller)
 	name := catalog.ServiceName{Namespace: namespace, Name: signals.Outside}
 	d := destination{kind: signals.External, service: name, version: name, region: external.Region, cluster: external.Region}
-	countFailed(&m.Rows[m.rowOf(d, signals.TCP, "", verdict{signals.EgressDenied, cause.Printable(s.endpoint)})], n)
+	countFailed(&m.Rows[m.rowOf(d, signals.TCP, "", verdict{signals.EgressDenied, rule})], n)
 	return true
 }
 

@@ -90,7 +90,9 @@ func (h *Hub) Watch(ctx context.Context, r *tappb.WatchRequest, send func(*tappb
 			return status.FromContextError(ctx.Err()).Err()
 		case <-tick:
 		}
-		s.refresh()
+		if s.refresh() {
+			h.Changed()
+		}
 		response := s.take()
 		if rate := h.count(0); rate != told {
 			response.SamplePercent = 100 * float64(rate) / every

@@ -32,15 +32,15 @@ type session struct {
 	gateways *ingress.Reporters
 	region   string
 	filter   *tappb.WatchRequest
-	// service has the name "*" if all services of its namespace are tapped. services are those that exist at the start.
-	service  catalog.ServiceName
-	services []catalog.ServiceName
-	caller   string
-	// calledAs has the services, and those whose routes lead to them.
-	calledAs map[catalog.ServiceName]bool
-	limit    *rate.Limiter
+	// service has the name "*" if all services of its namespace are tapped.
+	service catalog.ServiceName
+	caller  string
+	limit   *rate.Limiter
 
 	mu sync.Mutex
+	// services are the tapped ones. calledAs has all that were, and those whose routes have led to them.
+	services []catalog.ServiceName
+	calledAs map[catalog.ServiceName]bool
 	// indexed are the local and the federated services that servers was made from.
 	indexed []*ir.Service
 	servers map[netip.AddrPort]server
@@ -58,17 +58,7 @@ type server struct {
 func newSession(v *ir.View, gateways *ingress.Reporters, region string, r *tappb.WatchRequest) *session {
 	s := &session{view: v, gateways: gateways, region: region, filter: r, limit: NewLimiter(r), pending: &tappb.WatchResponse{}}
 	s.service.Namespace, s.service.Name, _ = strings.Cut(r.GetService(), "/")
-	s.services = []catalog.ServiceName{s.service}
-	if s.service.Name == ir.Wildcard {
-		s.services = servicesOf(v, s.service.Namespace)
-	}
 	s.calledAs = map[catalog.ServiceName]bool{}
-	for _, name := range s.services {
-		s.calledAs[name] = true
-		for _, parent := range v.Catalog.RoutedTo(name) {
-			s.calledAs[parent] = true
-		}
-	}
 	if r.GetCaller() != "" {
 		s.caller, _ = catalog.SPIFFEID(v.TrustDomain, r.GetCaller())
 	}
@@ -120,7 +110,9 @@ func (s *session) lookup(name catalog.ServiceName) [2]*ir.Service {
 }
 
 func (s *session) start() *tappb.Start {
-	start := &tappb.Start{}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	start := &tappb.Start{Exists: s.service.Name == ir.Wildcard, CarriesHttp: s.service.Name == ir.Wildcard} // services may come later
 	for _, service := range s.tapped() {
 		if service != nil {
 			start.Exists = true
@@ -139,6 +131,8 @@ func (s *session) start() *tappb.Start {
 
 // keys returns the runtime keys that the session needs on an Envoy of a namespace.
 func (s *session) keys(namespace string) (keys []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.filter.GetSide() != Server {
 		keys = append(keys, ir.SharedTapKey)
 		for name := range s.calledAs {
@@ -151,10 +145,27 @@ func (s *session) keys(namespace string) (keys []string) {
 	return keys
 }
 
-// refresh indexes the services' endpoints if they have changed.
-func (s *session) refresh() {
+// refresh follows the changes of the services, and reports whether [session.keys] has more keys now.
+func (s *session) refresh() (grown bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.services = []catalog.ServiceName{s.service}
+	if s.service.Name == ir.Wildcard {
+		s.services = servicesOf(s.view, s.service.Namespace)
+	}
+	before := len(s.calledAs)
+	for _, name := range s.services {
+		s.calledAs[name] = true
+		for _, parent := range s.view.Catalog.RoutedTo(name) {
+			s.calledAs[parent] = true
+		}
+	}
+	s.indexServers()
+	return len(s.calledAs) > before
+}
+
+// indexServers indexes the services' endpoints if they have changed.
+func (s *session) indexServers() {
 	current := s.tapped()
 	if slices.Equal(current, s.indexed) {
 		return

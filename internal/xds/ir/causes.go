@@ -3,6 +3,7 @@ package ir
 import (
 	"strings"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/signals"
 )
 
@@ -33,12 +34,22 @@ const (
 	ClosedField = "closed"
 	// PlaintextField is counted by a server. Its target is the address that was dialed.
 	PlaintextField = "plaintext"
-	// EgressField has the policies in place of an endpoint.
-	EgressField = "egress"
 )
 
-// RefusedPrefix starts the target of the last two, because the bootstrap sends only those that begin like a name.
+// RefusedPrefix starts the target of [PlaintextField], because the bootstrap sends only those that begin like a name.
 const RefusedPrefix = "refused/"
+
+// EgressPrefix starts an [EgressTarget].
+const EgressPrefix = "egress/"
+
+// EgressTarget returns the target of the connections that the egress policies of a namespace deny. It has the rule.
+func EgressTarget(namespace string, policies []string) string {
+	var origins []string
+	for _, name := range policies {
+		origins = append(origins, "egresspolicy/"+namespace+"/"+name)
+	}
+	return EgressPrefix + brief.Clip("no exception in "+strings.Join(origins, " or "), 256, "...")
+}
 
 // The words of [ReasonTag] that are not causes.
 const (

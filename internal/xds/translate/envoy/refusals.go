@@ -1,13 +1,10 @@
 package envoy
 
 import (
-	"strings"
-
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 
-	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -16,17 +13,11 @@ import (
 
 // CountEgressDenials makes a TCP proxy count its connections as denied by some egress policies of the caller's namespace.
 func (a Observer) CountEgressDenials(proxy *tcpv3.TcpProxy, policies []string) {
-	if !a.Signals {
-		return
+	if a.Signals {
+		_, namespace := ir.WorkloadName(a.Identity)
+		fields := []string{formatLiteral(ir.EgressTarget(namespace, policies)), "", ""}
+		proxy.AccessLog = append(proxy.AccessLog, counterLog(nil, series(ir.FailedConnections, fields)))
 	}
-	_, namespace := ir.WorkloadName(a.Identity)
-	var origins []string
-	for _, name := range policies {
-		origins = append(origins, "egresspolicy/"+namespace+"/"+name)
-	}
-	rule := brief.Clip("no exception in "+strings.Join(origins, " or "), 256, "...")
-	fields := []string{ir.RefusedPrefix + ir.EgressField, formatLiteral(rule), "", ir.EgressField}
-	proxy.AccessLog = append(proxy.AccessLog, counterLog(nil, series(ir.FailedConnections, fields)))
 }
 
 // CountPlaintext makes the chains of a listener that require TLS count and tap the callers that send something else. The

@@ -5157,9 +5157,7 @@ listeners:
                       prefix: golden
                       sharing_name: golden
                     counters:
-                      - stat:
-                          name: failed
-                          tags: [{name: of, value_format: refused/egress|no exception in ||egress}]
+                      - stat: {name: failed, tags: [{name: of, value_format: egress/no exception in ||}]}
                         value_fixed: "1"
               max_connect_attempts: 6
               check_drain_close: true
@@ -5361,9 +5359,7 @@ listeners:
                       prefix: golden
                       sharing_name: golden
                     counters:
-                      - stat:
-                          name: failed
-                          tags: [{name: of, value_format: refused/egress|no exception in ||egress}]
+                      - stat: {name: failed, tags: [{name: of, value_format: egress/no exception in ||}]}
                         value_fixed: "1"
               max_connect_attempts: 6
               check_drain_close: true
@@ -6558,9 +6554,7 @@ listeners:
                       prefix: golden
                       sharing_name: golden
                     counters:
-                      - stat:
-                          name: failed
-                          tags: [{name: of, value_format: refused/egress|no exception in ||egress}]
+                      - stat: {name: failed, tags: [{name: of, value_format: egress/no exception in ||}]}
                         value_fixed: "1"
               max_connect_attempts: 6
               check_drain_close: true
