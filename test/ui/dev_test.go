@@ -215,7 +215,7 @@ func TestScreenshot(t *testing.T) {
 	_, b := openDev(t)
 	b.do(chromedp.EmulateViewport(1440, 1080, chromedp.EmulateScale(1.25)))
 	b.click("button[data-region=us-west]")
-	b.sees("us-west is out", "Mean latency")
+	b.sees("us-west is out", "Latency, p99", "Where traffic goes")
 	b.until("!document.querySelector('.outdated, .alerts .notice') && document.getAnimations().length === 0")
 	image, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	b.must(err)
