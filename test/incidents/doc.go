@@ -1,0 +1,13 @@
+// Package incidents tests that every outage is named, and that a healthy system is quiet.
+//
+// Each row of the table of incidents breaks one thing in a running world, while a client records what it gets. The
+// rows come from what goes wrong in production, and not from the list of problems. For each of them:
+//
+//   - check names the service, the cause and a next step within 30 seconds of the first failure;
+//   - an alert of deploy/monitoring fires in a real Prometheus, whose durations are shortened;
+//   - top, its statuses, tap, the page and the metrics agree with the client on the failures;
+//   - the problems and the alerts clear after the repair.
+//
+// In the calm situations of the second table, nothing may be reported. CI runs the rows that are marked as a sample.
+// Run all as root on Linux with "make e2e SUITE=incidents FULL=1".
+package incidents
