@@ -24,7 +24,7 @@ var _ = provoke(
 	problemCase{"a rollout has no evidence", withRollout(canary.Ballot{Hold: canary.Hold{Code: canary.HoldNoClients, Message: "no client reports", Since: noon.Add(-time.Hour)}}),
 		"warning rollout-stuck rollout r1", "region west holds: no client reports"},
 	problemCase{"a rollout was rolled back", withRollout(canary.Ballot{Abort: &canary.Abort{State: canary.RolledBack, Region: "west", Reason: "too many errors", At: noon}}),
-		"warning rollout-rolled-back rollout r1", "too many errors"},
+		"info rollout-rolled-back rollout r1", "too many errors"},
 	problemCase{"the active backend is not exported", func(v *View) {
 		name := v.Services[0].Name
 		snapshotOf[*rolloutrun.Snapshot](v).Histories = []canary.History{{Active: canary.Active{Service: traffic.Name(name), Backend: traffic.Name(catalog.ServiceName{Namespace: name.Namespace, Name: "v2"}), Rollout: "r1"}}}

@@ -15,7 +15,7 @@ import (
 // Problem rollout-stuck (warning): A region has held a rollout for 5 minutes longer than its interval, for example without enough
 // requests.
 //
-// Problem rollout-rolled-back (warning): The latest rollout of a service was rolled back or refused in the last hour.
+// Problem rollout-rolled-back (info): The latest rollout of a service was rolled back or refused in the last hour.
 //
 // Problem active-backend-missing (warning): A service has fallen back to its own endpoints, because its [active
 // backend](rollouts.md#the-active-backend) is not exported.
@@ -52,7 +52,7 @@ func (s *Snapshot) checkRollouts(f *feature.Facts) (out []feature.Problem) {
 			case !r.State.Ended():
 				out = append(out, checkOpenRollout(f, r))
 			case latest && (r.State == canary.RolledBack || r.State == canary.Refused) && f.Now.Sub(r.Abort.At) < reportAbortsFor:
-				out = append(out, feature.Problem{Severity: feature.Warning, Code: "rollout-rolled-back", Subject: subject, Since: r.Abort.At,
+				out = append(out, feature.Problem{Severity: feature.Info, Code: "rollout-rolled-back", Subject: subject, Since: r.Abort.At,
 					Affects:  feature.OfService(catalog.ServiceName(r.Service)),
 					Expected: fmt.Sprintf("%s replaces %s", r.To(), r.From),
 					Found:    fmt.Sprintf("%s in region %s: %s", r.State, r.Abort.Region, r.Abort.Reason),
