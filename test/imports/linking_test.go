@@ -24,7 +24,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 		internal/spiffe/workloadapi internal/xds internal/xds/bootstrap internal/xds/ir internal/signals/lrs
 		internal/sidecar/sidecarxds internal/xds/relay internal/signals/envoystats internal/signals/tap internal/xds/translate
 		internal/eastwest/eastwestxds internal/ingress/edgefilters internal/ingress/ingressxds
-		internal/xds/translate/grpc test/internal/transparency
+		internal/xds/translate/grpc internal/signals/cause test/internal/transparency
 	`},
 }
 

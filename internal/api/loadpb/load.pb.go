@@ -1791,7 +1791,7 @@ type ReportsResponse struct {
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
 	// Absent unless it was asked for, and the release has golden signals.
 	Golden *GoldenReports `protobuf:"bytes,4,opt,name=golden,proto3" json:"golden,omitempty"`
-	// Its rows have a client_kind, and the packed form of package internal/signals/saturation.
+	// Its rows have a client_kind, and the packed form of signals.Saturation.
 	Saturation    *GoldenReports `protobuf:"bytes,5,opt,name=saturation,proto3" json:"saturation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
