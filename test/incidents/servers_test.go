@@ -100,6 +100,7 @@ func (s *scene) meshedOn(m *world.Machine, service, protocol string) *server {
 	v.program = m.As(service).Program(registration(service, protocol, "http:"+healthPath, "--mesh")...)
 	listener, err := v.program.Listen("tcp", fmt.Sprint(":", port))
 	s.serve(v, listener, err)
+	s.stopAtTheEnd(v.program.Process)
 	v.program.AwaitRegistration(service)
 	return v
 }
@@ -163,7 +164,14 @@ var roles = []world.Role{crashing, proxylessClient}
 func (s *scene) process(m *world.Machine, check string, flags ...string) *world.Process {
 	s.Helper()
 	args := slices.Concat(registration(s.service, "http", check, flags...), []string{"--"}, world.Self(crashing))
-	return m.As(s.service).Run(s.name, args...)
+	p := m.As(s.service).Run(s.name, args...)
+	s.stopAtTheEnd(p)
+	return p
+}
+
+// stopAtTheEnd ends a program cleanly with its row, because check would report its death.
+func (s *scene) stopAtTheEnd(p *world.Process) {
+	s.Cleanup(func() { p.End(syscall.SIGTERM, s.Patience) })
 }
 
 // crashes returns the fault of a program that is killed.
@@ -205,6 +213,7 @@ func (s *scene) greeter() (full *atomic.Bool) {
 			_ = conn.Close()
 		}
 	}()
+	s.stopAtTheEnd(program.Process)
 	program.AwaitRegistration(s.service)
 	return full
 }
