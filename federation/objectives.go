@@ -25,6 +25,7 @@ func (r *Replica) traffic() map[health.Destination]health.Traffic {
 	return r.load.Store.TrafficAgainst(func(name catalog.ServiceName) (expected health.Expectation) {
 		if s := r.catalog.Service(name); s != nil {
 			expected = health.ExpectationOf(s.Traffic)
+			expected.Servers = health.Servers{Service: s, Conditions: r.catalog.Conditions(), TrustDomain: r.info.TrustDomain}
 		}
 		if local := r.kube.Directory(); local != nil && expected.Objective == nil {
 			if s := local.Service(name, ""); s != nil {

@@ -59,7 +59,8 @@ func (t withHeader) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (s *scene) hostPort() string { return strings.TrimPrefix(world.URL(s.service, port), "http://") }
 
-// connect reads the greeting of the row's TCP service through the sidecar of the frontend.
+// connect reads the greeting of the row's TCP service through the sidecar of the frontend. It lets the server close first,
+// because only then is the count of silent connections exact.
 func (s *scene) connect() load.Call {
 	return func(ctx context.Context) (string, error) {
 		conn, err := s.frontend.DialContext(ctx, "tcp", s.hostPort())
@@ -68,8 +69,10 @@ func (s *scene) connect() load.Call {
 		}
 		defer conn.Close()
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-		greeting := make([]byte, len("ok"))
-		_, err = io.ReadFull(conn, greeting)
+		greeting, err := io.ReadAll(conn)
+		if len(greeting) == 0 {
+			return "", errors.Join(errors.New("closed without a greeting"), err)
+		}
 		return string(greeting), err
 	}
 }

@@ -31,6 +31,8 @@ type incident struct {
 	cause, subject string
 	// counted says how the failed calls are counted. It is zero if they pass nothing that reports traffic.
 	counted counting
+	// mayMiss is the number of failed calls that may be in no report.
+	mayMiss int
 	// foreseen is true if check must also warn before the first call fails.
 	foreseen bool
 }
@@ -81,7 +83,7 @@ func (row incident) play(s *scene) {
 	calls.AwaitAnswers(20, "ok")
 	s.awaitQuiet(about, uncounted)
 	s.Logf("cleared %.0f s after the repair", time.Since(repaired).Seconds())
-	s.compareCounts(row.counted, before, calls.Stop().Since(before.at))
+	s.compareCounts(row, before, calls.Stop().Since(before.at))
 }
 
 // awaitTrouble returns when the first call failed. A call that hangs counts from when it began.

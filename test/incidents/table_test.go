@@ -94,6 +94,13 @@ var incidents = []incident{
 			return func() { dir.Store(right) }
 		}
 	}},
+	{name: "mtls-deleted", cause: `does not require mTLS`, build: func(s *scene) (load.Call, fault) {
+		s.withMTLS(new(atomic.Pointer[string]))
+		return s.get("/"), func() func() {
+			s.Admin("west", "mtls", "delete", s.service)
+			return func() { s.Admin("west", "mtls", "require", s.service, "--force") }
+		}
+	}},
 
 	// TCP
 	{name: "too-many-clients", sample: true, cause: `closed it without`, counted: connections, build: func(s *scene) (load.Call, fault) {
@@ -125,10 +132,16 @@ var incidents = []incident{
 		v := s.static(s.name, "grpc", "")
 		return s.proxyless(), v.answers(grpcStatus("13"))
 	}},
-	{name: "proxyless-denied", cause: `accesspolicy/shop/proxyless-denied`, counted: loadReports, build: func(s *scene) (load.Call, fault) {
+	// The denial closes the client's connection, and gRPC does not report the calls that fail until it has a new one.
+	{name: "unlisted", cause: `accesspolicy/shop/unlisted`, counted: loadReports, mayMiss: 8, build: func(s *scene) (load.Call, fault) {
 		s.meshed("grpc")
 		s.Admin("west", "mtls", "require", s.service, "--force")
 		return s.proxyless(), s.policy("AccessPolicy", "allow: [{callers: [shop/frontend]}]")
+	}},
+	{name: "method-typo", cause: `accesspolicy/shop/method-typo`, build: func(s *scene) (load.Call, fault) {
+		s.meshed("grpc")
+		s.Admin("west", "mtls", "require", s.service, "--force")
+		return s.proxyless(), s.policy("AccessPolicy", "allow: [{callers: [shop/batch], grpcMethods: [grpc.health.v1.Health/Chek]}]")
 	}},
 
 	// Ingress

@@ -87,7 +87,7 @@ func (s *scene) startCounting(counted counting) (t tally) {
 }
 
 // compareCounts expects every view to show exactly the failures that the client has had since a tally.
-func (s *scene) compareCounts(counted counting, before tally, outcomes load.Outcomes) {
+func (s *scene) compareCounts(row incident, before tally, outcomes load.Outcomes) {
 	s.Helper()
 	want := 0
 	for _, o := range outcomes.Failures() {
@@ -96,17 +96,17 @@ func (s *scene) compareCounts(counted counting, before tally, outcomes load.Outc
 		}
 	}
 	s.Logf("%d of %d calls failed, %d of them after the lookup", len(outcomes.Failures()), len(outcomes), want)
-	if counted == uncounted {
+	if row.counted == uncounted {
 		return
 	}
 	s.Patience = namedWithin
 	s.Await("the views to agree with the client", func() error {
-		found, err := s.failedByView(counted)
+		found, err := s.failedByView(row.counted)
 		for view := range found {
 			found[view] -= before.failed[view]
 		}
 		for n := range maps.Values(found) {
-			if n != want {
+			if n > want || n < want-row.mayMiss || n != found["top"] {
 				return errors.Join(err, fmt.Errorf("the client has had %d failures, and the views show %v", want, found))
 			}
 		}

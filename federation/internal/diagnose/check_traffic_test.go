@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/signals"
 )
@@ -40,6 +41,15 @@ var _ = provoke(
 	problemCase{"more than a percent of the requests fail", withTraffic(false, health.Traffic{Requests: 1000, Errors: 11}),
 		"warning requests-failing service shop/checkout", "1.1% of its requests failed recently (11 of 1000)"},
 	problemCase{"a percent of the requests fail", withTraffic(false, health.Traffic{Requests: 1000, Errors: 10}), "", ""},
+	problemCase{"many requests get 404", withTraffic(false, health.Traffic{Requests: 100, Rejected: 80}), "", ""},
+	problemCase{"all requests get 404", withTraffic(false, health.Traffic{Requests: 100, Rejected: 100, RejectedInPlaintext: 100}),
+		"info requests-rejected service shop/checkout", "100 of 100 recent requests"},
+	problemCase{"a server with an identity rejects plaintext", withTraffic(false, health.Traffic{
+		Requests: 100, Rejected: 100, RejectedInPlaintext: 100,
+		Expected: health.Expectation{Servers: health.Servers{Service: &catalog.Service{
+			Backends: []catalog.Backend{{Set: &catalog.EndpointSet{Identities: []string{"shop/checkout"}}}},
+		}}},
+	}), "warning requests-rejected service shop/checkout", "does not require mTLS"},
 	problemCase{"two requests of a quiet service fail", withTraffic(false, health.Traffic{Requests: 12, Errors: 2}), "", ""},
 	problemCase{"gRPC clients get routine errors",
 		withTraffic(false, health.Traffic{Requests: 1000, Errors: 200, ProxylessRequests: 900, ProxylessErrors: 200}), "", ""},

@@ -39,6 +39,8 @@ type Traffic struct {
 	Connections, Failures uint64
 	// They also include what the mesh has refused, and what callers have Abandoned early. Neither is an error or a failure.
 	Refused, RefusedConnections, Abandoned uint64
+	// Rejected are the requests that a server has answered with a 4xx status.
+	Rejected, RejectedInPlaintext uint64
 	// ProxylessRequests and ProxylessErrors are the part of gRPC clients, whose errors include routine ones such as NOT_FOUND.
 	ProxylessRequests, ProxylessErrors uint64
 	// Tries and FailedTries are the part of Envoys with an old bootstrap, which count each retry.

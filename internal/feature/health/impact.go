@@ -39,6 +39,7 @@ var hurtsFrom = map[string]string{
 	"path-down":                    feature.Error,
 	"requests-failing":             feature.Warning,
 	"requests-hanging":             feature.Warning,
+	"requests-rejected":            feature.Warning,
 	"route-without-backend":        feature.Error,
 	"service-in-panic":             feature.Warning,
 	"service-lost":                 feature.Error,

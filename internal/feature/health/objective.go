@@ -19,6 +19,7 @@ type Expectation struct {
 	Objective *traffic.Objective
 	// Retried is true if clients may repeat a request that a server has answered.
 	Retried bool
+	Servers Servers
 }
 
 // ExpectationOf returns that of a service with a configuration, which may be nil.

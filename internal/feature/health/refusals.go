@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/signals"
 )
@@ -64,4 +65,21 @@ func refusal(to Destination, outcomes []Outcome) (feature.Problem, bool) {
 	}
 	p.Action = nextStep(to, o)
 	return p, true
+}
+
+// withPossibleDenial adds to a problem of proxyless clients the rules that may have denied their calls. Their reports
+// have neither methods nor statuses, so a denial looks like any other error.
+func withPossibleDenial(p feature.Problem, servers Servers, outcomes []Outcome) feature.Problem {
+	for _, o := range outcomes {
+		if !o.Proxyless || o.Caller == "" {
+			continue
+		}
+		if rules := servers.denyingRules(o.Caller); len(rules) > 0 {
+			p.Found += "; these errors may be denials of " + o.Caller + ", which its client does not report apart: " + brief.List(rules, 2)
+			p.Action = "first compare the methods that " + o.Caller + " calls with that policy: federator get accesspolicies -o yaml; " +
+				"otherwise " + p.Action
+			break
+		}
+	}
+	return p
 }

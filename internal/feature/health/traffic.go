@@ -104,17 +104,18 @@ func CheckTraffic(reported map[Destination]Traffic) (out []feature.Problem) {
 			out = append(out, checkOwnAnswers(to, t)...)
 			continue
 		}
-		found := append(refusals(to, t.recent()), checkLatency(to, t)...)
+		found := slices.Concat(refusals(to, t.recent()), checkLatency(to, t), checkRejected(to, t))
 		for _, m := range measures(t.Expected) {
 			period, fails := m.failingPeriod(t)
 			if fails && !slices.ContainsFunc(found, func(p feature.Problem) bool { return p.Code == m.code }) {
-				p := m.problem(to, period, t.recent().where(m.includes))
+				outcomes := t.recent().where(m.includes)
+				p := m.problem(to, period, outcomes)
 				if m.failsTotally(t.recent()) {
 					votes := t.recent().Votes
 					p.Severity = feature.Error
 					p.Found += fmt.Sprintf("; nearly all calls fail for %d of its %d callers", votes.Failing, votes.Callers)
 				}
-				found = append(found, p)
+				found = append(found, withPossibleDenial(p, t.Expected.Servers, outcomes))
 			}
 		}
 		out = append(out, found...)

@@ -112,7 +112,7 @@ func lostOnMachines(presences []presenceIn, complete bool, facts *feature.Facts)
 		problem := lost(p)
 		if isServed {
 			problem.Severity = feature.Warning
-			problem.Found += " there, while other clusters still serve it"
+			problem.Found += " in region " + p.region + ", while other clusters still serve it"
 			problem.Action = "start that Envoy again, and read its log. " +
 				"If it was stopped on purpose, do nothing; this report ends after an hour"
 		}

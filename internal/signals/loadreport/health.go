@@ -35,7 +35,7 @@ func (s *Store) TrafficAgainst(expected func(catalog.ServiceName) health.Expecta
 		if !to.External && !to.Gateway {
 			t.Expected = expected(to.Name)
 		}
-		if t.Errors+t.Refused+t.Abandoned+t.Failures+t.RefusedConnections > 0 || t.IsSlow() {
+		if t.Errors+t.Refused+t.Abandoned+t.Failures+t.RefusedConnections > 0 || t.IsSlow() || t.MayRejectAll() {
 			t.Recent = s.recentTraffic(to)
 		}
 		all[to] = t
@@ -46,18 +46,20 @@ func (s *Store) TrafficAgainst(expected func(catalog.ServiceName) health.Expecta
 func trafficOf(rates *Rates) health.Traffic {
 	c := rates.counts
 	t := health.Traffic{
-		Period:             TotalsWindow,
-		Requests:           c.requests,
-		Errors:             c.errors,
-		Refused:            c.refused,
-		Abandoned:          c.abandoned,
-		Connections:        c.connections,
-		Failures:           c.failures,
-		RefusedConnections: c.refusedConnections,
-		ProxylessRequests:  c.proxylessRequests,
-		ProxylessErrors:    c.proxylessErrors,
-		Tries:              c.tries,
-		FailedTries:        c.failedTries,
+		Period:              TotalsWindow,
+		Requests:            c.requests,
+		Errors:              c.errors,
+		Refused:             c.refused,
+		Abandoned:           c.abandoned,
+		Rejected:            c.rejected,
+		RejectedInPlaintext: c.rejectedInPlaintext,
+		Connections:         c.connections,
+		Failures:            c.failures,
+		RefusedConnections:  c.refusedConnections,
+		ProxylessRequests:   c.proxylessRequests,
+		ProxylessErrors:     c.proxylessErrors,
+		Tries:               c.tries,
+		FailedTries:         c.failedTries,
 	}
 	if rates.Counted > 0 { // the periods of regions differ
 		t.Period = time.Duration(float64(rates.Counted) / (rates.Requests + rates.Connections) * float64(time.Second))

@@ -61,7 +61,7 @@ func (r *Rates) addLoad(kind ClientKind, c Counts, period time.Duration) {
 func (r *Rates) addGolden(k *signals.Key, c *signals.Counts, period time.Duration) {
 	scale := perSecond(period)
 	rate := func(n uint64) float64 { return float64(n) * scale }
-	r.counts.addGolden(k.Cause, c)
+	r.counts.addGolden(k, c)
 	if k.Protocol == signals.TCP {
 		r.Connections += rate(c.Connections)
 		r.Failures += rate(c.Failures)

@@ -10,6 +10,8 @@ type tally struct {
 	requests, errors, refused, abandoned      uint64
 	connections, failures, refusedConnections uint64
 	proxylessRequests, proxylessErrors        uint64
+	// rejected have a 4xx status from the server.
+	rejected, rejectedInPlaintext uint64
 	// tries and failedTries are the part of Envoys without golden signals.
 	tries, failedTries uint64
 }
@@ -26,17 +28,22 @@ func (t *tally) addLoad(kind ClientKind, c Counts) {
 	}
 }
 
-func (t *tally) addGolden(cause signals.Cause, c *signals.Counts) {
+func (t *tally) addGolden(k *signals.Key, c *signals.Counts) {
 	t.requests += c.Requests()
 	t.errors += c.Errors
 	t.connections += c.Connections
 	t.failures += c.Failures
 	switch {
-	case cause.IsRefusal():
+	case k.Cause.IsRefusal():
 		t.refused += c.Requests()
 		t.refusedConnections += c.Connections
-	case cause == signals.CallerLeft:
+	case k.Cause == signals.CallerLeft:
 		t.abandoned += c.Requests()
+	case k.Cause == "":
+		t.rejected += c.Status4xx
+		if k.Encryption == signals.Plaintext {
+			t.rejectedInPlaintext += c.Status4xx
+		}
 	}
 }
 
@@ -50,6 +57,8 @@ func (t *tally) add(o tally) {
 	t.refusedConnections += o.refusedConnections
 	t.proxylessRequests += o.proxylessRequests
 	t.proxylessErrors += o.proxylessErrors
+	t.rejected += o.rejected
+	t.rejectedInPlaintext += o.rejectedInPlaintext
 	t.tries += o.tries
 	t.failedTries += o.failedTries
 }
