@@ -34,12 +34,16 @@ func (c *ProgramCapture) Install(p Program) error {
 	if err != nil {
 		return err
 	}
-	rules := programRules{Program: p, hashed: true, firstEphemeralPort: firstEphemeralPort()}
+	rules := programRules{Program: p, hashed: true, zoned: true, firstEphemeralPort: firstEphemeralPort()}
 	if err = c.writeLasting(rules); err != nil { // the kernel may lack nft_hash
 		rules.hashed = false
 		err = c.writeLasting(rules)
 	}
-	if err == nil {
+	if err != nil {
+		return explainProgram("writing", err)
+	}
+	if err = c.writeOwned(rules); err != nil { // the kernel may lack CONFIG_NF_CONNTRACK_ZONES
+		rules.zoned = false
 		err = c.writeOwned(rules)
 	}
 	return explainProgram("writing", err)

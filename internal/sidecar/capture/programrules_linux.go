@@ -17,7 +17,9 @@ type programRules struct {
 	ruleset
 	Program
 	// owned is true for the table that ends with this process, and hashed if the kernel can compute hashes.
-	owned, hashed      bool
+	owned, hashed bool
+	// zoned is true if its connection tracking has zones.
+	zoned              bool
 	firstEphemeralPort uint16
 }
 
@@ -60,6 +62,9 @@ func (r *programRules) write() error {
 	if !r.owned { // once is enough, and twice would double a delay
 		return nil
 	}
+	if r.zoned {
+		r.trackQueriesApart()
+	}
 	r.setTimeouts("", r.OutboundPort)
 	return r.orderOpenings(r.InboundPort)
 }
@@ -81,9 +86,10 @@ func overProtocol(protocol byte) match {
 	return match{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: register}, equals(protocol)}
 }
 
+const dnsPort = 53
+
 // redirectQueries has a chain of its own because it also applies to UDP. It comes before that for outbound connections.
 func (r *programRules) redirectQueries() {
-	const dnsPort = 53
 	enter, queries := r.subchain("program_queries")
 	protocols := []byte{unix.IPPROTO_UDP, unix.IPPROTO_TCP}
 	for _, server := range r.Nameservers {
@@ -99,6 +105,28 @@ func (r *programRules) redirectQueries() {
 	for _, protocol := range protocols {
 		r.ifSocket(r.Cgroup, add, slices.Concat(overProtocol(protocol), toPort(dnsPort)), enter)
 	}
+}
+
+// trackQueriesApart gives the program's queries over UDP, and their answers, a zone of connection tracking of their own.
+//
+// The kernel remembers a query for 30 seconds, and translates a later one from the same port in the same way. Without a zone,
+// a query of the program would reach the name server whenever another process has just used its port, and the reverse.
+func (r *programRules) trackQueriesApart() {
+	inZone := match{
+		&expr.Immediate{Register: register, Data: binaryutil.NativeEndian.PutUint16(r.DNSPort)},
+		&expr.Ct{Key: expr.CtKeyZONE, SourceRegister: true, Register: register},
+	}
+	enter, queries := r.subchain("program_query_zone")
+	for _, server := range r.Nameservers {
+		queries(toAddress(server), inZone)
+	}
+	chain := r.conn.AddChain(&nftables.Chain{
+		Table: r.table, Name: "query_zone", Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookOutput,
+		Priority: nftables.ChainPriorityRaw,
+	})
+	add := func(parts ...match) { r.rule(chain, parts...) }
+	add(overProtocol(unix.IPPROTO_UDP), fromPort(r.DNSPort), metaIs(expr.MetaKeyOIF, loopbackIndex), inZone)
+	r.ifSocket(r.Cgroup, add, slices.Concat(overProtocol(unix.IPPROTO_UDP), toPort(dnsPort)), enter)
 }
 
 // ifCaptured fills a chain that applies an action to the program's packets for its sidecar, and accepts its other ones.
