@@ -31,6 +31,8 @@ type incident struct {
 	cause, subject string
 	// counted says how the failed calls are counted. It is zero if they pass nothing that reports traffic.
 	counted counting
+	// vanishes is true if the name of the service stops resolving. A call that fails there reaches no Envoy.
+	vanishes bool
 	// mayMiss is the number of failed calls that may be in no report.
 	mayMiss int
 	// foreseen is true if check must also warn before the first call fails.

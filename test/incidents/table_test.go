@@ -21,7 +21,7 @@ import (
 // incidents are the rows. The slowest come first, so that the others run beside them.
 var incidents = []incident{
 	{name: "forgotten-renewal", cause: `expired`, counted: requests, foreseen: true, build: expiringCertificate},
-	{name: "power-cut", cause: `machine has died`, counted: connections, build: func(s *scene) (load.Call, fault) {
+	{name: "power-cut", cause: `machine has died`, counted: connections, vanishes: true, build: func(s *scene) (load.Call, fault) {
 		p := s.process(s.machine(), "http:/", "--mesh")
 		return s.get("/"), func() func() {
 			p.Machine.PowerOff()
@@ -42,7 +42,7 @@ var incidents = []incident{
 	{name: "database-down", cause: `check.*503`, counted: requests, build: func(s *scene) (load.Call, fault) {
 		return s.get("/"), s.meshed("http").failsItsCheck
 	}},
-	{name: "segfault", sample: true, cause: `crashed`, counted: connections, build: func(s *scene) (load.Call, fault) {
+	{name: "segfault", sample: true, cause: `crashed`, counted: connections, vanishes: true, build: func(s *scene) (load.Call, fault) {
 		return s.get("/"), s.crashes(s.process(s.machine(), "http:/", "--mesh"))
 	}},
 	{name: "host-rules", cause: `connect timed out`, counted: requests, build: func(s *scene) (load.Call, fault) {

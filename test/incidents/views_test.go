@@ -91,7 +91,7 @@ func (s *scene) compareCounts(row incident, before tally, outcomes load.Outcomes
 	s.Helper()
 	want := 0
 	for _, o := range outcomes.Failures() {
-		if !strings.Contains(o.Err.Error(), "no such host") { // such a call reaches no Envoy
+		if !row.vanishes || !strings.Contains(o.Err.Error(), "no such host") {
 			want++
 		}
 	}

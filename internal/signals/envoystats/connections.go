@@ -114,7 +114,8 @@ func (m *reading) readFailed(s *series, n uint64) bool {
 		return false
 	}
 	var v verdict // of an Envoy that a replica of release 0.4.0 has configured
-	if e := s.ending(); s.reason != "" {
+	if s.reason != "" {
+		e := s.ending()
 		v = m.verdictOf(s, e, e.OfConnection())
 	}
 	i, ok := m.row(s, signals.TCP, v)
