@@ -1,6 +1,7 @@
 package rolloutrun
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -112,7 +113,9 @@ func (r *Runner) baseline(v *canary.View, now time.Time) (m canary.Measurement) 
 			timings.Stable = append(timings.Stable, timings.Canary...)
 		}
 		reports.Canary = nil
+		recentRate := m.PerSecond
 		_, m = reports.Measure(enough)
+		m.PerSecond = cmp.Or(recentRate, m.PerSecond) // a longer period would hide traffic that has just begun
 		m.P99 = rollout.P99(timings.Stable, enough)
 		if m.Requests >= baselineFactor*enough {
 			break
