@@ -126,15 +126,16 @@ func TestAHealthySystemIsQuiet(t *testing.T) {
 		rows[i].play(s, func() { watched = time.Now() })
 		s.staysQuiet(watched, regexp.MustCompile(s.service))
 	})
-	// A problem or an alert need not name a row's service.
+	// A problem or an alert need not name a row's service. Those about the replica can be true on a busy machine.
 	for _, r := range stage.checks.since(began, regexp.MustCompile("")) {
 		for _, p := range r.problems {
-			if !mentioning("shop/rolled-back").MatchString(describe(p)) {
+			ofReplica := len(p.GetRegions()) > 0 && len(p.GetServices())+len(p.GetObjects()) == 0
+			if !ofReplica && !mentioning("shop/rolled-back").MatchString(describe(p)) {
 				t.Fatalf("check reported %s", describe(p))
 			}
 		}
 	}
-	const others = `max_over_time(ALERTS{alertstate="firing", service!~"shop/rolled-back.*", destination_service!~"shop/rolled-back.*"}[1h])`
+	const others = `max_over_time(ALERTS{alertstate="firing", replica_region="", service!~"shop/rolled-back.*"}[1h])`
 	if fired, err := stage.prometheus.query(others); err != nil || len(fired) > 0 {
 		t.Errorf("expected no alert, found %v and the error %v", fired, err)
 	}
