@@ -46,7 +46,7 @@ func tutorialSteps(t *testing.T) []tutorialStep {
 var rolloutFigures = regexp.MustCompile(`checkout-1-\w+|\b\d+s\b|us-west|eu-central|asia-east|\d+\.\d %|\d+ requests`)
 
 var (
-	requestRate     = regexp.MustCompile(`\d+\.\d `)
+	requestRate     = regexp.MustCompile(`\d+\.\d[ /]`)
 	endpointAddress = regexp.MustCompile(`\.[13]:\d+`) // either of the two in the zone
 )
 
