@@ -48,6 +48,8 @@ func TestASidecarReportsWhatItHasInProgress(t *testing.T) {
 		go n.client.get(local, "/hang")
 	}
 	await("external shop/api: waiting")
-	n.Await("the gauges of a breaker", func() error { return n.client.adminShows("/stats?filter=limits", "/limits-0-2-0.upstream_cx_active: 2") })
+	n.Await("the gauges of a breaker", func() error {
+		return n.client.adminShows("/stats?filter=limits", "/limits-0-2-0.upstream_cx_active: 2")
+	})
 	await("local shop/web: waiting")
 }
