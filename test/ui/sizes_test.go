@@ -95,6 +95,7 @@ var brokenText = regexp.MustCompile(`NaN|undefined|\[object |cannot be shown|` +
 
 func (b *tab) inspect(v view, regions int) {
 	b.Helper()
+	b.Log(v.name)
 	b.evaluate(fmt.Sprintf("history.pushState(null, '', %q); dispatchEvent(new Event('popstate')); ''", v.path))
 	b.has(v.content)
 	b.lacks(".loading, .outdated, .stale")

@@ -46,12 +46,12 @@ func dependencies() map[string][]dependency {
 func (l *Lab) callDependencies(ctx context.Context) {
 	var calling sync.WaitGroup
 	defer calling.Wait()
-	calling.Go(func() {
-		if err := l.serveOrders(ctx); err != nil && ctx.Err() == nil {
-			l.Say("cannot serve %s: %v", ordersService, err)
-		}
-	})
 	for _, s := range sites() {
+		calling.Go(func() {
+			if err := l.serveOrders(ctx, s); err != nil && ctx.Err() == nil {
+				l.Say("cannot serve %s in %s: %v", ordersService, s.region, err)
+			}
+		})
 		for identity, called := range dependencies() {
 			calling.Go(func() { l.playCaller(ctx, s.region, identity, called) })
 		}

@@ -19,11 +19,7 @@ import (
 )
 
 // ordersService is the demo's only service whose server follows xDS, and so enforces mTLS and access policies.
-const (
-	ordersService = "shop/orders"
-	ordersRegion  = "us-west"
-	ordersIP      = "127.10.1.71"
-)
+const ordersService = "shop/orders"
 
 const ordersObject = `apiVersion: federator.dev/v1alpha1
 kind: StaticService
@@ -40,17 +36,18 @@ Require mTLS for shop/orders, whose gRPC server follows xDS, and see who may cal
   federator resolve shop/orders --as shop/frontend
 `
 
-// serveOrders publishes and serves [ordersService] until ctx ends.
-func (l *Lab) serveOrders(ctx context.Context) error {
-	_, port, _ := strings.Cut(l.at(ordersRegion, "")[0].Address, ":")
-	path := filepath.Join(l.dir, ordersRegion, "orders.yaml")
-	if err := os.WriteFile(path, fmt.Appendf(nil, ordersObject, port, ordersIP), 0o600); err != nil {
+// serveOrders publishes and serves [ordersService] in one region until ctx ends.
+func (l *Lab) serveOrders(ctx context.Context, s site) error {
+	ip := fmt.Sprintf("127.10.%d.71", s.k)
+	_, port, _ := strings.Cut(l.at(s.region, "")[0].Address, ":")
+	path := filepath.Join(l.dir, s.region, "orders.yaml")
+	if err := os.WriteFile(path, fmt.Appendf(nil, ordersObject, port, ip), 0o600); err != nil {
 		return err
 	}
-	if _, ok := l.inRegion(ctx, ordersRegion, "apply", "-f", path); !ok {
+	if _, ok := l.inRegion(ctx, s.region, "apply", "-f", path); !ok {
 		return nil
 	}
-	return l.asWorkload(ctx, ordersRegion, ordersService, func(bootstrap []byte) error {
+	return l.asWorkload(ctx, s.region, ordersService, func(bootstrap []byte) error {
 		credentials, err := xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()})
 		if err != nil {
 			return err
@@ -64,7 +61,7 @@ func (l *Lab) serveOrders(ctx context.Context) error {
 		}
 		defer server.Stop()
 		healthpb.RegisterHealthServer(server, health.NewServer())
-		listener, err := net.Listen("tcp", net.JoinHostPort(ordersIP, port))
+		listener, err := net.Listen("tcp", net.JoinHostPort(ip, port))
 		if err != nil {
 			return err
 		}
