@@ -25,7 +25,6 @@ const gatewayPort = "8680"
 
 var gatewayIdentity = "shop/" + ingress.Account("edge")
 
-// gatewayIP is in the client network of zone a.
 func (s site) gatewayIP() string { return fmt.Sprintf("127.10.%d.100", s.k) }
 
 func (s site) gatewayProcess() string { return "the Envoy of " + s.region }
@@ -146,7 +145,7 @@ func (l *Lab) startEnvoy(ctx context.Context, s site, envoy string) error {
 	if _, err := l.Federator(ctx, "svid", "issue", gatewayIdentity, "--out", dir, "--socket", socket); err != nil {
 		return err
 	}
-	args := []string{"ingress", "bootstrap", "shop/edge", "--ip", s.gatewayIP(), "--svid", dir, "--socket", socket}
+	args := []string{"ingress", "bootstrap", "shop/edge", "--ip", s.gatewayIP(), "--zone", "a", "--svid", dir, "--socket", socket}
 	config := l.gatewayFile(s.region, "envoy.yaml")
 	text, err := l.run(ctx, "federator "+strings.Join(args, " ")+" > "+config, args...)
 	if err == nil {
