@@ -104,7 +104,9 @@ func (p *planner) observeGateways(now time.Time, gateways []observed) {
 			silentSince[key] = cmp.Or(p.silentSince[key], now)
 		}
 	}
-	p.drainingSince, p.silentSince, p.takeoverSince = drainingSince, silentSince, cmp.Or(p.takeoverSince, now)
+	p.drainingSince = drainingSince
+	p.silentSince = silentSince
+	p.takeoverSince = cmp.Or(p.takeoverSince, now)
 	if !takeover {
 		p.takeoverSince = time.Time{}
 	}

@@ -4,8 +4,10 @@
 //	load reports ─> lrs ──────────────┴─> loadreport ─> top, metrics, health, rollouts, failover on errors, drills
 //	Envoy's tap log ─> tap ─> taprelay ─> federator tap
 //
-// This package has the golden signals as plain values: request counts by status class, latency histograms, and the
-// connections and bytes of TCP.
+// Package cause tells envoystats, lrs and tap why a call failed, or which rule refused it.
+//
+// This package has the golden signals as plain values: request counts by status class and cause, latency histograms,
+// saturation, and the connections and bytes of TCP.
 //
 // All their values are sums, so those of different clients, periods and regions can be added. Percentiles
 // are read from the sum of the histograms, and are never averaged. [Saturation] also has maxima, because each

@@ -18,9 +18,11 @@ const (
 
 	// While nobody asks, the checks run after idleFactor times as long as they took, within these bounds. For scrapedFor
 	// after a scrape the pause is short enough that the next scrape finds a current result.
-	idleFactor                                  = 1000
-	minIdlePause, maxScrapedPause, maxIdlePause = 10 * time.Second, 15 * time.Second, 5 * time.Minute
-	scrapedFor                                  = 10 * time.Minute
+	idleFactor      = 1000
+	minIdlePause    = 10 * time.Second
+	maxScrapedPause = 15 * time.Second
+	maxIdlePause    = 5 * time.Minute
+	scrapedFor      = 10 * time.Minute
 	// idlePoll is how often the monitor looks whether that pause is over. A poll may be early by idleSlack.
 	idlePoll, idleSlack = 5 * time.Second, time.Second
 

@@ -58,7 +58,8 @@ func TestAClientCannotMakeAReplicaRememberMuch(t *testing.T) {
 		invented := &endpointv3.UpstreamLocalityStats{Locality: &corev3.Locality{Region: fmt.Sprint(i)}, TotalRequestsInProgress: 1}
 		stats.UpstreamLocalityStats = append(stats.UpstreamLocalityStats, invented)
 	}
-	if rows := r.readSaturation(c, []*endpointv3.ClusterStats{stats}, time.Now()); len(rows) > 0 || len(c.history.open.waits) > maxRememberedLocalities {
+	rows := r.readSaturation(c, []*endpointv3.ClusterStats{stats}, time.Now())
+	if len(rows) > 0 || len(c.history.open.waits) > maxRememberedLocalities {
 		t.Errorf("found %d rows and %d localities", len(rows), len(c.history.open.waits))
 	}
 	r.readSaturation(c, nil, time.Now().Add(time.Hour))

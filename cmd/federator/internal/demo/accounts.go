@@ -19,15 +19,6 @@ import (
 // accountsService requires mTLS from the start. Only an Envoy reports encryption, so it runs only with the gateway.
 const accountsService = "shop/accounts"
 
-const accountsObject = `apiVersion: federator.dev/v1alpha1
-kind: StaticService
-metadata: {name: accounts, namespace: shop}
-spec:
-  identities: [shop/accounts]
-  ports: [{name: http, port: %s}]
-  endpoints: [{address: %s, zone: a}]
-`
-
 func (l *Lab) accountsSVID(s site) string { return filepath.Join(l.dir, s.region, "svid-accounts") }
 
 // startAccounts publishes [accountsService] in every region, and serves it until ctx ends.
@@ -37,7 +28,7 @@ func (l *Lab) startAccounts(ctx context.Context) error {
 		_, port, _ := strings.Cut(l.at(s.region, "")[0].Address, ":")
 		socket := l.in(s.region)[0].Socket
 		path := filepath.Join(l.dir, s.region, "accounts.yaml")
-		if err := os.WriteFile(path, fmt.Appendf(nil, accountsObject, port, ip), 0o600); err != nil {
+		if err := os.WriteFile(path, staticService("accounts", "http", port, ip), 0o600); err != nil {
 			return err
 		}
 		for _, args := range [][]string{{"svid", "issue", accountsService, "--out", l.accountsSVID(s)}, {"apply", "-f", path}} {

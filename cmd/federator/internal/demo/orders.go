@@ -21,15 +21,6 @@ import (
 // ordersService is the demo's only service whose server follows xDS, and so enforces mTLS and access policies.
 const ordersService = "shop/orders"
 
-const ordersObject = `apiVersion: federator.dev/v1alpha1
-kind: StaticService
-metadata: {name: orders, namespace: shop}
-spec:
-  identities: [shop/orders]
-  ports: [{name: grpc, port: %s}]
-  endpoints: [{address: %s, zone: a}]
-`
-
 const ordersGuide = `
 Require mTLS for shop/orders, whose gRPC server follows xDS, and see who may call it:
   federator mtls require shop/orders
@@ -41,7 +32,7 @@ func (l *Lab) serveOrders(ctx context.Context, s site) error {
 	ip := fmt.Sprintf("127.10.%d.71", s.k)
 	_, port, _ := strings.Cut(l.at(s.region, "")[0].Address, ":")
 	path := filepath.Join(l.dir, s.region, "orders.yaml")
-	if err := os.WriteFile(path, fmt.Appendf(nil, ordersObject, port, ip), 0o600); err != nil {
+	if err := os.WriteFile(path, staticService("orders", "grpc", port, ip), 0o600); err != nil {
 		return err
 	}
 	if _, ok := l.inRegion(ctx, s.region, "apply", "-f", path); !ok {
@@ -68,4 +59,17 @@ func (l *Lab) serveOrders(ctx context.Context, s site) error {
 		defer context.AfterFunc(ctx, server.Stop)()
 		return server.Serve(listener)
 	})
+}
+
+// staticService returns the object of a service in shop with one endpoint, whose identity has the service's name.
+func staticService(name, protocol, port, ip string) []byte {
+	const object = `apiVersion: federator.dev/v1alpha1
+kind: StaticService
+metadata: {name: %[1]s, namespace: shop}
+spec:
+  identities: [shop/%[1]s]
+  ports: [{name: %[2]s, port: %[3]s}]
+  endpoints: [{address: %[4]s, zone: a}]
+`
+	return fmt.Appendf(nil, object, name, protocol, port, ip)
 }

@@ -75,7 +75,8 @@ func (s ServedPort) Listeners(p *Proxy, policy ServedPolicy, trustDomain string)
 	public, next := SocketListener(s.name(), s.At, nil), s.name()
 	var inner []*translate.Resource
 	if policy.Callers != nil && p.InternalListeners {
-		next, inner = s.tlsName(), []*translate.Resource{s.tlsListener(p.Secrets, trustDomain, policy), s.callersListener(p, policy)}
+		next = s.tlsName()
+		inner = []*translate.Resource{s.tlsListener(p.Secrets, trustDomain, policy), s.callersListener(p, policy)}
 	}
 	proxy := TCPProxy(next)
 	if p.ListenerKeepalive {
