@@ -94,9 +94,24 @@ func settled(t *testing.T, all ...*agent) {
 				!bytes.Equal(a.keys.Source.Chain()[1], own.Active().Certificate) || a.rotator.Status().GetProgress() == nil {
 				return fmt.Errorf("%s/%s has %v", a.info.Replica.Region, a.info.Replica.Name, a.rotator.Status())
 			}
+			if err := listFollows(plan, a.verifier.List()); err != nil {
+				return err
+			}
 		}
 		return speak(all...)
 	})
+}
+
+// listFollows is nil if the trust list has no CA that the plan has removed. The authority region writes the plan first,
+// and then the list.
+func listFollows(plan *rotation.Plan, list identity.List) error {
+	for _, listed := range list.Intermediates {
+		history := plan.Region(listed.Region)
+		if key := history.Key(listed.KeyID); key != nil && !slices.Contains(history.Listed(), key) {
+			return fmt.Errorf("the trust list still has CA %s of %s", listed.KeyID.Short(), listed.Region)
+		}
+	}
+	return nil
 }
 
 // speak is nil if each of the agents accepts the certificates of all.
