@@ -49,10 +49,7 @@ func (d *Directory) trackHosts() {
 	next := map[string]*recentAddresses{}
 	for _, n := range d.namespaces {
 		for _, s := range n.services {
-			if !s.needsAddresses() {
-				continue
-			}
-			for _, host := range s.Hosts {
+			for _, host := range s.resolvedHosts() {
 				next[host] = d.addresses[host]
 				if next[host] == nil {
 					next[host] = &recentAddresses{}
@@ -82,10 +79,7 @@ func (d *Directory) readAddresses() (again <-chan time.Time) {
 }
 
 func (d *Directory) addressesOf(s *Service) (all []netip.Prefix) {
-	if !s.needsAddresses() {
-		return nil
-	}
-	for _, host := range s.Hosts {
+	for _, host := range s.resolvedHosts() {
 		for _, address := range d.addresses[host].current {
 			all = append(all, netip.PrefixFrom(address, address.BitLen()))
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -52,16 +53,27 @@ type Service struct {
 	Spec
 	// Within are the parsed Networks.
 	Within []netip.Prefix
-	// Resolved are the recent addresses of the hosts, as this replica sees them. They are known only if
-	// [Service.needsAddresses].
+	// Resolved are the recent addresses of the hosts, as this replica sees them. They are known only for
+	// [Service.resolvedHosts].
 	Resolved []netip.Prefix
-	// Refusal is set if the object is not accepted. The spec then has only the hosts and ports for which it asks for
-	// TLS, and their requests fail with this message, so that a mistake never sends them in plaintext.
+	// Gateway is the one that Via names. It is nil if there is a Refusal.
+	Gateway *gateway.Gateway
+	// Refusal is set if the object is not accepted. The spec then has only the hosts and ports for which it asks for TLS or
+	// for a gateway, and their calls fail with this message, so that a mistake never sends them in plaintext or directly.
 	Refusal string
 }
 
 // Addresses returns where the hosts are known to be.
 func (s *Service) Addresses() []netip.Prefix { return slices.Concat(s.Within, s.Resolved) }
+
+// resolvedHosts returns the hosts whose addresses the replicas look up. With a gateway, a sidecar refuses the connections to
+// these addresses that name no host.
+func (s *Service) resolvedHosts() []string {
+	if s.Via == "" && !s.needsAddresses() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(s.Hosts), IsWildcard)
+}
 
 // needsAddresses reports whether a sidecar must recognize some connections before they carry data.
 func (s *Service) needsAddresses() bool {
@@ -97,6 +109,9 @@ func Combine(objects []*Object, zone string) (services []*Service, statuses []St
 	}
 	for _, s := range refused {
 		taken.keepEncrypted(s, zone)
+		if s.Via != "" {
+			taken.keepFromLeaving(s, zone)
+		}
 	}
 	return taken.services, statuses
 }

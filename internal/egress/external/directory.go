@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/machine/lookup"
 	"github.com/federator/federator/internal/wait"
 )
@@ -32,6 +33,8 @@ type Directory struct {
 	namespaces         map[string]*namespace
 	addresses          map[string]*recentAddresses
 	changed            map[string]bool
+	storedGateways     []*catalog.Object
+	gateways           map[string]*gateway.Gateway
 }
 
 type namespace struct {
@@ -40,6 +43,8 @@ type namespace struct {
 	statuses []Status
 	// served is true once a sidecar has needed it.
 	served bool
+	// outdated is true if the gateways have changed since its objects were combined.
+	outdated bool
 }
 
 // NewDirectory returns a directory that reads the applied objects from a catalog. zone is the federation's DNS zone.
@@ -142,7 +147,8 @@ func (d *Directory) readCatalog() {
 	var applied []*Object
 	decoded := map[*catalog.Object]*Object{}
 	storedAs := catalog.ObjectKind(Kind.StoredAs())
-	for _, stored := range d.catalog.Objects() {
+	all := d.catalog.Objects()
+	for _, stored := range all {
 		if stored.Kind != storedAs || stored.Deleted {
 			continue
 		}
@@ -154,7 +160,7 @@ func (d *Directory) readCatalog() {
 		applied = append(applied, o)
 	}
 	d.decoded = decoded
-	if !slices.Equal(d.applied, applied) {
+	if gatewaysChanged := d.readGateways(all); gatewaysChanged || !slices.Equal(d.applied, applied) {
 		d.applied = applied
 		d.combine()
 	}
@@ -171,11 +177,12 @@ func (d *Directory) combine() {
 	}
 	for name, n := range next {
 		old := d.namespaces[name]
-		if old != nil && slices.Equal(old.objects, n.objects) {
+		if old != nil && !old.outdated && slices.Equal(old.objects, n.objects) {
 			next[name] = old
 			continue
 		}
 		n.services, n.statuses = Combine(n.objects, d.zone)
+		attachGateways(n.services, n.statuses, d.gateways)
 		d.note(name)
 	}
 	for name := range d.namespaces {

@@ -23,6 +23,7 @@ func Declaration() *kinds.Kind {
 			Namespaced: true,
 			Role:       catalog.RoleOperator,
 			Protocol:   egress.Protocol,
+			Fields:     kindindex.ExternalOptions,
 			Kubernetes: kinds.Resource{Component: kindindex.Sidecars},
 		},
 		Required: []string{"hosts", "ports"},
@@ -31,6 +32,7 @@ func Declaration() *kinds.Kind {
 		Columns: []kinds.Column[Spec]{
 			{Heading: "HOSTS", Value: func(s Spec) string { return kinds.Commas(s.Hosts, "") }},
 			{Heading: "PORTS", Value: portsCell},
+			{Heading: "VIA", Value: func(s Spec) string { return s.Via }},
 		},
 	})
 }
@@ -57,6 +59,9 @@ func readDocument(d *kinds.Document) (s Spec) {
 		texts = append(texts, authorities(i))
 	}
 	d.DecodeWithLongTexts(&s, texts)
+	if via := strictyaml.ValueOf(d.Spec, "via"); d.OK() && via != nil && s.Via == "" {
+		d.Fail(via, "spec.via is empty, so the calls would leave directly; name an EgressGateway, or remove the key")
+	}
 	for i, p := range s.Ports {
 		if !d.OK() {
 			break

@@ -16,6 +16,7 @@ const (
 // Spec is the spec of an ExternalService.
 //
 // +kubebuilder:validation:XValidation:rule="self.ports.all(p, p.protocol == 'TLS') || !self.hosts.exists(h, h.startsWith('*'))",message="a wildcard requires that every port has the protocol TLS, which is only passed through"
+// +kubebuilder:validation:XValidation:rule="!has(self.via) || self.ports.all(p, p.protocol != 'TCP') || has(self.networks) && size(self.networks) > 0",message="with via, a TCP port requires networks"
 type Spec struct {
 	// Hosts are the names that programs use, such as api.payments.example. A wildcard such as *.storage.example
 	// requires that every port has the protocol TLS.
@@ -42,6 +43,10 @@ type Spec struct {
 	// +kubebuilder:validation:items:MaxLength=49
 	// +kubebuilder:validation:items:XValidation:rule="isIP(self) || isCIDR(self) && [cidr(self)] == [cidr(self).masked()]",message="expected an IP address, or a network such as 203.0.113.0/24 whose host bits are zero"
 	Networks []string `json:"networks,omitempty"`
+	// Via is the name of an EgressGateway. The calls then leave only through that gateway, and fail if it cannot carry them.
+	// +optional
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`
+	Via string `json:"via,omitempty"`
 	// Timeouts limit connections and requests.
 	// +optional
 	Timeouts *Timeouts `json:"timeouts,omitempty"`

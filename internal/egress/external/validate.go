@@ -26,7 +26,7 @@ func IsWildcard(host string) bool { return strings.HasPrefix(host, "*.") }
 // Validate returns everything that is wrong with a spec. Every reader calls it, so that no sidecar gets a value that
 // it would reject.
 func (s *Spec) Validate() []error {
-	errs := slices.Concat(s.validateHosts(), s.validatePorts(), s.Timeouts.validate())
+	errs := slices.Concat(s.validateHosts(), s.validatePorts(), s.Timeouts.validate(), s.validateVia())
 	if _, err := s.networks(); err != nil {
 		errs = append(errs, err)
 	}

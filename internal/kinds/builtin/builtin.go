@@ -4,6 +4,7 @@ package builtin
 import (
 	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/kinds"
@@ -25,7 +26,7 @@ func All() kinds.Registry {
 		compile.GatewayClassKind(), compile.GatewayKind(), compile.ListenerSetKind(),
 		policy.ReferenceGrantKind(), policy.HTTPRouteKind(), policy.GRPCRouteKind(), policy.TrafficPolicyKind(), policy.TelemetryPolicyKind(),
 		compile.TLSRouteKind(), compile.TCPRouteKind(),
-		external.Declaration(), egress.Declaration(),
+		gateway.Declaration(), external.Declaration(), egress.Declaration(),
 		rollout.ActiveBackendKind(), rollout.RolloutKind(), maintenancerun.Declaration(),
 	}, kinds.DeclaredByTest...)
 }

@@ -304,6 +304,11 @@ spec:
                     pattern: ^(0|([0-9]*[.]?[0-9]+(ns|us|µs|ms|s|m|h))+)$
                     type: string
                 type: object
+              via:
+                description: Via is the name of an EgressGateway. The calls then leave
+                  only through that gateway, and fail if it cannot carry them.
+                pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                type: string
             required:
             - hosts
             - ports
@@ -313,6 +318,9 @@ spec:
                 is only passed through
               rule: self.ports.all(p, p.protocol == 'TLS') || !self.hosts.exists(h,
                 h.startsWith('*'))
+            - message: with via, a TCP port requires networks
+              rule: '!has(self.via) || self.ports.all(p, p.protocol != ''TCP'') ||
+                has(self.networks) && size(self.networks) > 0'
           status:
             description: PolicyStatus says whether a policy is in effect.
             properties:

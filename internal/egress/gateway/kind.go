@@ -1,0 +1,42 @@
+package gateway
+
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kinds"
+)
+
+const (
+	// Kind is the kind in files, and StoredAs that of the replicated objects.
+	Kind                        = "EgressGateway"
+	StoredAs catalog.ObjectKind = "egressgateway"
+	// Protocol is the Raft protocol that came with egress gateways.
+	Protocol = 17
+)
+
+// Declaration declares the kind. It has no Kubernetes resource, because one object holds for all regions.
+func Declaration() *kinds.Kind {
+	return kinds.Declare(kinds.Declaration[Spec]{
+		Info:     kinds.Info{Name: Kind, Plural: "egressgateways", StoredAs: StoredAs, Role: catalog.RoleAdmin, Protocol: Protocol},
+		Required: []string{"namespaces", "regions"},
+		Validate: func(name string, s Spec) []error {
+			return append(kinds.SplitErrors(catalog.ValidateLabel("name", name)), s.Validate()...)
+		},
+		Columns: []kinds.Column[Spec]{
+			{Heading: "NAMESPACES", Value: func(s Spec) string { return kinds.Commas(s.Namespaces, "") }},
+			{Heading: "REGIONS", Value: regionsCell},
+			{Heading: "FAILOVER", Value: func(s Spec) string { return strconv.FormatBool(s.Failover) }},
+			{Heading: "SERVICE", Value: func(s Spec) string { return cmp.Or(s.Service, DefaultService) }},
+		},
+	})
+}
+
+func regionsCell(s Spec) string {
+	var names []string
+	for _, r := range s.Regions {
+		names = append(names, r.Name)
+	}
+	return kinds.Commas(names, "")
+}
