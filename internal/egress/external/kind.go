@@ -32,7 +32,6 @@ func Declaration() *kinds.Kind {
 		Columns: []kinds.Column[Spec]{
 			{Heading: "HOSTS", Value: func(s Spec) string { return kinds.Commas(s.Hosts, "") }},
 			{Heading: "PORTS", Value: portsCell},
-			{Heading: "VIA", Value: func(s Spec) string { return s.Via }},
 		},
 	})
 }
