@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindindex"
@@ -160,8 +162,12 @@ func fixFaultEnd(p *traffic.Policy, written time.Time) bool {
 
 // readTrafficPolicy warns of valid settings that may have no effect.
 func readTrafficPolicy(d *kinds.Document) (p traffic.Policy) {
-	if d.Decode(d.Spec, "spec", &p); !d.OK() {
+	body := kinds.Locate(d.Spec, []string{"fixedResponse", "body"})
+	if d.DecodeWithLongTexts(&p, []*yaml.Node{body}); !d.OK() {
 		return p
+	}
+	if f := p.FixedResponse; f != nil && f.Body != "" {
+		f.Body = body.Value
 	}
 	if f := p.Fault; f != nil && f.ExpiresAt != nil && f.ExpiresAt.Before(time.Now()) {
 		d.Warn(traffic.FieldErrorf("fault.expiresAt", "the time has passed, so no fault is injected"))

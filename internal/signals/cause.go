@@ -28,6 +28,7 @@ const (
 	NoEndpoint        Cause = "no-endpoint"
 	MissingBackend    Cause = "missing-backend"
 	InjectedFault     Cause = "injected-fault"
+	FixedResponse     Cause = "fixed-response"
 	UnresolvedName    Cause = "unresolved-name"
 	ProtocolError     Cause = "protocol-error"
 	KeysUnavailable   Cause = "jwks-unavailable"
@@ -81,6 +82,7 @@ var meanings = map[Cause]string{
 	NoEndpoint:        "there is no healthy endpoint",
 	MissingBackend:    "the route's backend is missing or invalid",
 	InjectedFault:     "a policy injected a fault",
+	FixedResponse:     "a policy answers with a fixed error",
 	UnresolvedName:    "the host name does not resolve",
 	ProtocolError:     "the server's answer violated the protocol",
 	KeysUnavailable:   "the gateway cannot fetch the keys that verify JWTs",

@@ -45,6 +45,8 @@ var samples = map[string]string{
 	"OutlierDetection.consecutive5xxErrors": `[2, 3]`, "OutlierDetection.failurePercentage": `[20, 30]`, "OutlierDetection.minRequests": `[20, 30]`,
 	"OutlierDetection.interval": `[1s, 2s]`, "OutlierDetection.baseEjectionTime": `[1s, 2s]`, "OutlierDetection.maxEjectionPercent": `[20, 30]`,
 	"CircuitBreaker.maxConnections": `[1, 2]`, "CircuitBreaker.maxPendingRequests": `[1, 2]`, "CircuitBreaker.maxRequests": `[1, 2]`,
+	"CircuitBreaker.maxRequestsPerConnection": `[1, 2]`, "FixedResponse.when": `[Always, Unavailable]`, "FixedResponse.status": `[200, 503]`,
+	"FixedResponse.body": `[a, b]`, "FixedHeader.name": `[a, b]`, "FixedHeader.value": `[a, b]`,
 	"Retry.attempts": `[1, 3]`, "Retry.codes": `[[502], [503]]`, "Retry.grpcCodes": `[[INTERNAL], [UNAVAILABLE]]`, "Retry.backoff": `[10ms, 20ms]`,
 	"Retry.maxBackoff": `[1s, 2s]`, "RetryBudget.percent": `[10, 20]`, "RetryBudget.minConcurrency": `[1, 2]`,
 	"Timeouts.request": `[5s, 6s]`, "Timeouts.backendRequest": `[1s, 2s]`,
@@ -84,6 +86,7 @@ var shapes = map[string]string{
 
 	"Cookie": `{name: a, ttl: 1s}`, "OutlierDetection": `{failurePercentage: 50}`, "RetryBudget": `{percent: 10}`, "Fault": `{duration: 1h}`,
 	"FaultDelay": `{fixedDelay: 1s, percentage: 1}`, "FaultAbort": `{httpStatus: 500, percentage: 1}`,
+	"FixedResponse": `{status: 503}`, "FixedHeader": `{name: a, value: a}`,
 	"RateLimit": `{requests: 1, unit: Second}`, "RateLimitHeader": `{name: a}`,
 	"ServiceRef": `{kind: Service, name: s00000}`, "Tracing": `{collector: {address: "a.org:1"}}`,
 	"TargetRef": `{kind: Service, name: s00000}`, "Rule": `{callers: [a/*]}`,

@@ -354,6 +354,11 @@ spec:
                       format: int32
                       minimum: 1
                       type: integer
+                    responseHeaders:
+                      description: ResponseHeaders adds X-RateLimit-Limit, -Remaining
+                        and -Reset to the responses. The reset is in seconds from
+                        now.
+                      type: boolean
                     tiers:
                       description: Tiers set other numbers of requests for the consumers
                         of some tiers, who are counted separately.

@@ -90,6 +90,13 @@ spec:
                     format: int32
                     minimum: 1
                     type: integer
+                  maxRequestsPerConnection:
+                    description: |-
+                      MaxRequestsPerConnection makes Envoy open a new connection after this many requests. It fails no request, and 1
+                      turns keep-alive off.
+                    format: int32
+                    minimum: 1
+                    type: integer
                 type: object
               hosts:
                 description: |-

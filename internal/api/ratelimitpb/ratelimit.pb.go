@@ -92,6 +92,8 @@ type Charge struct {
 	// The number of requests that the counter allows in each period.
 	Requests      uint32 `protobuf:"varint,3,opt,name=requests,proto3" json:"requests,omitempty"`
 	PeriodSeconds uint32 `protobuf:"varint,4,opt,name=period_seconds,json=periodSeconds,proto3" json:"period_seconds,omitempty"`
+	// Asks for the quota of this counter.
+	Report        bool `protobuf:"varint,5,opt,name=report,proto3" json:"report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -154,12 +156,21 @@ func (x *Charge) GetPeriodSeconds() uint32 {
 	return 0
 }
 
+func (x *Charge) GetReport() bool {
+	if x != nil {
+		return x.Report
+	}
+	return false
+}
+
 type ChargeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Zero if the request is allowed.
 	RetryAfterSeconds uint32 `protobuf:"varint,1,opt,name=retry_after_seconds,json=retryAfterSeconds,proto3" json:"retry_after_seconds,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// That of the reported counter with the fewest requests left, if there is one.
+	Quota         *Quota `protobuf:"bytes,2,opt,name=quota,proto3" json:"quota,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChargeResponse) Reset() {
@@ -199,6 +210,73 @@ func (x *ChargeResponse) GetRetryAfterSeconds() uint32 {
 	return 0
 }
 
+func (x *ChargeResponse) GetQuota() *Quota {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
+}
+
+type Quota struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Requests      uint32                 `protobuf:"varint,1,opt,name=requests,proto3" json:"requests,omitempty"`
+	Remaining     uint32                 `protobuf:"varint,2,opt,name=remaining,proto3" json:"remaining,omitempty"`
+	ResetSeconds  uint32                 `protobuf:"varint,3,opt,name=reset_seconds,json=resetSeconds,proto3" json:"reset_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Quota) Reset() {
+	*x = Quota{}
+	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Quota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Quota) ProtoMessage() {}
+
+func (x *Quota) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Quota.ProtoReflect.Descriptor instead.
+func (*Quota) Descriptor() ([]byte, []int) {
+	return file_federator_ratelimit_v1_ratelimit_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Quota) GetRequests() uint32 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *Quota) GetRemaining() uint32 {
+	if x != nil {
+		return x.Remaining
+	}
+	return 0
+}
+
+func (x *Quota) GetResetSeconds() uint32 {
+	if x != nil {
+		return x.ResetSeconds
+	}
+	return 0
+}
+
 // EnvoyRequest has the wire format of envoy.service.ratelimit.v3.RateLimitRequest. Its values are bytes, because
 // they come from headers. A caller could otherwise make the call fail, and pass unchecked, with text that is not UTF-8.
 type EnvoyRequest struct {
@@ -211,7 +289,7 @@ type EnvoyRequest struct {
 
 func (x *EnvoyRequest) Reset() {
 	*x = EnvoyRequest{}
-	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[3]
+	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -223,7 +301,7 @@ func (x *EnvoyRequest) String() string {
 func (*EnvoyRequest) ProtoMessage() {}
 
 func (x *EnvoyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[3]
+	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -236,7 +314,7 @@ func (x *EnvoyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRequest.ProtoReflect.Descriptor instead.
 func (*EnvoyRequest) Descriptor() ([]byte, []int) {
-	return file_federator_ratelimit_v1_ratelimit_proto_rawDescGZIP(), []int{3}
+	return file_federator_ratelimit_v1_ratelimit_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *EnvoyRequest) GetDomain() string {
@@ -262,7 +340,7 @@ type EnvoyDescriptor struct {
 
 func (x *EnvoyDescriptor) Reset() {
 	*x = EnvoyDescriptor{}
-	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[4]
+	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -274,7 +352,7 @@ func (x *EnvoyDescriptor) String() string {
 func (*EnvoyDescriptor) ProtoMessage() {}
 
 func (x *EnvoyDescriptor) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[4]
+	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -287,7 +365,7 @@ func (x *EnvoyDescriptor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyDescriptor.ProtoReflect.Descriptor instead.
 func (*EnvoyDescriptor) Descriptor() ([]byte, []int) {
-	return file_federator_ratelimit_v1_ratelimit_proto_rawDescGZIP(), []int{4}
+	return file_federator_ratelimit_v1_ratelimit_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EnvoyDescriptor) GetEntries() []*EnvoyDescriptor_Entry {
@@ -307,7 +385,7 @@ type EnvoyDescriptor_Entry struct {
 
 func (x *EnvoyDescriptor_Entry) Reset() {
 	*x = EnvoyDescriptor_Entry{}
-	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[5]
+	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -319,7 +397,7 @@ func (x *EnvoyDescriptor_Entry) String() string {
 func (*EnvoyDescriptor_Entry) ProtoMessage() {}
 
 func (x *EnvoyDescriptor_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[5]
+	mi := &file_federator_ratelimit_v1_ratelimit_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -332,7 +410,7 @@ func (x *EnvoyDescriptor_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyDescriptor_Entry.ProtoReflect.Descriptor instead.
 func (*EnvoyDescriptor_Entry) Descriptor() ([]byte, []int) {
-	return file_federator_ratelimit_v1_ratelimit_proto_rawDescGZIP(), []int{4, 0}
+	return file_federator_ratelimit_v1_ratelimit_proto_rawDescGZIP(), []int{5, 0}
 }
 
 func (x *EnvoyDescriptor_Entry) GetKey() string {
@@ -357,14 +435,20 @@ const file_federator_ratelimit_v1_ratelimit_proto_rawDesc = "" +
 	"\rChargeRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x128\n" +
 	"\acharges\x18\x02 \x03(\v2\x1e.federator.ratelimit.v1.ChargeR\acharges\x12\x16\n" +
-	"\x06refund\x18\x03 \x01(\bR\x06refund\"{\n" +
+	"\x06refund\x18\x03 \x01(\bR\x06refund\"\x93\x01\n" +
 	"\x06Charge\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\tR\x05limit\x12\x18\n" +
 	"\acounter\x18\x02 \x01(\fR\acounter\x12\x1a\n" +
 	"\brequests\x18\x03 \x01(\rR\brequests\x12%\n" +
-	"\x0eperiod_seconds\x18\x04 \x01(\rR\rperiodSeconds\"@\n" +
+	"\x0eperiod_seconds\x18\x04 \x01(\rR\rperiodSeconds\x12\x16\n" +
+	"\x06report\x18\x05 \x01(\bR\x06report\"u\n" +
 	"\x0eChargeResponse\x12.\n" +
-	"\x13retry_after_seconds\x18\x01 \x01(\rR\x11retryAfterSeconds\"q\n" +
+	"\x13retry_after_seconds\x18\x01 \x01(\rR\x11retryAfterSeconds\x123\n" +
+	"\x05quota\x18\x02 \x01(\v2\x1d.federator.ratelimit.v1.QuotaR\x05quota\"f\n" +
+	"\x05Quota\x12\x1a\n" +
+	"\brequests\x18\x01 \x01(\rR\brequests\x12\x1c\n" +
+	"\tremaining\x18\x02 \x01(\rR\tremaining\x12#\n" +
+	"\rreset_seconds\x18\x03 \x01(\rR\fresetSeconds\"q\n" +
 	"\fEnvoyRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12I\n" +
 	"\vdescriptors\x18\x02 \x03(\v2'.federator.ratelimit.v1.EnvoyDescriptorR\vdescriptors\"\x8b\x01\n" +
@@ -388,26 +472,28 @@ func file_federator_ratelimit_v1_ratelimit_proto_rawDescGZIP() []byte {
 	return file_federator_ratelimit_v1_ratelimit_proto_rawDescData
 }
 
-var file_federator_ratelimit_v1_ratelimit_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_federator_ratelimit_v1_ratelimit_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_federator_ratelimit_v1_ratelimit_proto_goTypes = []any{
 	(*ChargeRequest)(nil),         // 0: federator.ratelimit.v1.ChargeRequest
 	(*Charge)(nil),                // 1: federator.ratelimit.v1.Charge
 	(*ChargeResponse)(nil),        // 2: federator.ratelimit.v1.ChargeResponse
-	(*EnvoyRequest)(nil),          // 3: federator.ratelimit.v1.EnvoyRequest
-	(*EnvoyDescriptor)(nil),       // 4: federator.ratelimit.v1.EnvoyDescriptor
-	(*EnvoyDescriptor_Entry)(nil), // 5: federator.ratelimit.v1.EnvoyDescriptor.Entry
+	(*Quota)(nil),                 // 3: federator.ratelimit.v1.Quota
+	(*EnvoyRequest)(nil),          // 4: federator.ratelimit.v1.EnvoyRequest
+	(*EnvoyDescriptor)(nil),       // 5: federator.ratelimit.v1.EnvoyDescriptor
+	(*EnvoyDescriptor_Entry)(nil), // 6: federator.ratelimit.v1.EnvoyDescriptor.Entry
 }
 var file_federator_ratelimit_v1_ratelimit_proto_depIdxs = []int32{
 	1, // 0: federator.ratelimit.v1.ChargeRequest.charges:type_name -> federator.ratelimit.v1.Charge
-	4, // 1: federator.ratelimit.v1.EnvoyRequest.descriptors:type_name -> federator.ratelimit.v1.EnvoyDescriptor
-	5, // 2: federator.ratelimit.v1.EnvoyDescriptor.entries:type_name -> federator.ratelimit.v1.EnvoyDescriptor.Entry
-	0, // 3: federator.ratelimit.v1.Counters.Charge:input_type -> federator.ratelimit.v1.ChargeRequest
-	2, // 4: federator.ratelimit.v1.Counters.Charge:output_type -> federator.ratelimit.v1.ChargeResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	3, // 1: federator.ratelimit.v1.ChargeResponse.quota:type_name -> federator.ratelimit.v1.Quota
+	5, // 2: federator.ratelimit.v1.EnvoyRequest.descriptors:type_name -> federator.ratelimit.v1.EnvoyDescriptor
+	6, // 3: federator.ratelimit.v1.EnvoyDescriptor.entries:type_name -> federator.ratelimit.v1.EnvoyDescriptor.Entry
+	0, // 4: federator.ratelimit.v1.Counters.Charge:input_type -> federator.ratelimit.v1.ChargeRequest
+	2, // 5: federator.ratelimit.v1.Counters.Charge:output_type -> federator.ratelimit.v1.ChargeResponse
+	5, // [5:6] is the sub-list for method output_type
+	4, // [4:5] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_federator_ratelimit_v1_ratelimit_proto_init() }
@@ -421,7 +507,7 @@ func file_federator_ratelimit_v1_ratelimit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_ratelimit_v1_ratelimit_proto_rawDesc), len(file_federator_ratelimit_v1_ratelimit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -39,6 +39,8 @@ var nextSteps = map[signals.Cause]string{
 	signals.MissingBackend: "correct the name and port of the route's backend, or export it; see the status: federator get all",
 	signals.InjectedFault: "unless a drill or a test is running, remove the fault from its TrafficPolicy; see which one has it: " +
 		"federator resolve NAMESPACE/NAME --path /",
+	signals.FixedResponse: "when the maintenance is over, remove fixedResponse from its TrafficPolicy; see which one has it: " +
+		"federator resolve NAMESPACE/NAME --path /",
 	signals.UnresolvedName: "correct the host name, or the DNS server that the callers use",
 	signals.ProtocolError: "check that the port's name or appProtocol declares the protocol that the server speaks; see the error: " +
 		"federator tap NAMESPACE/NAME --failed",
@@ -66,9 +68,10 @@ var externalSteps = map[signals.Cause]string{
 	signals.Closed:            "check that the provider is up, and accepts connections from the caller's address",
 	signals.TLSUntrusted:      "have the provider repair its certificate, or add its CA to tls.caCertificates of the ExternalService",
 	signals.TLSWrongName:      "correct the host of the ExternalService, or have the provider repair its certificate",
-	signals.TLSCallerRejected: "ask the provider which client certificate it requires",
+	signals.TLSCallerRejected: "give the ExternalService the tls.clientCertificateRef that the provider requires, or renew that certificate",
 	signals.Timeout:           "ask the provider why it is slow, or raise the timeout of the ExternalService",
-	signals.MissingBackend:    "correct the ExternalService; see its status: federator get all",
+	signals.MissingBackend:    "correct the ExternalService, or give the caller its client certificate; see the status: federator get all",
+	signals.InjectedFault:     "unless a test is running, remove the fault from the ExternalService",
 }
 
 // nextStep says what to do about an outcome.

@@ -305,7 +305,7 @@ func (r reporter) reportRoute(report *Report, state *route, parents []gateway.Ro
 	for i, rule := range p.converted.Rules {
 		if len(rule.Errors) > 0 {
 			report.add(RequestsFail, "rule %d is invalid, so %s: %s", i+1, fateOfInvalid(rule), brief.OneLine(rule.Errors...))
-		} else if why := p.actions[i].WhyRequestsFail(); why != "" {
+		} else if why := p.actions[i].WhyRequestsFail(); why != "" && !p.answersItself(i) {
 			report.add(BackendFails, "requests that match rule %d fail: %s", i+1, why)
 		}
 	}
@@ -429,4 +429,17 @@ func (r *Report) Problems() (problems []string) {
 		}
 	}
 	return problems
+}
+
+// answersItself reports whether a rule has a fixed response in place of backends.
+func (p *plan) answersItself(index int) bool {
+	isFixed := func(r *ingress.Rule) bool {
+		return r.Index == index && len(r.Backends) == 0 && r.Policy.FixedResponse != nil
+	}
+	for _, rules := range p.rules {
+		if slices.ContainsFunc(rules, isFixed) {
+			return true
+		}
+	}
+	return false
 }

@@ -240,6 +240,8 @@ type RateLimit struct {
 	Tiers []TierLimit `json:"tiers,omitempty"`
 	// FailClosed refuses requests with status 503 while no replica answers. By default they pass.
 	FailClosed bool `json:"failClosed,omitempty"`
+	// ResponseHeaders adds X-RateLimit-Limit, -Remaining and -Reset to the responses. The reset is in seconds from now.
+	ResponseHeaders bool `json:"responseHeaders,omitempty"`
 }
 
 // Per says what a rate limit counts by.

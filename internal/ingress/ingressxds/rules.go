@@ -85,7 +85,7 @@ func (r ruleBuild) envoyRoutes(key ruleKey) []*routev3.Route {
 	rule.Port = key.port
 	routes := envoy.IngressRoutes(rule, key.scheme)
 	for _, route := range routes {
-		if answer := route.GetDirectResponse(); answer != nil {
+		if answer := route.GetDirectResponse(); answer != nil && !envoy.HasFixedResponse(route) {
 			answer.Body = failing(nil).GetDirectResponse().GetBody()
 		}
 		r.extendIdleTimeout(route.GetRoute())
@@ -114,6 +114,9 @@ func (r ruleBuild) extendIdleTimeout(action *routev3.RouteAction) {
 func (r ruleBuild) intermediate() *ir.Rule {
 	from := r.from
 	rule := &ir.Rule{Name: from.Origin.Rule(from.Index), GRPC: r.grpc, Match: from.Match, Policy: r.policy}
+	if from.Failure != "" { // its policies do not protect the answer
+		rule.Policy.FixedResponse = nil
+	}
 	whole := ir.Branch{Weight: 1, Failure: from.Failure}
 	whole.ChangeHeaders(from.Filters)
 	if from.Failure == "" && from.Filters.Redirect == nil {

@@ -20,6 +20,8 @@ type limit struct {
 	policy, name string
 	requests     uint32
 	period       time.Duration
+	// report is true if clients get the quota in response headers.
+	report bool
 }
 
 // reference is how a descriptor names a limit.
@@ -54,6 +56,7 @@ func (s *Service) findOfGateway(caller identity.ID, ref reference) (limit, bool)
 		name:     fmt.Sprintf("%d %s %s %s%s", index, written.Unit, written.Per, written.Claim, written.Header),
 		requests: written.Requests,
 		period:   written.Period(),
+		report:   written.ResponseHeaders,
 	}
 	if i := slices.IndexFunc(written.Tiers, func(t edgepolicy.TierLimit) bool { return t.Name == ref.tier }); i >= 0 {
 		l.name += " " + ref.tier
@@ -66,7 +69,7 @@ func (s *Service) findOfService(caller identity.ID, ref reference) (limit, bool)
 	namespace, name, _ := strings.Cut(ref.policy, "/")
 	for _, l := range s.ServerLimits(traffic.Name{Namespace: namespace, Name: name}, caller) {
 		if l.IsRegional() && l.ID() == ref.limit {
-			return limit{namespace, ref.domain + " " + ref.policy, ref.limit, l.Requests, l.Period()}, true
+			return limit{namespace, ref.domain + " " + ref.policy, ref.limit, l.Requests, l.Period(), l.ResponseHeaders}, true
 		}
 	}
 	return limit{}, false

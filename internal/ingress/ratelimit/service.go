@@ -99,7 +99,9 @@ func (s *Service) shouldRateLimit(ctx context.Context, caller identity.ID, r *ra
 		return nil, status.Error(codes.Unavailable, "this replica has not read the Gateways yet")
 	}
 	batches := s.batches(caller, r)
-	retryAfter, err := s.chargeAll(ctx, batches)
+	charged, err := s.chargeAll(ctx, batches)
+	retryAfter := time.Duration(charged.GetRetryAfterSeconds()) * time.Second
+	response := &rlsv3.RateLimitResponse{OverallCode: rlsv3.RateLimitResponse_OK, ResponseHeadersToAdd: quotaHeaders(charged.GetQuota())}
 	switch {
 	case err != nil:
 		return nil, err
@@ -111,9 +113,10 @@ func (s *Service) shouldRateLimit(ctx context.Context, caller identity.ID, r *ra
 	default:
 		s.metrics.limited.Inc()
 		over := &rlsv3.RateLimitResponse_DescriptorStatus{Code: rlsv3.RateLimitResponse_OVER_LIMIT, DurationUntilReset: durationpb.New(retryAfter)}
-		return &rlsv3.RateLimitResponse{OverallCode: over.GetCode(), Statuses: []*rlsv3.RateLimitResponse_DescriptorStatus{over}}, nil
+		response.OverallCode = over.GetCode()
+		response.Statuses = []*rlsv3.RateLimitResponse_DescriptorStatus{over}
 	}
-	return &rlsv3.RateLimitResponse{OverallCode: rlsv3.RateLimitResponse_OK}, nil
+	return response, nil
 }
 
 // batch has the charges of one policy.
@@ -172,26 +175,29 @@ func (l limit) charge(values [][]byte) *ratelimitpb.Charge {
 		Counter:       hash.Sum(nil)[:len(counterKey{})],
 		Requests:      l.requests,
 		PeriodSeconds: uint32(l.period.Seconds()),
+		Report:        l.report,
 	}
 }
 
 // chargeAll charges all policies or none, so that a client that exceeds its own limit uses up no shared one.
-func (s *Service) chargeAll(ctx context.Context, batches []batch) (retryAfter time.Duration, err error) {
+func (s *Service) chargeAll(ctx context.Context, batches []batch) (*ratelimitpb.ChargeResponse, error) {
 	var failed []*sibling
+	var quota *ratelimitpb.Quota
 	for i, b := range batches {
 		response, err := s.chargeAtOwner(ctx, b, &failed)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		if seconds := response.GetRetryAfterSeconds(); seconds > 0 {
+		if response.GetRetryAfterSeconds() > 0 {
 			for _, charged := range batches[:i] {
 				charged.Refund = true
 				_, _ = s.chargeAtOwner(ctx, charged, &failed) // it fails only if Envoy has stopped waiting
 			}
-			return time.Duration(seconds) * time.Second, nil
+			return response, nil
 		}
+		quota = tighter(quota, response.GetQuota())
 	}
-	return 0, nil
+	return &ratelimitpb.ChargeResponse{Quota: quota}, nil
 }
 
 // chargeAtOwner skips and extends the replicas that have failed this request. Envoy would not wait for several timeouts.
@@ -231,8 +237,9 @@ func (s *Service) Charge(_ context.Context, r *ratelimitpb.ChargeRequest) (*rate
 		s.counters.refund(r.GetCharges())
 		return &ratelimitpb.ChargeResponse{}, nil
 	}
-	retryAfter := s.counters.charge(time.Now(), r.GetNamespace(), r.GetCharges())
-	return &ratelimitpb.ChargeResponse{RetryAfterSeconds: uint32((retryAfter + time.Second - 1) / time.Second)}, nil
+	now := time.Now()
+	retryAfter := s.counters.charge(now, r.GetNamespace(), r.GetCharges())
+	return &ratelimitpb.ChargeResponse{RetryAfterSeconds: wholeSeconds(retryAfter), Quota: s.counters.quota(now, r.GetCharges())}, nil
 }
 
 // Feature returns what a replica runs and serves for regional rate limits.

@@ -3,6 +3,7 @@ package kindindex
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -17,16 +18,23 @@ const (
 	fixedOrderProtocol   = 16
 	tokenOptionsProtocol = 16
 	gatewayLogProtocol   = 16
+	responsesProtocol    = 17
 )
 
 // maxEarlierNetworks is the longest list of addresses that releases before tokenOptionsProtocol accept.
 const maxEarlierNetworks = 256
 
-func requiredIf(hasField bool, protocol int) int {
-	if hasField {
+func requiredIf(isSet bool, protocol int) int {
+	if isSet {
 		return protocol
 	}
 	return 0
+}
+
+// hasField reports whether a stored spec has a field with one of these names, at any depth. Stored JSON is compact, and
+// the quotes within its strings are escaped.
+func hasField(spec []byte, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(spec, []byte(`"`+name+`":`)) })
 }
 
 // PathParsing is the gate of that field of access policies.
@@ -39,8 +47,11 @@ func GatewayReferences(storedAs string, spec []byte) int {
 	return requiredIf(traffic.ConcernsGateways(storedAs, spec), traffic.IngressProtocol)
 }
 
-// TrafficOptions is the gate of the later fields of traffic policies: the objective, and the scope of a rate limit.
+// TrafficOptions is the gate of the later fields of traffic policies.
 func TrafficOptions(_ string, spec []byte) int {
+	if hasField(spec, "fixedResponse", "maxRequestsPerConnection", "responseHeaders") {
+		return responsesProtocol
+	}
 	if traffic.UsesObjective(spec) {
 		return objectiveProtocol
 	}
@@ -53,8 +64,11 @@ func FixedOrder(_ string, spec []byte) int {
 	return requiredIf(json.Unmarshal(spec, &policy) == nil && policy.FixedOrder, fixedOrderProtocol)
 }
 
-// GatewayTargets is the gate of telemetry policies for Gateways. An older replica would reject the policy.
+// GatewayTargets is the gate of telemetry policies for Gateways, and of those with B3. An older replica would reject the policy.
 func GatewayTargets(_ string, spec []byte) int {
+	if hasField(spec, "b3") {
+		return responsesProtocol
+	}
 	var stored struct {
 		traffic.Telemetry
 		FromCluster traffic.Telemetry `json:"spec"`
@@ -66,6 +80,9 @@ func GatewayTargets(_ string, spec []byte) int {
 
 // TokenOptions is the gate of the later fields of edge policies.
 func TokenOptions(_ string, spec []byte) int {
+	if hasField(spec, "responseHeaders") {
+		return responsesProtocol
+	}
 	return requiredIf(hasTokenOptions(spec), tokenOptionsProtocol)
 }
 

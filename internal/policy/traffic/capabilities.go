@@ -94,7 +94,9 @@ const (
 	FeatureEjectMajority      Feature = "ejection of more than half of the endpoints"
 	FeatureMaxRequests        Feature = "limits on concurrent requests"
 	FeatureConnectionLimits   Feature = "limits on connections and pending requests"
+	FeatureConnectionReuse    Feature = "limits on the requests of one connection"
 	FeatureFault              Feature = "fault injection"
+	FeatureFixedResponse      Feature = "fixed responses"
 	FeatureRateLimit          Feature = "rate limits"
 	FeatureErrorFailover      Feature = "failover on errors"
 )
@@ -150,7 +152,9 @@ var capabilities = [...]Capability{
 	{Feature: FeatureEjectMajority, Clients: Envoy, Otherwise: "they eject at most half"},
 	{Feature: FeatureMaxRequests, Clients: RequestLevel},
 	{Feature: FeatureConnectionLimits, Clients: Envoy},
+	{Feature: FeatureConnectionReuse, Clients: Envoy},
 	{Feature: FeatureFault, Clients: RequestLevel},
+	{Feature: FeatureFixedResponse, Clients: Envoy},
 	{Feature: FeatureRateLimit, Clients: Envoy},
 	{Feature: FeatureErrorFailover, Clients: AllClients},
 	{Feature: FeatureAccessRules, Clients: RequestLevel},

@@ -25,7 +25,7 @@ func (m *merger) ignoredByRules(t policyTarget) (notes []string) {
 	case !t.ref.isRoute():
 	case len(forwarding) == 0:
 		for _, section := range setFields(&t.Policy.Settings) {
-			if section != "fault" && section != "rateLimits" {
+			if section != "fault" && section != "fixedResponse" && section != "rateLimits" {
 				notes = append(notes, section+" has no effect, because the target forwards no request")
 			}
 		}

@@ -42,6 +42,8 @@ type Settings struct {
 	Timeouts *Timeouts `json:"timeouts,omitempty"`
 	// Fault delays or fails a share of the requests until it expires.
 	Fault *Fault `json:"fault,omitempty"`
+	// FixedResponse makes Envoy answer by itself: always, or while the service is unavailable.
+	FixedResponse *FixedResponse `json:"fixedResponse,omitempty"`
 	// RateLimits limit the requests through each Envoy, or in a whole region. A request must be within
 	// every limit that applies to it.
 	// +kubebuilder:validation:MaxItems=16
@@ -159,6 +161,10 @@ type CircuitBreaker struct {
 	// MaxRequests limits the concurrent requests.
 	// +kubebuilder:validation:Minimum=1
 	MaxRequests *uint32 `json:"maxRequests,omitempty"`
+	// MaxRequestsPerConnection makes Envoy open a new connection after this many requests. It fails no request, and 1
+	// turns keep-alive off.
+	// +kubebuilder:validation:Minimum=1
+	MaxRequestsPerConnection *uint32 `json:"maxRequestsPerConnection,omitempty"`
 }
 
 // Retry repeats failed requests. A request that a server has answered is repeated only if its
@@ -275,6 +281,8 @@ type RateLimit struct {
 	Scope string `json:"scope,omitempty"`
 	// FailClosed refuses requests with status 503 while no replica answers. It requires the scope Region.
 	FailClosed bool `json:"failClosed,omitempty"`
+	// ResponseHeaders adds X-RateLimit-Limit, -Remaining and -Reset to the responses. The reset is in seconds from now.
+	ResponseHeaders bool `json:"responseHeaders,omitempty"`
 }
 
 // RateLimitHeader selects requests by a header.

@@ -26,6 +26,7 @@ func (p *Policy) Limitations() (l Limitations) {
 		use(b.MaxConnections != nil, "circuitBreaker.maxConnections", FeatureConnectionLimits)
 		use(b.MaxPendingRequests != nil, "circuitBreaker.maxPendingRequests", FeatureConnectionLimits)
 		use(b.MaxRequests != nil, "circuitBreaker.maxRequests", FeatureMaxRequests)
+		use(b.MaxRequestsPerConnection != nil, "circuitBreaker.maxRequestsPerConnection", FeatureConnectionReuse)
 	}
 	if r := p.Retry; r != nil {
 		use(true, "retry", FeatureRetry)
@@ -39,6 +40,7 @@ func (p *Policy) Limitations() (l Limitations) {
 		use(t.BackendRequest != nil, "timeouts.backendRequest", FeatureTryTimeout)
 	}
 	use(p.Fault != nil, "fault", FeatureFault)
+	use(p.FixedResponse != nil, "fixedResponse", FeatureFixedResponse)
 	use(len(p.ClientLimits()) > 0, "rateLimits", FeatureRateLimit)
 	use(p.ErrorFailover != nil, "errorFailover", FeatureErrorFailover)
 	return l

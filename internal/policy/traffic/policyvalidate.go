@@ -79,9 +79,9 @@ func (p *Policy) Validate() []error {
 	}
 	s := p.Settings
 	if s.LoadBalancer == nil && s.OutlierDetection == nil && s.CircuitBreaker == nil && s.Retry == nil &&
-		s.Timeouts == nil && s.Fault == nil && len(s.RateLimits) == 0 && s.ErrorFailover == nil && s.Objective == nil {
+		s.Timeouts == nil && s.Fault == nil && s.FixedResponse == nil && len(s.RateLimits) == 0 && s.ErrorFailover == nil && s.Objective == nil {
 		v = append(v, errors.New("the policy has no settings; add loadBalancer, outlierDetection, circuitBreaker, retry, "+
-			"timeouts, fault, rateLimits, errorFailover or objective"))
+			"timeouts, fault, fixedResponse, rateLimits, errorFailover or objective"))
 	}
 	v.loadBalancer(s.LoadBalancer)
 	v.outlierDetection(s.OutlierDetection)
@@ -89,6 +89,7 @@ func (p *Policy) Validate() []error {
 	v.retry(s.Retry)
 	v.timeouts(s.Timeouts)
 	v.fault(s.Fault)
+	v.fixedResponse(s.FixedResponse)
 	v.rateLimits(s.RateLimits)
 	v.objective(s.Objective)
 	v = append(v, s.ErrorFailover.Validate()...)
@@ -217,11 +218,12 @@ func (v *policyErrors) circuitBreaker(b *CircuitBreaker) {
 		return
 	}
 	if *b == (CircuitBreaker{}) {
-		v.add("circuitBreaker", "expected maxConnections, maxPendingRequests or maxRequests")
+		v.add("circuitBreaker", "expected maxConnections, maxPendingRequests, maxRequests or maxRequestsPerConnection")
 	}
 	v.number("circuitBreaker.maxConnections", b.MaxConnections, 1, maxPolicyCount)
 	v.number("circuitBreaker.maxPendingRequests", b.MaxPendingRequests, 1, maxPolicyCount)
 	v.number("circuitBreaker.maxRequests", b.MaxRequests, 1, maxPolicyCount)
+	v.number("circuitBreaker.maxRequestsPerConnection", b.MaxRequestsPerConnection, 1, maxPolicyCount)
 }
 
 func (v *policyErrors) retry(r *Retry) {

@@ -58,6 +58,8 @@ type Tracing struct {
 	SamplingPercentage *float64 `json:"samplingPercentage,omitempty"`
 	// Collector receives the spans by OTLP over gRPC.
 	Collector Collector `json:"collector"`
+	// B3 also writes Zipkin's B3 headers, and reads them from a request without a traceparent header.
+	B3 bool `json:"b3,omitempty"`
 }
 
 // Collector is the destination of spans.

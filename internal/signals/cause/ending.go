@@ -80,6 +80,8 @@ func (e *Ending) Cause() signals.Cause {
 		return e.withoutResponse()
 	case e.Class < "4" && code == codes.OK:
 		return e.afterSuccess()
+	case e.Mark == ir.FixedMark && (e.Reason == ir.DirectReason || e.Reason == ir.ForbiddenReason):
+		return e.ofFixedResponse()
 	}
 	if e.OwnAnswer && !e.hasFlag("NC") { // whatever else Envoy answers there, such as 501, is the fault of the request
 		return cmp.Or(e.ofFilter(), signals.NoRoute)
@@ -120,9 +122,19 @@ func (e *Ending) withoutResponse() signals.Cause {
 	return signals.ConnectTimeout
 }
 
-// afterSuccess returns why a response that began well did not end.
+// ofFixedResponse counts the answer of a policy as an error if that of a server would be one.
+func (e *Ending) ofFixedResponse() signals.Cause {
+	if code, _ := e.Code(); e.Class >= "5" || e.Class == "2" && !BlamesCaller(code) {
+		return signals.FixedResponse
+	}
+	return ""
+}
+
+// afterSuccess returns why a response that began well did not end, or why it was a fallback.
 func (e *Ending) afterSuccess() signals.Cause {
 	switch {
+	case !e.Connected && e.hasFlag("UH", "UO", "UF", "NC"):
+		return e.ofRouter()
 	case e.Class != "2" || e.GRPCStatus == "0":
 		return ""
 	case e.hasFlag("UT"):

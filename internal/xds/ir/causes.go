@@ -12,7 +12,10 @@ import (
 // CauseHeader has one of the [MarkedCauses] if the server's Envoy has answered in place of its program.
 const CauseHeader = "x-federator-cause"
 
-// MarkedCauses are the values of [CauseHeader].
+// FixedMark is the value of [CauseHeader] with which a route marks the fixed response of a policy.
+const FixedMark = "fixed"
+
+// MarkedCauses are the values of [CauseHeader] that a server's Envoy sets.
 var MarkedCauses = []signals.Cause{
 	signals.Denied, signals.RateLimited, signals.LimitUnavailable, signals.ProgramDown, signals.Reset, signals.ProtocolError,
 }

@@ -50,6 +50,7 @@ func (s *Service) IngressPolicy(rule traffic.Effective) traffic.Effective {
 	p.OutlierDetection = cmp.Or(rule.OutlierDetection, p.OutlierDetection)
 	p.CircuitBreaker = cmp.Or(rule.CircuitBreaker, p.CircuitBreaker)
 	p.Timeouts = cmp.Or(rule.Timeouts, p.Timeouts)
+	p.FixedResponse = cmp.Or(rule.FixedResponse, p.FixedResponse)
 	if rule.Retry != nil {
 		p.Retry, p.Sources = rule.Retry, translatedSources(rule)
 	}

@@ -107,6 +107,10 @@ spec:
               tracing:
                 description: Tracing sends spans to an OpenTelemetry collector.
                 properties:
+                  b3:
+                    description: B3 also writes Zipkin's B3 headers, and reads them
+                      from a request without a traceparent header.
+                    type: boolean
                   collector:
                     description: Collector receives the spans by OTLP over gRPC.
                     properties:

@@ -80,6 +80,13 @@ spec:
                     format: int32
                     minimum: 1
                     type: integer
+                  maxRequestsPerConnection:
+                    description: |-
+                      MaxRequestsPerConnection makes Envoy open a new connection after this many requests. It fails no request, and 1
+                      turns keep-alive off.
+                    format: int32
+                    minimum: 1
+                    type: integer
                 type: object
               errorFailover:
                 description: ErrorFailover moves traffic away from a locality with
@@ -187,6 +194,52 @@ spec:
                 - message: a fault requires expiresAt; duration is accepted only by
                     federator apply
                   rule: has(self.expiresAt) && !has(self.duration)
+              fixedResponse:
+                description: 'FixedResponse makes Envoy answer by itself: always,
+                  or while the service is unavailable.'
+                properties:
+                  body:
+                    description: Body is a text of at most 4,096 bytes.
+                    maxLength: 4096
+                    type: string
+                  headers:
+                    description: Headers are those of the response. The default of
+                      Content-Type is text/plain.
+                    items:
+                      description: FixedHeader is a header of a [FixedResponse].
+                      properties:
+                        name:
+                          description: Name is the name of the header.
+                          maxLength: 256
+                          type: string
+                        value:
+                          description: Value is its literal value.
+                          maxLength: 256
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 16
+                    type: array
+                  status:
+                    description: Status is the HTTP status. A gRPC call gets the corresponding
+                      gRPC status, with the body as its message.
+                    format: int32
+                    maximum: 599
+                    minimum: 200
+                    type: integer
+                  when:
+                    description: |-
+                      When is Always, the default, or Unavailable. Unavailable means that the service has no endpoint, that none accepts a
+                      connection, or that the circuit breaker overflows. It never replaces an answer of the service.
+                    enum:
+                    - Always
+                    - Unavailable
+                    type: string
+                required:
+                - status
+                type: object
               loadBalancer:
                 description: LoadBalancer chooses among the endpoints of a locality.
                 properties:
@@ -359,6 +412,11 @@ spec:
                       format: int32
                       minimum: 1
                       type: integer
+                    responseHeaders:
+                      description: ResponseHeaders adds X-RateLimit-Limit, -Remaining
+                        and -Reset to the responses. The reset is in seconds from
+                        now.
+                      type: boolean
                     scope:
                       description: |-
                         Scope is Envoy, the default, or Region. With Region, the Envoys in front of a region's servers

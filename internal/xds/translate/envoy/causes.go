@@ -55,7 +55,7 @@ func readCause() *hcmv3.HttpFilter {
 			Remove:          header == ir.CauseHeader,
 		}
 	}
-	var marks []string
+	marks := []string{ir.FixedMark}
 	for _, cause := range ir.MarkedCauses {
 		marks = append(marks, string(cause))
 	}

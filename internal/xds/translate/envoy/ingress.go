@@ -83,6 +83,7 @@ func IngressCluster(o *ir.Config, source, name string, spec ir.ClusterSpec, http
 		}
 	}
 	c.TypedExtensionProtocolOptions = HTTPProtocolOptions(options)
+	limitRequestsPerConnection(c, spec.Settings.CircuitBreaker)
 	if o.Telemetry != nil || len(o.Sidecars) > 0 {
 		limitConnectionAge(c)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	faultv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/fault/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
@@ -63,7 +64,7 @@ func limitGRPCStreams(routes []*routev3.Route, ofGRPCRoute bool, port catalog.Po
 func envoyClientFilters() []*hcmv3.HttpFilter {
 	fault := translate.HTTPFilter(translate.FaultFilter, &faultv3.HTTPFault{})
 	fault.Disabled = true
-	return []*hcmv3.HttpFilter{disabledRateLimitFilter(), fault}
+	return []*hcmv3.HttpFilter{disabledRateLimitFilter(), fault, disabledFallbackFilter()}
 }
 
 // ejectDeadLanes makes Envoy eject a lane that has nothing behind it.
@@ -117,6 +118,15 @@ func applyEnvoyLoadBalancing(c *clusterv3.Cluster, b *traffic.LoadBalancer) {
 	}
 }
 
+// limitRequestsPerConnection modifies a cluster that has its options for HTTP.
+func limitRequestsPerConnection(c *clusterv3.Cluster, b *traffic.CircuitBreaker) {
+	if b != nil && b.MaxRequestsPerConnection != nil {
+		changeHTTPOptions(c, func(o *corev3.HttpProtocolOptions) {
+			o.MaxRequestsPerConnection = wrapperspb.UInt32(*b.MaxRequestsPerConnection)
+		})
+	}
+}
+
 // ApplyClusterPolicy modifies a complete cluster for Envoy. It may use only [ir.clusterSettings].
 func ApplyClusterPolicy(c *clusterv3.Cluster, policy traffic.Effective) {
 	applyEnvoyLoadBalancing(c, policy.LoadBalancer)
@@ -126,6 +136,7 @@ func ApplyClusterPolicy(c *clusterv3.Cluster, policy traffic.Effective) {
 		limits.MaxPendingRequests = translate.NumberOr(b.MaxPendingRequests, math.MaxInt32)
 		limits.MaxRequests = translate.NumberOr(b.MaxRequests, math.MaxInt32)
 	}
+	limitRequestsPerConnection(c, policy.CircuitBreaker)
 	if r := policy.Retry; r != nil && r.Budget != nil {
 		limits.RetryBudget = &clusterv3.CircuitBreakers_Thresholds_RetryBudget{
 			BudgetPercent:       &typev3.Percent{Value: float64(translate.NumberOr(r.Budget.Percent, 0).GetValue())},

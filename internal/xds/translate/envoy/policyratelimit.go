@@ -54,7 +54,11 @@ func localRateLimit(limits []traffic.RateLimit, trustDomain string) *localrateli
 		var key rateLimitKey
 		key.addConstant("limit", strconv.Itoa(i))
 		key.addSelectors(l, trustDomain)
-		config.RateLimits = append(config.RateLimits, &routev3.RateLimit{Actions: key.actions})
+		limit := &routev3.RateLimit{Actions: key.actions}
+		if l.ResponseHeaders {
+			limit.XRatelimitOption = routev3.RateLimit_DRAFT_VERSION_03
+		}
+		config.RateLimits = append(config.RateLimits, limit)
 		config.Descriptors = append(config.Descriptors, &ratelimitv3.LocalRateLimitDescriptor{Entries: key.entries, TokenBucket: &typev3.TokenBucket{
 			MaxTokens: translate.NumberOr(l.Burst, l.Requests).GetValue(), TokensPerFill: wrapperspb.UInt32(l.Requests), FillInterval: durationpb.New(l.Period()),
 		}})

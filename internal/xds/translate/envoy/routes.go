@@ -152,6 +152,7 @@ func envoyRoute(r *ir.Rule) *routev3.Route {
 		route.RequestHeadersToAdd, route.RequestHeadersToRemove = headerChanges(first.RequestHeaders)
 		route.ResponseHeadersToAdd, route.ResponseHeadersToRemove = headerChanges(first.ResponseHeaders)
 	}
+	applyFixedResponse(route, r.Policy.FixedResponse, first.Failure != "")
 	return route
 }
 

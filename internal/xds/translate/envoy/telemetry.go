@@ -60,6 +60,9 @@ func (r recorder) recordRequests(m *hcmv3.HttpConnectionManager) {
 		Provider:  &tracev3.Tracing_Http{Name: "envoy.tracers.opentelemetry", ConfigType: &tracev3.Tracing_Http_TypedConfig{TypedConfig: translate.Pack(tracer)}},
 		Operation: "%REQ(:METHOD)% " + r.fields["service"],
 	}
+	if r.Tracing.B3 {
+		propagateB3(m)
+	}
 	for _, name := range slices.Sorted(maps.Keys(r.fields)) {
 		m.Tracing.CustomTags = append(m.Tracing.CustomTags, &tracingv3.CustomTag{Tag: "federator." + name, Type: &tracingv3.CustomTag_Value{Value: r.fields[name]}})
 	}

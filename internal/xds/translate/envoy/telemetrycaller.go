@@ -114,10 +114,15 @@ func observedCluster(o *ir.Config) *translate.Resource {
 
 // limitConnectionAge makes Envoy replace its connections. Requests in progress complete on the old ones.
 func limitConnectionAge(c *clusterv3.Cluster) {
+	changeHTTPOptions(c, func(o *corev3.HttpProtocolOptions) { o.MaxConnectionDuration = durationpb.New(observedConnectionAge) })
+}
+
+// changeHTTPOptions changes the options that a cluster has for all versions of HTTP, if it has any.
+func changeHTTPOptions(c *clusterv3.Cluster, change func(*corev3.HttpProtocolOptions)) {
 	for _, packed := range c.GetTypedExtensionProtocolOptions() {
 		var options httpv3.HttpProtocolOptions
 		if packed.UnmarshalTo(&options) == nil && options.CommonHttpProtocolOptions != nil {
-			options.CommonHttpProtocolOptions.MaxConnectionDuration = durationpb.New(observedConnectionAge)
+			change(options.CommonHttpProtocolOptions)
 			c.TypedExtensionProtocolOptions = HTTPProtocolOptions(&options)
 		}
 	}

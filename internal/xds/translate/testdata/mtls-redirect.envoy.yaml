@@ -19,6 +19,9 @@ listeners:
                 - name: fault
                   typed_config: {'@type': envoy.extensions.filters.http.fault.v3.HTTPFault}
                   disabled: true
+                - name: fallback
+                  typed_config: {'@type': envoy.extensions.filters.http.custom_response.v3.CustomResponse}
+                  disabled: true
                 - name: retry_resets
                   typed_config:
                     '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
@@ -94,7 +97,7 @@ listeners:
                           key: mark
                           regex_value_rewrite:
                             pattern:
-                              regex: ^(?:(denied|rate-limited|limiter-unavailable|program-down|reset|protocol-error)|\C*)$
+                              regex: ^(?:(fixed|denied|rate-limited|limiter-unavailable|program-down|reset|protocol-error)|\C*)$
                             substitution: \1
                         remove: true
                       - header: grpc-status
