@@ -75,6 +75,12 @@ func TestANewKindNeedsOnlyItsDeclaration(t *testing.T) {
 
 // everyKind returns objects of all built-in kinds that use most of their fields.
 func everyKind(a *agent) string {
+	return earlierKinds(a) +
+		document("EgressGateway", "exit", `{namespaces: [shop], regions: [{name: us-west, exitAddresses: [203.0.113.7]}], failover: true}`)
+}
+
+// earlierKinds returns those that replicas of protocol 15 know.
+func earlierKinds(a *agent) string {
 	pem := string(identity.PEM(a.root.Certificate.Raw))
 	return document("MTLSPolicy", "shop/checkout", `{ports: [tls], redirect: {plain: tls}, callers: [shop/web, "billing/*"]}`) + checkout +
 		document("StaticService", "shop/web", fmt.Sprintf(`{ports: [{name: web, port: 443, appProtocol: http}], check: {https: {path: /up, status: 200-299,
@@ -98,7 +104,6 @@ func everyKind(a *agent) string {
 		gatewayDocument("ReferenceGrant", "shop/web", `{from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: web}], to: [{group: "", kind: Service}]}`) +
 		document("ExternalService", "shop/payments", `{hosts: [api.payments.example], ports: [{port: 80, protocol: HTTP, tls: {}}],
   timeouts: {request: 5s, connect: 1s}, accessLog: {}}`) +
-		document("EgressGateway", "exit", `{namespaces: [shop], regions: [{name: us-west, exitAddresses: [203.0.113.7]}], failover: true}`) +
 		document("EgressPolicy", "shop/outside", `{allow: [{externalServices: [payments]}]}`) +
 		document("StaticService", "shop/managed", `{ports: [{port: 5432}], endpoints: [{address: localhost, id: primary, weight: 2}]}`) +
 		document("Maintenance", "disk", `{endpoint: 10.1.0.9, cluster: west-1, reason: "new disk: 2 TB", until: "2200-01-01T00:00:00Z"}`) +

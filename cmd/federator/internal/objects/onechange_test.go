@@ -83,9 +83,9 @@ func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
 	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.UpdateReplica{Replica: older})
 	must(t, err)
 	const warning = "warning: this is not one change"
-	a.succeeds(everyKind(a), "apply --dry-run -f -", warning, "protocol 16")
-	a.succeeds(everyKind(a), "apply -f -", warning)
-	if out := a.succeeds(everyKind(a), "apply -f -"); strings.Contains(out, " created") || strings.Contains(out, warning) {
+	a.succeeds(earlierKinds(a), "apply --dry-run -f -", warning, "protocol 16")
+	a.succeeds(earlierKinds(a), "apply -f -", warning)
+	if out := a.succeeds(earlierKinds(a), "apply -f -"); strings.Contains(out, " created") || strings.Contains(out, warning) {
 		t.Errorf("expected every object to be unchanged, found:\n%s", out)
 	}
 }
