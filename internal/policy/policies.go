@@ -151,14 +151,7 @@ func TrafficPolicyKind() *kinds.Kind {
 }
 
 // fixFaultEnd replaces the duration of a fault, which would begin again with the next write.
-func fixFaultEnd(p *traffic.Policy, written time.Time) bool {
-	if p.Fault == nil || p.Fault.Duration == nil {
-		return false
-	}
-	p.Fault.ExpiresAt = new(written.Add(time.Duration(*p.Fault.Duration)).UTC().Truncate(time.Second))
-	p.Fault.Duration = nil
-	return true
-}
+func fixFaultEnd(p *traffic.Policy, written time.Time) bool { return p.Fault.FixEnd(written) }
 
 // readTrafficPolicy warns of valid settings that may have no effect.
 func readTrafficPolicy(d *kinds.Document) (p traffic.Policy) {

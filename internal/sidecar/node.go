@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
+
+	"github.com/federator/federator/internal/egress/clientcert"
 )
 
 const (
@@ -48,6 +50,8 @@ type Node struct {
 	Release string `json:"release"`
 	// SystemRoots is the file with the roots of public servers, or [NoSystemRoots]. Empty means that of Envoy's image.
 	SystemRoots string `json:"systemRoots,omitempty"`
+	// ClientCertificates are the names of those that the directory Secrets has for external services.
+	ClientCertificates []string `json:"clientCertificates,omitempty"`
 	// SmallBuffers is true in every bootstrap after release 0.4.0. The listeners of older sidecars keep Envoy's large
 	// buffers, because a change would close their connections.
 	SmallBuffers bool `json:"smallBuffers,omitempty"`
@@ -73,6 +77,9 @@ func (n *Node) Validate() error {
 		if !a.IsValid() || a.Zone() != "" || a.Is4In6() {
 			return fmt.Errorf("address %.80q: expected a plain IP address", a)
 		}
+	}
+	if err := clientcert.ValidateNames(n.ClientCertificates...); err != nil {
+		return err
 	}
 	if n.Machine != nil {
 		return n.Machine.validate()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress/gateway"
@@ -22,11 +23,12 @@ type Object struct {
 	spec Spec
 	// invalid says what is wrong with the spec.
 	invalid string
+	written time.Time
 }
 
 // NewObject validates a spec. unreadable is the error of decoding it, or nil.
 func NewObject(origin traffic.Origin, spec Spec, unreadable error) *Object {
-	o := &Object{Origin: origin, spec: spec}
+	o := &Object{Origin: origin, spec: spec, written: time.Now()}
 	switch errs, badName := spec.Validate(), catalog.ValidateLabel("name", origin.Name); {
 	case unreadable != nil:
 		o.invalid = fmt.Sprintf("cannot decode the object: %v", unreadable)
@@ -56,6 +58,8 @@ type Service struct {
 	// Resolved are the recent addresses of the hosts, as this replica sees them. They are known only for
 	// [Service.resolvedHosts].
 	Resolved []netip.Prefix
+	// FaultEnd is when the directory removes the Fault.
+	FaultEnd time.Time
 	// Gateway is the one that Via names. It is nil if there is a Refusal.
 	Gateway *gateway.Gateway
 	// Refusal is set if the object is not accepted. The spec then has only the hosts and ports for which it asks for TLS or
@@ -99,11 +103,11 @@ func Combine(objects []*Object, zone string) (services []*Service, statuses []St
 			status.Acceptance = traffic.Condition{Reason: reason, Message: err.Error()}
 			refused = append(refused, &Service{Origin: o.Origin, Spec: o.spec, Refusal: err.Error()})
 		} else {
-			s := &Service{Origin: o.Origin, Spec: o.spec}
+			s := &Service{Origin: o.Origin, Spec: o.spec, FaultEnd: o.faultEnd()}
 			s.Within, _ = o.spec.networks() // it is valid
 			taken.add(s)
 			status.Acceptance = traffic.Condition{Reason: traffic.Accepted, Message: "the sidecars of the namespace apply it; pods without one do not"}
-			status.Warnings = o.spec.Warnings()
+			status.Warnings = append(o.spec.Warnings(), o.spec.validateExpiry(o.written)...)
 		}
 		statuses = append(statuses, status)
 	}

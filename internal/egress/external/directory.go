@@ -23,6 +23,8 @@ type Directory struct {
 	zone    string
 	names   *lookup.Tracker
 	wake    chan struct{}
+	// faults fires when the next fault expires.
+	faults *time.Timer
 
 	mu sync.Mutex
 	// read are the conditions at which the catalog's objects were read. They change with every object.
@@ -54,6 +56,7 @@ func NewDirectory(c *catalog.Catalog, zone string, resolve lookup.Func, log *slo
 		zone:    strings.TrimSuffix(zone, "."),
 		names:   lookup.NewTracker(resolve, log),
 		wake:    make(chan struct{}, 1),
+		faults:  time.NewTimer(0),
 		changed: map[string]bool{},
 	}
 }
@@ -77,6 +80,10 @@ func (d *Directory) Run(ctx context.Context) error {
 			d.mu.Unlock()
 		case <-d.names.Changed():
 			expiry = d.readAddresses()
+		case <-d.faults.C:
+			d.mu.Lock()
+			d.expireFaults()
+			d.mu.Unlock()
 		case <-expiry:
 			expiry = d.readAddresses()
 		}
@@ -155,6 +162,7 @@ func (d *Directory) readCatalog() {
 		o := d.decoded[stored]
 		if o == nil {
 			o = decode(originOf(stored.Name), stored.Spec)
+			o.written = time.Unix(0, stored.Version.HLC)
 		}
 		decoded[stored] = o
 		applied = append(applied, o)
@@ -191,6 +199,7 @@ func (d *Directory) combine() {
 		}
 	}
 	d.namespaces = next
+	d.expireFaults()
 	d.trackHosts()
 	d.attachAddresses()
 }

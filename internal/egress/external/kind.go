@@ -3,6 +3,7 @@ package external
 import (
 	"fmt"
 	"strconv"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -27,8 +28,9 @@ func Declaration() *kinds.Kind {
 			Kubernetes: kinds.Resource{Component: kindindex.Sidecars},
 		},
 		Required: []string{"hosts", "ports"},
-		Validate: func(_ string, s Spec) []error { return s.Validate() },
+		Validate: func(_ string, s Spec) []error { return append(s.Validate(), s.validateExpiry(time.Now())...) },
 		Read:     readDocument,
+		Export:   fixFaultEnd,
 		Columns: []kinds.Column[Spec]{
 			{Heading: "HOSTS", Value: func(s Spec) string { return kinds.Commas(s.Hosts, "") }},
 			{Heading: "PORTS", Value: portsCell},

@@ -60,6 +60,9 @@ type Spec struct {
 	// It applies to ports of HTTP.
 	// +optional
 	OutlierDetection *traffic.OutlierDetection `json:"outlierDetection,omitempty"`
+	// Fault delays or fails a share of the requests until it expires. It applies to ports of HTTP.
+	// +optional
+	Fault *traffic.Fault `json:"fault,omitempty"`
 	// AccessLog makes sidecars log each request or connection.
 	// +optional
 	AccessLog *traffic.AccessLog `json:"accessLog,omitempty"`
@@ -107,6 +110,26 @@ type Origination struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=16384
 	CACertificates string `json:"caCertificates,omitempty"`
+	// ClientCertificateRef is the certificate that the sidecar presents. The requests of a sidecar without it fail.
+	// +optional
+	ClientCertificateRef *CertificateRef `json:"clientCertificateRef,omitempty"`
+}
+
+// CertificateRef names a client certificate.
+type CertificateRef struct {
+	// Name is a Secret in the pod's annotation federator.dev/client-certificates, or on a machine a name of
+	// "run --client-certificate".
+	// +required
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]{0,126}[a-z0-9])?$`
+	Name string `json:"name"`
+}
+
+// ClientCertificate returns the name of the client certificate, or "". o may be nil.
+func (o *Origination) ClientCertificate() string {
+	if o == nil || o.ClientCertificateRef == nil {
+		return ""
+	}
+	return o.ClientCertificateRef.Name
 }
 
 // Timeouts limit connections and requests.
@@ -133,7 +156,7 @@ func (p Port) Target() uint16 {
 
 // Settings returns the sections that a TrafficPolicy has too.
 func (s *Spec) Settings() traffic.Settings {
-	settings := traffic.Settings{Retry: s.Retry, CircuitBreaker: s.CircuitBreaker, OutlierDetection: s.OutlierDetection}
+	settings := traffic.Settings{Retry: s.Retry, CircuitBreaker: s.CircuitBreaker, OutlierDetection: s.OutlierDetection, Fault: s.Fault}
 	if t := s.Timeouts; t != nil && t.Timeouts != (traffic.Timeouts{}) {
 		settings.Timeouts = &t.Timeouts
 	}

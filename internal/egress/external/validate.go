@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/egress"
+	"github.com/federator/federator/internal/egress/clientcert"
 	"github.com/federator/federator/internal/machine/hostnames"
 	"github.com/federator/federator/internal/pemfile"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -31,7 +32,7 @@ func (s *Spec) Validate() []error {
 		errs = append(errs, err)
 	}
 	settings := s.Settings()
-	if s.Retry != nil || s.CircuitBreaker != nil || s.OutlierDetection != nil || settings.Timeouts != nil {
+	if s.Retry != nil || s.CircuitBreaker != nil || s.OutlierDetection != nil || s.Fault != nil || settings.Timeouts != nil {
 		asPolicy := traffic.Policy{TargetRefs: []traffic.TargetRef{{Kind: "Service", Name: "external"}}, Settings: settings}
 		errs = append(errs, asPolicy.Validate()...)
 	}
@@ -55,6 +56,12 @@ func (s *Spec) Warnings() (warnings []error) {
 	}
 	if s.OutlierDetection != nil {
 		ignored("outlierDetection")
+	}
+	if s.Fault != nil {
+		ignored("fault")
+	}
+	if s.CircuitBreaker != nil && s.CircuitBreaker.MaxRequestsPerConnection != nil {
+		ignored("circuitBreaker.maxRequestsPerConnection")
 	}
 	return warnings
 }
@@ -134,6 +141,11 @@ func (p Port) validate(at string) error {
 	}
 	if _, err := p.TLS.Authorities(); err != nil {
 		return traffic.FieldErrorf(at+".tls.caCertificates", "%v", err)
+	}
+	if ref := p.TLS.ClientCertificateRef; ref != nil {
+		if err := clientcert.ValidateNames(ref.Name); err != nil {
+			return traffic.FieldErrorf(at+".tls.clientCertificateRef.name", "%v", err)
+		}
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress/clientcert"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 )
 
@@ -37,6 +38,8 @@ type Options struct {
 	// ExcludeOutboundPorts and ExcludeOutboundNetworks are destinations that the program reaches directly.
 	ExcludeOutboundPorts    []uint16
 	ExcludeOutboundNetworks []netip.Prefix
+	// ClientCertificates are those that the sidecar can present to external services.
+	ClientCertificates clientcert.Sources
 
 	Log *slog.Logger
 }

@@ -82,6 +82,10 @@ func (s *Sidecar) start(ctx context.Context) error {
 	if err := at.create(); err != nil {
 		return fmt.Errorf("create the sidecar's directory: %w", err)
 	}
+	if err := o.ClientCertificates.Write(string(at)); err != nil {
+		return err
+	}
+	s.loops.Go(func() { o.ClientCertificates.Keep(s.ctx, string(at), o.Log) })
 	if err := s.keepCertificate(ctx, at); err != nil {
 		return err
 	}
@@ -194,6 +198,7 @@ func (s *Sidecar) node(at layout) sidecar.Node {
 	host, _ := os.Hostname() // it is only displayed
 	host = cmp.Or(host, "machine")
 	node := sidecar.Node{Pod: host, Secrets: string(at), Release: version.Build(), SystemRoots: files.SystemRoots(sidecar.NoSystemRoots), Machine: machine}
+	node.ClientCertificates = o.ClientCertificates.Names()
 	if o.Address.IsValid() {
 		node.Addresses = []netip.Addr{o.Address}
 	}

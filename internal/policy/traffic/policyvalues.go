@@ -64,6 +64,16 @@ func (e Effective) At(now time.Time) Effective {
 	return e
 }
 
+// FixEnd replaces the duration of a fault that was written at a time by its end, and reports whether it had one. f may be nil.
+func (f *Fault) FixEnd(written time.Time) bool {
+	if f == nil || f.Duration == nil {
+		return false
+	}
+	f.ExpiresAt = new(written.Add(time.Duration(*f.Duration)).UTC().Truncate(time.Second))
+	f.Duration = nil
+	return true
+}
+
 // Scaled returns a copy of the fault whose percentages are multiplied by a factor.
 func (f *Fault) Scaled(factor float64) *Fault {
 	scaled := *f

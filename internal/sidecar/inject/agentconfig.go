@@ -30,6 +30,8 @@ type AgentConfig struct {
 	// Capture is [CaptureInit] or [CaptureCNI].
 	Capture  string         `json:"capture"`
 	Excluded capture.Config `json:"excluded,omitzero"`
+	// ClientCertificates are the names of the mounted Secrets.
+	ClientCertificates []string `json:"clientCertificates,omitempty"`
 	// Actions are the probes and hooks that the agent performs, by the path that the kubelet requests.
 	Actions map[string]Action `json:"actions,omitempty"`
 }

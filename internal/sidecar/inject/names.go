@@ -19,6 +19,8 @@ const (
 	CaptureAnnotation = "federator.dev/capture"
 	// ConcurrencyAnnotation sets the number of Envoy's worker threads.
 	ConcurrencyAnnotation = "federator.dev/proxy-concurrency"
+	// ClientCertificatesAnnotation lists, with commas, the Secrets whose certificates the sidecar can present to external services.
+	ClientCertificatesAnnotation = "federator.dev/client-certificates"
 
 	// These list, with commas, what is not captured.
 	ExcludeInboundPorts     = "federator.dev/exclude-inbound-ports"

@@ -23,10 +23,12 @@ func Pod(original *corev1.Pod, s Settings) (*corev1.Pod, error) {
 		return pod, nil
 	}
 	excluded, err := CaptureOf(pod.Annotations)
-	if err := errors.Join(err, checkSpelling(pod), checkConflicts(pod)); err != nil {
+	certificates, certificatesErr := clientCertificatesOf(pod.Annotations)
+	if err := errors.Join(err, certificatesErr, checkSpelling(pod), checkConflicts(pod)); err != nil {
 		return nil, err
 	}
 	config := AgentConfig{Capture: s.Capture, Excluded: excluded, Actions: redirectHandlers(pod, excluded.ExcludeInboundPorts, s.Secret)}
+	config.ClientCertificates = certificates
 	agent, agentErr := agentContainer(pod, s, config)
 	proxy, proxyErr := proxyContainer(pod, s)
 	if err := errors.Join(agentErr, proxyErr); err != nil {
@@ -36,6 +38,7 @@ func Pod(original *corev1.Pod, s Settings) (*corev1.Pod, error) {
 		keepAdmitted(&agent, initContainer(original, AgentContainer))
 		keepAdmitted(&proxy, initContainer(original, ProxyContainer))
 	}
+	mountCertificates(pod, &agent, certificates)
 	pod.Spec.InitContainers = slices.Insert(pod.Spec.InitContainers, 0, agent, proxy)
 	pod.Spec.Volumes = append(pod.Spec.Volumes, volumes(s)...)
 	metav1.SetMetaDataLabel(&pod.ObjectMeta, InjectedLabel, "true")
@@ -59,7 +62,9 @@ func isInjectedContainer(c corev1.Container) bool {
 	return c.Name == AgentContainer || c.Name == ProxyContainer
 }
 
-func isInjectedVolume(v corev1.Volume) bool { return v.Name == stateVolume || v.Name == tokenVolume }
+func isInjectedVolume(v corev1.Volume) bool {
+	return v.Name == stateVolume || v.Name == tokenVolume || v.Name == certificatesVolume
+}
 
 // keepAdmitted keeps what other admission plugins gave a container since the webhook was first called: the same
 // image from a mirror or with a digest, and the default resources of the namespace.

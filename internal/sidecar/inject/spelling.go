@@ -12,7 +12,7 @@ import (
 
 // sidecarAnnotations returns the annotations with which users configure a sidecar.
 func sidecarAnnotations() []string {
-	names := []string{ExcludeInboundPorts, ExcludeOutboundPorts, ExcludeOutboundNetworks, ConcurrencyAnnotation}
+	names := []string{ExcludeInboundPorts, ExcludeOutboundPorts, ExcludeOutboundNetworks, ConcurrencyAnnotation, ClientCertificatesAnnotation}
 	for _, amount := range []string{"proxy-cpu", "proxy-memory", "agent-cpu", "agent-memory"} {
 		names = append(names, "federator.dev/"+amount, "federator.dev/"+amount+"-limit")
 	}

@@ -32,3 +32,6 @@ func GatewayFlags() []string { return append(Flags(), "--concurrency", "2") }
 func IngressFlags() []string {
 	return []string{"--disable-hot-restart", "--drain-time-s", "60", "--skip-deprecated-logs"}
 }
+
+// SecretFile returns the name of the file from which Envoy reads a secret.
+func SecretFile(name string) string { return "envoy-" + name + ".json" }

@@ -7,10 +7,12 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/egress/clientcert"
 	"github.com/federator/federator/internal/machine/definition"
 	"github.com/federator/federator/internal/machine/mesh"
 	"github.com/federator/federator/internal/sidecar/capture"
@@ -22,11 +24,12 @@ type meshFlags struct {
 	options mesh.Options
 	// These are parsed into options.
 	metrics, excludedPorts, excludedNetworks string
+	clientCertificates                       []string
 }
 
 // meshFlagNames have no effect without --mesh.
 var meshFlagNames = []string{
-	"loopback", "envoy", "envoy-concurrency", "envoy-metrics", "exclude-outbound-ports", "exclude-outbound-networks",
+	"loopback", "envoy", "envoy-concurrency", "envoy-metrics", "exclude-outbound-ports", "exclude-outbound-networks", "client-certificate",
 }
 
 func (f *meshFlags) register(cmd *cobra.Command, env func(string) string) {
@@ -40,6 +43,8 @@ func (f *meshFlags) register(cmd *cobra.Command, env func(string) string) {
 	flags.StringVar(&f.excludedPorts, "exclude-outbound-ports", "", "ports that the program calls without the sidecar, separated by commas")
 	flags.StringVar(&f.excludedNetworks, "exclude-outbound-networks", "",
 		"networks that the program calls without the sidecar, separated by commas")
+	flags.StringArrayVar(&f.clientCertificates, "client-certificate", nil,
+		"NAME=DIR with tls.crt and tls.key, for the ExternalServices whose clientCertificateRef has that name (repeatable)")
 	usage.Before(cmd, func() error { return f.parse(cmd) })
 }
 
@@ -60,6 +65,23 @@ func (f *meshFlags) parse(cmd *cobra.Command) (err error) {
 	}
 	if f.options.ExcludeOutboundNetworks, err = capture.ParseNetworks(f.excludedNetworks); err != nil {
 		return fmt.Errorf("--exclude-outbound-networks: %w", err)
+	}
+	return f.parseClientCertificates()
+}
+
+func (f *meshFlags) parseClientCertificates() error {
+	f.options.ClientCertificates = clientcert.Sources{}
+	var names []string
+	for _, written := range f.clientCertificates {
+		name, dir, _ := strings.Cut(written, "=")
+		if dir == "" {
+			return fmt.Errorf("--client-certificate %.80q: expected NAME=DIR, for example payments=/etc/shop/payments", written)
+		}
+		names = append(names, name)
+		f.options.ClientCertificates[name] = dir
+	}
+	if err := clientcert.ValidateNames(names...); err != nil {
+		return fmt.Errorf("--client-certificate: %w", err)
 	}
 	return nil
 }

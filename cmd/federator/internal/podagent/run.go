@@ -69,6 +69,11 @@ func (a *app) run(ctx context.Context, pod *identity.SidecarPod) error {
 			return err
 		}
 	}
+	certificates := config.CertificateSources()
+	node.ClientCertificates = certificates.Names()
+	if err := certificates.Write(node.Secrets); err != nil {
+		return err
+	}
 	if err := writeBootstrap(pod, node, a.Env("FEDERATOR_XDS"), a.Env(envoyprocess.MemoryLimitVariable)); err != nil {
 		return err
 	}
@@ -84,6 +89,10 @@ func (a *app) run(ctx context.Context, pod *identity.SidecarPod) error {
 	g.Go(func() error { return serve(ctx, listener, routes(start, probes), log) })
 	g.Go(func() error { return start.awaitCapture(ctx) })
 	g.Go(func() error { return a.keepCertificate(ctx, pod, log) })
+	g.Go(func() error {
+		certificates.Keep(ctx, node.Secrets, log)
+		return nil
+	})
 	return g.Wait()
 }
 

@@ -98,6 +98,70 @@ spec:
                     minimum: 1
                     type: integer
                 type: object
+              fault:
+                description: Fault delays or fails a share of the requests until it
+                  expires. It applies to ports of HTTP.
+                properties:
+                  abort:
+                    description: Abort fails requests without sending them.
+                    properties:
+                      grpcStatus:
+                        description: |-
+                          GRPCStatus is the name of a gRPC status, such as UNAVAILABLE. Use it only for gRPC services. Envoy answers other
+                          requests with an empty 200.
+                        maxLength: 32
+                        type: string
+                      httpStatus:
+                        description: |-
+                          HTTPStatus is the status of the response. gRPC clients see the corresponding gRPC status,
+                          such as UNAVAILABLE for 503.
+                        format: int32
+                        maximum: 599
+                        minimum: 400
+                        type: integer
+                      percentage:
+                        description: Percentage is the share of the requests that
+                          fails, from 0.0001 to 100.
+                        maximum: 100
+                        minimum: 0
+                        type: number
+                    required:
+                    - percentage
+                    type: object
+                  delay:
+                    description: Delay holds requests back before they are sent.
+                    properties:
+                      fixedDelay:
+                        description: FixedDelay is the length of the delay, up to
+                          1h.
+                        pattern: ^(0|([0-9]*[.]?[0-9]+(ns|us|µs|ms|s|m|h))+)$
+                        type: string
+                      percentage:
+                        description: Percentage is the share of the requests that
+                          is delayed, from 0.0001 to 100.
+                        maximum: 100
+                        minimum: 0
+                        type: number
+                    required:
+                    - fixedDelay
+                    - percentage
+                    type: object
+                  duration:
+                    description: |-
+                      Duration ends the fault this long after the policy was last changed, at most 24h. Only
+                      federator apply accepts it.
+                    pattern: ^(0|([0-9]*[.]?[0-9]+(ns|us|µs|ms|s|m|h))+)$
+                    type: string
+                  expiresAt:
+                    description: ExpiresAt ends the fault. It can be at most 24 hours
+                      after the policy is written.
+                    format: date-time
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: a fault requires expiresAt; duration is accepted only by
+                    federator apply
+                  rule: has(self.expiresAt) && !has(self.duration)
               hosts:
                 description: |-
                   Hosts are the names that programs use, such as api.payments.example. A wildcard such as *.storage.example
@@ -198,6 +262,20 @@ spec:
                             system.
                           maxLength: 16384
                           type: string
+                        clientCertificateRef:
+                          description: ClientCertificateRef is the certificate that
+                            the sidecar presents. The requests of a sidecar without
+                            it fail.
+                          properties:
+                            name:
+                              description: |-
+                                Name is a Secret in the pod's annotation federator.dev/client-certificates, or on a machine a name of
+                                "run --client-certificate".
+                              pattern: ^[a-z0-9]([-a-z0-9.]{0,126}[a-z0-9])?$
+                              type: string
+                          required:
+                          - name
+                          type: object
                         port:
                           description: Port is the server's port for TLS. The default
                             is 443.

@@ -37,18 +37,19 @@ func ClientTLS(secrets string, servers []string) *corev3.TransportSocket {
 // CommonTLS presents the SVID and accepts the given peers. Envoy reloads only files that an SDS
 // resource refers to. Those resources are in the directory secrets.
 func CommonTLS(secrets string, peers []string) *tlsv3.CommonTlsContext {
-	secret := func(name string) *tlsv3.SdsSecretConfig {
-		return &tlsv3.SdsSecretConfig{Name: name, SdsConfig: &corev3.ConfigSource{
-			ConfigSourceSpecifier: &corev3.ConfigSource_PathConfigSource{PathConfigSource: &corev3.PathConfigSource{Path: path.Join(secrets, SecretFile(name))}},
-		}}
-	}
 	return &tlsv3.CommonTlsContext{
 		TlsParams:                      &tlsv3.TlsParameters{TlsMaximumProtocolVersion: tlsv3.TlsParameters_TLSv1_3},
-		TlsCertificateSdsSecretConfigs: []*tlsv3.SdsSecretConfig{secret(SVIDSecret)},
+		TlsCertificateSdsSecretConfigs: []*tlsv3.SdsSecretConfig{SecretIn(secrets, SVIDSecret)},
 		ValidationContextType: &tlsv3.CommonTlsContext_CombinedValidationContext{CombinedValidationContext: &tlsv3.CommonTlsContext_CombinedCertificateValidationContext{
-			DefaultValidationContext: translate.SANValidation(peers), ValidationContextSdsSecretConfig: secret(BundleSecret),
+			DefaultValidationContext: translate.SANValidation(peers), ValidationContextSdsSecretConfig: SecretIn(secrets, BundleSecret),
 		}},
 	}
+}
+
+// SecretIn refers to a secret in the directory of Envoy's SDS files.
+func SecretIn(dir, name string) *tlsv3.SdsSecretConfig {
+	file := &corev3.ConfigSource_PathConfigSource{PathConfigSource: &corev3.PathConfigSource{Path: path.Join(dir, SecretFile(name))}}
+	return &tlsv3.SdsSecretConfig{Name: name, SdsConfig: &corev3.ConfigSource{ConfigSourceSpecifier: file}}
 }
 
 // SocketListener does not share its port: a second Envoy there would get half of the

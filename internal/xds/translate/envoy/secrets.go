@@ -13,7 +13,7 @@ const DefaultSVID = envoyprocess.DefaultSVID
 
 const SVIDSecret, BundleSecret = "svid", "bundle"
 
-func SecretFile(name string) string { return "envoy-" + name + ".json" }
+func SecretFile(name string) string { return envoyprocess.SecretFile(name) }
 
 // WatchingSVID makes Envoy read the SDS files of a client TLS socket again whenever the directory of
 // the SVID changes. Envoy rejects an SDS file whose certificate does not exist yet, and otherwise
