@@ -8,7 +8,8 @@ import (
 	"github.com/federator/federator/internal/ingress/publiczone"
 )
 
-// NewPublic returns a server for the public zone, which has the host names of ingress gateways and no other name.
+// NewPublic returns a server for the public zone, which has the host names of ingress gateways, and the records
+// that zone.Records returns.
 // Of base it uses only the region, Refused, and the fields from Rand on.
 func NewPublic(zone publiczone.Config, base Config, cat Catalog) (*Server, error) {
 	zone = zone.WithDefaults()
@@ -48,6 +49,8 @@ type publicZone struct {
 	nameServers [][]byte // in wire form, with the root label
 	// clients has only the configured networks. Those that clusters announce are private.
 	clients *catalog.Conditions
+	// records may be nil.
+	records func() publiczone.Records
 
 	hosts     nameTable[prepared]
 	wildcards nameTable[prepared] // by the name after "*."
@@ -55,7 +58,7 @@ type publicZone struct {
 }
 
 func newPublicZone(c publiczone.Config) *publicZone {
-	z := &publicZone{clients: &catalog.Conditions{Prefixes: map[netip.Prefix]catalog.Locality{}}}
+	z := &publicZone{clients: &catalog.Conditions{Prefixes: map[netip.Prefix]catalog.Locality{}}, records: c.Records}
 	for _, name := range c.NameServers {
 		z.nameServers = append(z.nameServers, append(packName(nil, name), 0))
 	}
@@ -106,6 +109,19 @@ func (z *publicZone) find(n names) (p *prepared, exists bool) {
 	return p, p != nil || n.n == 0 || z.parents.get(from(0)) != nil
 }
 
+// recordsAt returns the records of a name besides its addresses. The host name of a gateway is never an alias.
+func (z *publicZone) recordsAt(n names) (records []publiczone.Record, exists bool) {
+	if z.records == nil {
+		return nil, false
+	}
+	key := n.q.name[:n.q.starts[n.n]]
+	records, exists = z.records()[string(key)]
+	if publiczone.IsAlias(records) && z.hosts.get(key) != nil {
+		return nil, true
+	}
+	return records, exists
+}
+
 // resolvePublic answers a query about a name of the public zone. Every sender counts as a shared resolver, and none
 // is exempt from the rate limit for being known. A client subnet only selects among public addresses, so it needs no trust.
 func (w *worker) resolvePublic(snapshot *snapshot, p peer, n names) {
@@ -116,10 +132,15 @@ func (w *worker) resolvePublic(snapshot *snapshot, p peer, n names) {
 	zoneAt := headerLen + int(w.q.starts[n.n])
 	service, exists := w.s.public.find(n)
 	qtype, isApex := w.q.qtype, n.n == 0
+	records, hasRecords := w.s.public.recordsAt(n)
 	switch {
-	case !exists:
+	case !exists && !hasRecords:
 		w.rcode = rcodeName
-	case qtype == typeANY && (isApex || service != nil):
+	case publiczone.IsAlias(records): // resolvers follow it themselves
+		w.publicRecords(records, publiczone.TypeCNAME)
+	case qtype == publiczone.TypeTXT || qtype == publiczone.TypeCAA:
+		w.publicRecords(records, qtype)
+	case qtype == typeANY && (isApex || service != nil || len(records) > 0):
 		w.minimal()
 	case qtype == typeSOA && isApex:
 		w.apex(zoneAt, p.local)
@@ -134,6 +155,20 @@ func (w *worker) resolvePublic(snapshot *snapshot, p peer, n names) {
 	if w.an == 0 && w.flags&flagTC == 0 {
 		w.ns++
 		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt)
+	}
+}
+
+// publicRecords answers with the records of one type.
+func (w *worker) publicRecords(records []publiczone.Record, qtype uint16) {
+	for _, r := range records {
+		if r.Type != qtype {
+			continue
+		}
+		if !w.fits(strideA - 4 + len(r.Data)) {
+			return
+		}
+		w.out = append(head(put16(w.out, ownerAtQ), int(qtype), w.s.ttl, len(r.Data)), r.Data...)
+		w.an++
 	}
 }
 

@@ -3,6 +3,7 @@ package dns
 import (
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 
 	mdns "github.com/miekg/dns"
@@ -165,5 +166,45 @@ func TestThePublicZoneLimitsTheRateOfListedClientsToo(t *testing.T) {
 	packet, _ := m.Pack()
 	if r := unpack(t, askRaw(s, packet, european, true)); len(r.Answer) != 1 {
 		t.Errorf("expected an answer over TCP, found %v", r)
+	}
+}
+
+func TestThePublicZoneHasOtherRecords(t *testing.T) {
+	_, s := newPublicFixture(t)
+	records := publiczone.Records{}
+	records.Add("", publiczone.CAA(128, "issue", "ca.example"))
+	records.Add("_acme-challenge.new.shop", publiczone.TXT("a"))
+	records.Add("_acme-challenge.new.shop", publiczone.TXT("b"))
+	records.Add("_acme-challenge.new.shop", publiczone.TXT("a"))
+	records.Add("text.pr", publiczone.TXT(strings.Repeat("x", 256)))
+	records.Add("alias.pr", publiczone.CNAME("other.example.net"))
+	records.Add("www", publiczone.CNAME("other.example.net"))
+	records.Add("large", publiczone.TXT(strings.Repeat("x", 1000)))
+	s.public.records = func() publiczone.Records { return records }
+	has := func(host string, qtype uint16, data ...string) Case {
+		c := Case{Name: host + mdns.TypeToString[qtype], Qname: host + "app.example.com.", Qtype: qtype, Ns: []string{publicSOA}}
+		for _, text := range data {
+			c.Answer = append(c.Answer, c.Qname+" "+text)
+			c.Ns = nil
+		}
+		return c
+	}
+	for _, c := range []Case{
+		has("", mdns.TypeCAA, `CAA 128 issue "ca.example"`),
+		has("", mdns.TypeTXT),
+		has("_Acme-Challenge.new.shop.", mdns.TypeTXT, `TXT "a"`, `TXT "b"`),
+		has("_acme-challenge.new.shop.", mdns.TypeA),
+		has("new.shop.", mdns.TypeCAA), // it has no gateway yet
+		has("shop.", mdns.TypeA),
+		noPublicName("other.shop."),
+		has("text.pr.", mdns.TypeTXT, `TXT "`+strings.Repeat("x", 255)+`" "x"`),
+		publicCase("text.pr.", stranger, "203.0.113.4"),
+		has("alias.pr.", mdns.TypeA, "CNAME other.example.net."),
+		has("alias.pr.", mdns.TypeTXT, "CNAME other.example.net."),
+		publicCase("www.", stranger, "203.0.113.1"),
+		has("www.", mdns.TypeCNAME),
+		{Name: "too large for UDP", Qname: "large.app.example.com.", Qtype: mdns.TypeTXT, Truncated: true},
+	} {
+		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
 }

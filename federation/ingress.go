@@ -8,8 +8,11 @@ import (
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/addresses"
+	"github.com/federator/federator/federation/internal/ca/keystore"
+	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/ingress/acme"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/ingress/publicdns"
@@ -34,7 +37,7 @@ func (r *Replica) openIngress() error {
 	return nil
 }
 
-// ingressFeatures connects the checks of Gateways, regional rate limits and the reports on key sets.
+// ingressFeatures connects the checks of Gateways, regional rate limits, the reports on key sets and ACME challenges.
 func (r *Replica) ingressFeatures() []feature.Feature {
 	gateways := &ingresscheck.Gateways{Follower: r.ingress, Faults: r.xds.IngressFaults}
 	expiries := &ingresscheck.ExpiryWatch{
@@ -72,11 +75,27 @@ func (r *Replica) ingressFeatures() []feature.Feature {
 		return conns
 	}
 	keySets := ingresscheck.KeySetConfig{Gateway: r.ingress.Store.Gateway, Siblings: siblings, Caller: xds.CallerOf}
+	challenges := acme.New(acme.Config{
+		Self:            r.info.Replica,
+		Zone:            r.cfg.PublicDNS,
+		Catalog:         r.catalog,
+		Table:           r.publicZone.Records,
+		Gateways:        r.ingress.Store.Gateways,
+		Raft:            r.region,
+		Vault:           keystore.UpdateKeys{Store: r.keystore, Region: r.region},
+		Caller:          provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance}.Meta,
+		RequireProtocol: r.members.RequireProtocol,
+		Replicas:        r.members.All,
+		Connect:         r.peers.Client,
+		Log:             r.log,
+	})
 	return []feature.Feature{
 		ingresscheck.Feature(gateways, expiries, r.ready.Loaded),
 		envoys.Feature(),
 		limits.Feature(),
 		ingresscheck.NewKeySetReports(keySets).Feature(),
+		r.publicZone.Records.Feature(),
+		challenges.Feature(),
 	}
 }
 
@@ -99,6 +118,8 @@ func (r *Replica) openPublicDNS() (err error) {
 		Logger:     r.log.With("zone", r.cfg.PublicDNS.Zone),
 		Registerer: r.metrics,
 	}
-	r.publicDNS, err = dns.NewPublic(r.cfg.PublicDNS, base, r.catalog)
+	zone := r.cfg.PublicDNS
+	zone.Records = r.publicZone.Records.Records
+	r.publicDNS, err = dns.NewPublic(zone, base, r.catalog)
 	return err
 }

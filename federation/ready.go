@@ -49,6 +49,7 @@ func (r *Replica) answer(ctx context.Context) error {
 		g.Go(func() error { return r.dns.Run(ctx) })
 	}
 	if r.publicDNS != nil {
+		r.publicZone.Records.Refresh()
 		g.Go(func() error { return r.publicDNS.Run(ctx) })
 	}
 	g.Go(func() error { return r.drills.Sampler.Run(ctx) })

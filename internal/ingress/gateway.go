@@ -17,6 +17,8 @@ type Gateway struct {
 	Ports []*Port
 	// PortNumbers are those of Ports, and those of the listeners that only lack a certificate. They are in order.
 	PortNumbers []uint16
+	// AwaitedHosts are the host names of the listeners that only lack a certificate.
+	AwaitedHosts []string
 	// BackendTLS has the ports of backends to which it speaks TLS because of a BackendTLSPolicy. It does not apply
 	// to TCP listeners, nor to TLS listeners without certificates.
 	BackendTLS map[BackendPort]*BackendTLS

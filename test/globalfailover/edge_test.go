@@ -59,7 +59,8 @@ type edgeRegion struct {
 
 func (w *edge) regions() []*edgeRegion { return []*edgeRegion{w.west, w.central, w.east} }
 
-func newEdge(t *testing.T) *edge {
+// newEdge takes further fields of publicDNS.
+func newEdge(t *testing.T, fields ...string) *edge {
 	w := &edge{
 		World:   world.New(t, "us-west", "eu-central", "asia-east"),
 		ca:      ingresstest.NewAuthority(t),
@@ -78,6 +79,9 @@ func newEdge(t *testing.T) *edge {
 		config += fmt.Sprintf("    %s: [%s/32]\n", r.name, r.client.Address())
 		w.Serve(r.name, fmt.Sprintf(`services: [{name: shop/checkout, ports: [{name: http, port: 80}], check: {http: {path: /}},
   endpoints: [{address: %s, ports: {http: 8080}}]}]`, r.backend.machine.Address()))
+	}
+	for _, field := range fields {
+		config += "  " + field + "\n"
 	}
 	w.config = w.File("public.yaml", config)
 	w.Federate(world.Region{Name: w.west.name, Replicas: 2}, world.Region{Name: w.central.name}, world.Region{Name: w.east.name})

@@ -82,22 +82,26 @@ var debianPackages = map[string]string{
 	"debootstrap":                      "debootstrap",
 	"dnsperf":                          "dnsperf",
 	"gcc":                              "build-essential",
-	"haproxy":                          "haproxy",
-	"ip":                               "iproute2",
-	"iptables":                         "iptables",
-	"javac":                            "default-jdk-headless",
-	"mvn":                              "maven",
-	"nft":                              "nftables",
-	"nginx":                            "nginx",
-	"npm":                              "npm",
-	"nsd":                              "nsd",
-	"openssl":                          "openssl",
-	"pgrep":                            "procps",
-	"pip3":                             "python3-pip",
-	"prometheus":                       "prometheus",
-	"rpm":                              "rpm",
-	"runc":                             "runc",
-	"systemd-analyze":                  "systemd",
+	"pebble":                           "pebble",
+	"lego":                             "lego",
+	"nsupdate":                         "bind9-dnsutils",
+	"/usr/lib/python3/dist-packages/certbot_dns_rfc2136": "python3-certbot-dns-rfc2136",
+	"haproxy":         "haproxy",
+	"ip":              "iproute2",
+	"iptables":        "iptables",
+	"javac":           "default-jdk-headless",
+	"mvn":             "maven",
+	"nft":             "nftables",
+	"nginx":           "nginx",
+	"npm":             "npm",
+	"nsd":             "nsd",
+	"openssl":         "openssl",
+	"pgrep":           "procps",
+	"pip3":            "python3-pip",
+	"prometheus":      "prometheus",
+	"rpm":             "rpm",
+	"runc":            "runc",
+	"systemd-analyze": "systemd",
 }
 
 // steps returns the steps in the order in which each queue runs them.
@@ -108,6 +112,7 @@ func steps() []step {
 		nodes    = slices.Concat(network, []string{"containerd", "runc", "/usr/lib/cni/ptp", "pgrep"})
 		packages = slices.Concat(network, []string{"chromium", "openssl", "prometheus", "systemd-analyze", "javac"})
 		ingress  = slices.Concat(network, []string{"nginx", "haproxy"})
+		acme     = []string{"pebble", "lego", "nsupdate", "/usr/lib/python3/dist-packages/certbot_dns_rfc2136"}
 		servers  = slices.Concat(network, []string{"openssl", "nginx", "haproxy", "prometheus", "javac", "mvn", "/usr/lib/postgresql/*/bin/initdb"})
 	)
 	const (
@@ -129,7 +134,7 @@ func steps() []step {
 		{name: "sidecars", suites: "sidecars", needs: network},
 		{name: "xds", suites: "xds", waits: true, needs: slices.Concat(network, []string{"mvn", "javac"})},
 		{name: "traffic", suites: "traffic", needs: network},
-		{name: "global-failover", suites: "globalfailover", waits: true, needs: network},
+		{name: "global-failover", suites: "globalfailover", waits: true, needs: slices.Concat(network, acme)},
 		{name: "signals", suites: "monitoring percentiles", serial: true, needs: slices.Concat(tools, []string{"prometheus"})},
 		{name: "incidents", suites: "incidents", waits: true, needs: slices.Concat(network, []string{"prometheus"})},
 		{name: "ui", suites: "ui", needs: slices.Concat(tools, []string{"chromium"})},

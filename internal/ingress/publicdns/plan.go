@@ -165,22 +165,10 @@ func withoutRepeats(endpoints []catalog.Endpoint) []catalog.Endpoint {
 	return slices.CompactFunc(endpoints, func(a, b catalog.Endpoint) bool { return a.ID == b.ID })
 }
 
-// namespaceOf returns the namespace of the Gateways that have published a set.
-func namespaceOf(set *catalog.EndpointSet) string {
-	if len(set.Endpoints) == 0 {
-		return ""
-	}
-	namespace, _, _ := strings.Cut(set.Endpoints[0].ID, "/")
-	return namespace
-}
-
 // holderOf returns the namespace that published a host name first and still uses it, or "".
 func (in *inputs) holderOf(published []catalog.Backend, claims []*ingress.Gateway) string {
-	oldestFirst := slices.SortedFunc(slices.Values(published), func(a, b catalog.Backend) int {
-		return cmp.Or(a.Set.CreatedAt.Compare(b.Set.CreatedAt), strings.Compare(a.Set.Cluster, b.Set.Cluster))
-	})
-	for _, b := range oldestFirst {
-		namespace := namespaceOf(b.Set)
+	for _, b := range publiczone.OldestFirst(published) {
+		namespace := publiczone.NamespaceOf(b.Set)
 		stillClaims := slices.ContainsFunc(claims, func(g *ingress.Gateway) bool { return g.Name.Namespace == namespace })
 		if b.Set.Cluster != in.cluster || stillClaims {
 			return namespace
@@ -201,7 +189,7 @@ func (in *inputs) kept(published []catalog.Backend, next *catalog.EndpointSet, h
 			servedElsewhere = servedElsewhere || slices.Contains(b.Health, catalog.Healthy)
 		}
 	}
-	if own.Set == nil || namespaceOf(own.Set) != holder {
+	if own.Set == nil || publiczone.NamespaceOf(own.Set) != holder {
 		return nil
 	}
 	isLast := !servedElsewhere && len(next.Endpoints) == 0

@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/ingress/zonerecords"
 )
 
 // Zone is a replica's part in public DNS, apart from the server that answers for it.
@@ -15,6 +16,8 @@ type Zone struct {
 	Replicas Replicas
 	// Source has no zone if none is configured.
 	Source Source
+	// Records are those besides the addresses.
+	Records *zonerecords.Table
 
 	config publiczone.Config
 	log    *slog.Logger
@@ -25,6 +28,7 @@ type Zone struct {
 // NewZone connects the parts. gateways are those that the replica serves.
 func NewZone(config publiczone.Config, replicas Replicas, gateways ingress.Directory, c *catalog.Catalog, log *slog.Logger) *Zone {
 	z := &Zone{Replicas: replicas, config: config, log: log}
+	z.Records = &zonerecords.Table{Zone: config.Zone, Catalog: c}
 	z.Source = Source{
 		Zone:      config.Zone,
 		Region:    replicas.Self.Region,

@@ -29,6 +29,9 @@ type Config struct {
 	// Listen are the UDP and TCP addresses on which the replica serves the zone. Without any, it only publishes
 	// the host names of its cluster's gateways.
 	Listen []string `json:"listen,omitempty"`
+	// UpdateListen are the UDP and TCP addresses on which the replica accepts the challenges of ACME clients, by RFC 2136.
+	// The internet should not reach them. Default: none.
+	UpdateListen []string `json:"updateListen,omitempty"`
 	// NameServers are the names to which the parent zone delegates. They are outside the zone.
 	NameServers []string `json:"nameServers,omitempty"`
 	// TTL is the time to live of the answers, 1s to 24h in whole seconds. Default 5s.
@@ -38,19 +41,23 @@ type Config struct {
 	// Clients lists, for each region, the networks whose clients are nearest to it. Any other client counts
 	// as being in the region of the replica that it asks.
 	Clients map[string][]netip.Prefix `json:"clients,omitempty"`
+
+	// Records, if set, returns the current records besides addresses. The replica sets it for its server.
+	Records func() Records `json:"-"`
 }
 
-func canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+// Canonical returns a name in lower case, without a final dot.
+func Canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
 // WithDefaults returns the settings with defaults, and with all names in lower case and without a final dot.
 func (c Config) WithDefaults() Config {
 	if c.Zone == "" {
 		return c
 	}
-	c.Zone = canonical(c.Zone)
+	c.Zone = Canonical(c.Zone)
 	c.NameServers = slices.Clone(c.NameServers)
 	for i, name := range c.NameServers {
-		c.NameServers[i] = canonical(name)
+		c.NameServers[i] = Canonical(name)
 	}
 	c.TTL = cmp.Or(c.TTL, catalog.Duration(5*time.Second))
 	c.Rate = cmp.Or(c.Rate, DefaultRate)
@@ -60,22 +67,31 @@ func (c Config) WithDefaults() Config {
 // Validate reports every mistake in a result of [Config.WithDefaults].
 func (c Config) Validate() error {
 	if c.Zone == "" {
-		if len(c.Listen)+len(c.NameServers)+len(c.Clients) > 0 || c.TTL != 0 || c.Rate != 0 {
+		if len(c.Listen)+len(c.UpdateListen)+len(c.NameServers)+len(c.Clients) > 0 || c.TTL != 0 || c.Rate != 0 {
 			return errors.New("publicDNS.zone: expected the delegated zone, such as app.example.com, because other fields of publicDNS are set")
 		}
 		return nil
 	}
 	errs := []error{validateName("publicDNS.zone", c.Zone, maxZoneLength), c.validateNameServers(), c.validateClients()}
-	for i, address := range c.Listen {
-		if _, err := netip.ParseAddrPort(address); err != nil && !isPortOnly(address) {
-			errs = append(errs, fmt.Errorf("publicDNS.listen[%d] %.100q: expected IP:PORT or :PORT, for example 203.0.113.5:53", i, address))
-		}
+	errs = append(errs, validateAddresses("listen", c.Listen, "203.0.113.5:53"), validateAddresses("updateListen", c.UpdateListen, ":8654"))
+	if i := slices.IndexFunc(c.UpdateListen, func(a string) bool { return slices.Contains(c.Listen, a) }); i >= 0 {
+		errs = append(errs, fmt.Errorf("publicDNS.updateListen[%d]: expected another port than that of publicDNS.listen", i))
 	}
 	if ttl := time.Duration(c.TTL); ttl < time.Second || ttl > 24*time.Hour || ttl%time.Second != 0 {
 		errs = append(errs, fmt.Errorf("publicDNS.ttl: expected whole seconds from 1s to 24h, found %s", ttl))
 	}
 	if c.Rate < 1 || c.Rate > 1_000_000 {
 		errs = append(errs, fmt.Errorf("publicDNS.rate: expected 1 to 1000000 answers a second, found %d", c.Rate))
+	}
+	return errors.Join(errs...)
+}
+
+func validateAddresses(field string, addresses []string, example string) error {
+	var errs []error
+	for i, address := range addresses {
+		if _, err := netip.ParseAddrPort(address); err != nil && !isPortOnly(address) {
+			errs = append(errs, fmt.Errorf("publicDNS.%s[%d] %.100q: expected IP:PORT or :PORT, for example %s", field, i, address, example))
+		}
 	}
 	return errors.Join(errs...)
 }

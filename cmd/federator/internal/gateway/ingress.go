@@ -34,7 +34,7 @@ const (
 
 func (a *app) ingressCmd() *cobra.Command {
 	cmd := usage.Parent("ingress", "Run the Envoys of a Gateway, which takes traffic from outside")
-	cmd.AddCommand(a.ingressBootstrapCmd(), a.ingressDrainCmd())
+	cmd.AddCommand(a.ingressBootstrapCmd(), a.ingressDrainCmd(), a.acmeKeyCmd())
 	return cmd
 }
 

@@ -12,6 +12,7 @@ type Backup struct {
 	Intermediate CA      `json:"intermediate"`
 	Root         *CA     `json:"root,omitempty"`
 	Keyring      Keyring `json:"keyring"`
+	UpdateKeys   []byte  `json:"updateKeys,omitempty"`
 }
 
 // Export returns all secrets that are unsealed here. The caller must seal them immediately.
@@ -22,6 +23,7 @@ func (k *Store) Export() (keys Backup, err error) {
 		return keys, errors.New("this replica does not hold the region's certificate authority; take the backup on a voter, see federator status")
 	}
 	keys.Keyring, keys.Intermediate = k.keyring, k.cas[SecretIntermediate]
+	keys.UpdateKeys = k.updateKeys
 	keys.Intermediate.JWT = nil // a restored region makes a new one
 	if root, ok := k.cas[SecretRoot]; ok {
 		keys.Root = &root
@@ -45,6 +47,11 @@ func (k Backup) Secrets(ca *identity.Intermediate, recipient string) (*state.Put
 		return nil, err
 	}
 	secrets, err := ForRegion(ca, recipient, ring)
+	if err == nil && k.UpdateKeys != nil {
+		write := state.SecretWrite{Name: SecretUpdateKeys, Recipients: []string{recipient}}
+		write.Blob, err = identity.Seal(k.UpdateKeys, recipient)
+		secrets.Secrets = append(secrets.Secrets, write)
+	}
 	if err != nil || k.Root == nil {
 		return secrets, err
 	}

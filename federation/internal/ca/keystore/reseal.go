@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
 )
 
 // Recipients returns the recipients of a secret. The gossip keys are sealed to every replica, and the root
@@ -13,7 +14,7 @@ func (k *Store) Recipients(name string, holders, everyone []string) []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch name {
-	case SecretKeyring:
+	case SecretKeyring, SecretUpdateKeys:
 		return everyone
 	case SecretRoot:
 		if recovery := k.cas[name].Recovery; recovery != "" {
@@ -37,6 +38,8 @@ func (k *Store) SealFor(s state.Secret, recipients []string) ([]byte, error) {
 	case k.cas[name].Key != nil:
 		write, err := k.cas[name].Write(name, s.Generation, recipients)
 		return write.Blob, err
+	case name == SecretUpdateKeys:
+		return identity.Seal(k.updateKeys, recipients...)
 	case name == SecretKeyring && len(k.keyring.Keys) > 0:
 		return SealKeyring(k.keyring, recipients)
 	}

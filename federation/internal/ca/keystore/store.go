@@ -27,6 +27,8 @@ const (
 	SecretRoot = "ca/root"
 	// SecretKeyring holds the gossip keys, sealed to every replica of the region.
 	SecretKeyring = "gossip/keyring"
+	// SecretUpdateKeys holds the TSIG keys of ACME clients, sealed to every replica of the region. It has no copy on disk.
+	SecretUpdateKeys = "acme/keys"
 	// SecretSpare and a key id name a spare root, sealed to the recovery key alone.
 	SecretSpare = "ca/spare/"
 	// SecretLineage is the authority region's signed lineage. It is public. It is stored as a secret so that
@@ -87,6 +89,7 @@ type Store struct {
 	keyring      Keyring
 	keyringFrom  uint64  // the generation that the keyring was opened from
 	savedKeyring Keyring // on disk at the start
+	updateKeys   []byte
 }
 
 // New returns a store that opens secrets with the key, keeps them sealed in the files, and gives
@@ -123,7 +126,8 @@ func (k *Store) Refresh(secrets []state.Secret) error {
 	defer k.mu.Unlock()
 	var errs []error
 	for _, s := range secrets {
-		if _, ours := k.files[s.Name]; !ours || s.Generation <= k.generations[s.Name] {
+		_, ours := k.files[s.Name]
+		if !ours && s.Name != SecretUpdateKeys || s.Generation <= k.generations[s.Name] {
 			continue // or somebody read it before another refresh
 		}
 		err := k.open(s)
@@ -138,14 +142,17 @@ func (k *Store) Refresh(secrets []state.Secret) error {
 	return errors.Join(errs...)
 }
 
-func (k *Store) open(s state.Secret) error {
+func (k *Store) open(s state.Secret) (err error) {
 	switch {
 	case s.Name == SecretKeyring:
 		return k.openKeyring(s)
+	case s.Name == SecretUpdateKeys:
+		k.updateKeys, err = identity.Unseal(s.Blob, k.key)
+		return err
 	case !slices.Contains(s.Recipients, k.key.Recipient()):
 		return cmp.Or(k.drop(s.Name), identity.ErrNotRecipient)
 	}
-	err := k.openCA(s.Name, s.Blob)
+	err = k.openCA(s.Name, s.Blob)
 	if err == nil {
 		k.unsaved[s.Name] = s.Blob
 	}

@@ -1,0 +1,73 @@
+package keystore
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+)
+
+// oneSecret is a region that has only the update keys.
+type oneSecret struct {
+	secret   state.Secret
+	replicas []*catalog.Replica
+}
+
+func (r *oneSecret) Secrets() []state.Secret      { return []state.Secret{r.secret} }
+func (r *oneSecret) Replicas() []*catalog.Replica { return r.replicas }
+
+func (r *oneSecret) store(blob []byte) {
+	r.secret = state.Secret{Name: SecretUpdateKeys, Blob: blob, Generation: r.secret.Generation + 1}
+}
+
+func TestUpdateKeysReachNewAndRestoredReplicas(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	region := &oneSecret{}
+	join := func() UpdateKeys {
+		key, err := identity.NewSealKey()
+		must(err)
+		region.replicas = append(region.replicas, &catalog.Replica{Recipient: key.Recipient()})
+		return UpdateKeys{Store: New(key, nil, nil), Region: region}
+	}
+	opens := func(u UpdateKeys) {
+		t.Helper()
+		if content, generation, err := u.Open(); string(content) != "keys" || generation != region.secret.Generation || err != nil {
+			t.Fatalf("found %q of generation %d, and %v", content, generation, err)
+		}
+	}
+	first := join()
+	write, err := first.Seal([]byte("keys"), 0)
+	must(err)
+	region.store(write.(*state.PutSecrets).Secrets[0].Blob)
+	opens(first)
+
+	second := join()
+	if _, _, err := second.Open(); !errors.Is(err, identity.ErrNotRecipient) {
+		t.Fatalf("a replica that cannot read the keys must not overwrite them, found %v", err)
+	}
+	everyone := []string{first.Store.key.Recipient(), second.Store.key.Recipient()}
+	blob, err := first.Store.SealFor(region.secret, first.Store.Recipients(SecretUpdateKeys, everyone[:1], everyone))
+	must(err)
+	region.store(blob)
+	opens(second)
+
+	root, err := identity.NewRootFor("test.example", identity.RootTTL, time.Now())
+	must(err)
+	second.Store.intermediate, err = FirstIntermediate(root, "west", time.Hour, time.Now())
+	must(err)
+	backup, err := second.Store.Export()
+	must(err)
+	restored := join()
+	secrets, err := backup.Secrets(second.Store.intermediate, restored.Store.key.Recipient())
+	must(err)
+	region.store(secrets.Secrets[len(secrets.Secrets)-1].Blob)
+	opens(restored)
+}

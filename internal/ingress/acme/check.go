@@ -1,0 +1,98 @@
+package acme
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/ingress/zonerecords"
+)
+
+// Problem acme-update-refused (warning): The last update of an [ACME client](ingress.md#certificates-for-names-in-the-zone) has failed,
+// within the last hour. The finding gives the reason, for which DNS has no room.
+//
+// Problem acme-not-listening (error): The replica cannot open an address in `publicDNS.updateListen`. It keeps trying, and everything
+// else works.
+
+// reportFor is how long a refusal is reported. Clients try again within that time.
+const reportFor = time.Hour
+
+type refusal struct {
+	reason string
+	at     time.Time
+}
+
+// noteUpdate takes the result of an update by a key that exists. It logs each new reason.
+func (s *Service) noteUpdate(key zonerecords.KeyName, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		delete(s.refusals, key)
+		return
+	}
+	if s.refusals[key].reason != err.Error() {
+		s.Log.Warn("refused the update of an ACME client", "key", key.String(), "reason", err)
+	}
+	s.refusals[key] = refusal{err.Error(), time.Now()}
+}
+
+func (s *Service) noteObstacle(address string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		delete(s.obstacles, address)
+		return
+	}
+	if s.obstacles[address] == "" {
+		s.Log.Error("cannot listen for ACME updates; retrying while everything else runs", "error", err)
+	}
+	s.obstacles[address] = err.Error()
+}
+
+type snapshot struct {
+	replica   string
+	listens   bool
+	refusals  map[zonerecords.KeyName]refusal
+	obstacles []string
+}
+
+func (s *Service) snapshot() feature.Snapshot {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.refusals, func(key zonerecords.KeyName, r refusal) bool {
+		return time.Since(r.at) > reportFor || s.secretOf(key.String()) == nil
+	})
+	return snapshot{s.Self.Name, len(s.Zone.UpdateListen) > 0, maps.Clone(s.refusals), slices.Sorted(maps.Values(s.obstacles))}
+}
+
+// Examine implements [feature.Snapshot].
+func (s snapshot) Examine(f *feature.Facts) []feature.Examination {
+	e := feature.Examination{Name: "ACME updates", Area: feature.Other, Skipped: !s.listens}
+	if len(s.obstacles) > 0 {
+		e.Problems = append(e.Problems, feature.Problem{
+			Severity: feature.Error,
+			Code:     "acme-not-listening",
+			Subject:  "replica " + s.replica,
+			Affects:  feature.OfRegion(f.Region),
+			Expected: "it accepts the updates of ACME clients",
+			Found:    strings.Join(s.obstacles, "; "),
+			Action:   "free the address, or change publicDNS.updateListen; the replica keeps trying",
+		})
+	}
+	byName := func(a, b zonerecords.KeyName) int { return strings.Compare(a.String(), b.String()) }
+	for _, key := range slices.SortedFunc(maps.Keys(s.refusals), byName) {
+		e.Problems = append(e.Problems, feature.Problem{
+			Severity: feature.Warning,
+			Code:     "acme-update-refused",
+			Subject:  "ACME key " + key.String(),
+			Affects:  feature.OfRegion(f.Region),
+			Expected: "its client can publish challenges, so that certificates are renewed",
+			Found:    s.refusals[key].reason,
+			Action:   "remove the cause, and let the client order the certificate again",
+			Since:    s.refusals[key].at,
+		})
+	}
+	return []feature.Examination{e}
+}
