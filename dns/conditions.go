@@ -92,6 +92,7 @@ func commonToAllAnswers(c *catalog.Conditions) *catalog.Conditions {
 	common := *c
 	common.Policies, common.PolicyOrigins, common.MTLS, common.Access, common.Faults, common.Localities = nil, nil, nil, nil, nil, nil
 	common.Topology = nil
+	common.Defaults = nil
 	return &common
 }
 

@@ -8,9 +8,11 @@ import (
 	"strconv"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/preview"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/sidecar/strictmtls"
 	"github.com/federator/federator/internal/sidecar/webhook"
+	"github.com/federator/federator/peering/pb"
 )
 
 // injection is the feature that adds sidecars to the cluster's pods, and gives them long certificates.
@@ -40,10 +42,18 @@ func (r *Replica) injection() feature.Feature {
 	return feature.Feature{Run: []func(context.Context) error{serve, server.Follow}, Snapshot: r.kube.Local.Kills}
 }
 
+// previewer judges this replica's calls for "federator apply" at another one.
+func (r *Replica) previewer() *preview.Previewer {
+	clients := func(ctx context.Context) []*pb.XDSServer {
+		return r.xds.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})
+	}
+	return &preview.Previewer{Surveyor: r.plaintextSurveyor(), TrustDomain: r.info.TrustDomain, XDSClients: clients}
+}
+
 // plaintextSurveyor connects "federator mtls require" to the reports that sidecars send to the xDS port.
 func (r *Replica) plaintextSurveyor() *strictmtls.Surveyor {
 	s := &strictmtls.Surveyor{Members: r.members, Catalog: r.catalog, Connect: r.peers.Client, Log: &r.xds.Plaintext.Table}
-	s.Unknown = r.load.Store.UnknownEncryption
+	s.Load = r.load.Store
 	if r.xds.Local != nil {
 		s.Cluster = &strictmtls.Cluster{
 			Directory: r.xds.Local,

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,7 +52,7 @@ func accessOrigin(k ObjectKey) (o traffic.Origin, ok bool) {
 }
 
 // noteAccess adds the access policies and the clusters' mTLS policies to the conditions, which must
-// have the admins' mTLS policies already.
+// have the admins' mTLS policies and the defaults already.
 func (c *Catalog) noteAccess(objects []*Object, cond *Conditions) {
 	next := accessStore{decoded: map[objectVersionKey]*access.Object{}, set: c.access.set}
 	for _, o := range objects {
@@ -74,6 +75,7 @@ func (c *Catalog) noteAccess(objects []*Object, cond *Conditions) {
 			cond.requireMTLS(origin.Namespace+"/"+origin.Name, decoded.MTLS)
 		}
 	}
+	next.inEffect = append(next.inEffect, cond.Defaults.Access()...)
 	if !slices.Equal(next.inEffect, c.access.inEffect) {
 		next.set = access.NewSet(next.inEffect)
 	}
@@ -118,7 +120,7 @@ func (c *Conditions) Authorize(s *Service, p Port, cluster string, r access.Requ
 	} else if d, denied := access.DenyUnlisted(traffic.Name(s.Name), policy.Callers, r); denied {
 		return d
 	}
-	scope := access.Scope{Service: traffic.Name(s.Name), Port: s.AccessPort(p)}
+	scope := access.Scope{Service: traffic.Name(s.Name), Port: s.AccessPort(p), Region: cmp.Or(c.ClusterRegion[cluster], c.Region)}
 	if cluster != "" {
 		scope.Clusters = []string{cluster}
 	}

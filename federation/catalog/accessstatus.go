@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -40,7 +41,7 @@ func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDo
 		var ports []access.ServicePort
 		for _, p := range s.Ports {
 			if p.Protocol == TCP {
-				identifies := c.MTLS[s.Name.String()].Covers(p) || s.onlyHasSidecars()
+				identifies := c.MTLS[s.Name.String()].Covers(p) || s.onlyHasSidecars() || c.strictByDefault(s, p)
 				ports = append(ports, access.ServicePort{Port: s.AccessPort(p), MTLS: identifies})
 			}
 		}
@@ -57,6 +58,13 @@ func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDo
 	status.Warnings = append(status.Warnings, o.UnusedEntries(allPorts, trustDomain)...)
 	status.Acceptance = acceptance(o, len(status.Services) > 0)
 	return status
+}
+
+// strictByDefault reports whether the defaults make a port strict in every cluster.
+func (c *Conditions) strictByDefault(s *Service, p Port) bool {
+	return c.Defaults.AnyStrict() && !slices.ContainsFunc(s.Backends, func(b Backend) bool {
+		return !c.Defaults.MTLS(defaults.Port{Region: b.Region, Cluster: b.Set.Cluster, Service: traffic.Name(s.Name), Number: p.Number}).Strict
+	})
 }
 
 func acceptance(o *access.Object, exported bool) traffic.Condition {

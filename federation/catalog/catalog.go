@@ -38,6 +38,7 @@ type Catalog struct {
 	drills   drillStore
 	policies policyStore
 	access   accessStore
+	defaults defaultsStore
 	gateways gatewayIndex
 	lanes    laneIndex
 

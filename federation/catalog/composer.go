@@ -59,6 +59,11 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now tim
 		}
 	}
 	m.addStaleNamespaces(d)
+	if before != nil && !before.Defaults.SameTraffic(cond.Defaults) {
+		for name := range m.services.entries {
+			d.services[name] = struct{}{}
+		}
+	}
 	for name := range d.services {
 		m.services.setServed(name, m.withRollout(name, m.withTraffic(name, m.answering(name))))
 	}
@@ -71,7 +76,7 @@ func (m *composer) changedBackends(d *dirty, before *Conditions) []ServiceName {
 		return nil
 	}
 	names := slices.Collect(maps.Keys(d.services))
-	if before == m.cond || !d.affectsKinds(KindMTLS, KindClusterMTLS) {
+	if before == m.cond || !d.mtls {
 		return names
 	}
 	for _, pair := range [][2]map[string]*MTLS{{before.MTLS, m.cond.MTLS}, {m.cond.MTLS, before.MTLS}} {
@@ -112,13 +117,15 @@ func serviceOf(name ServiceName, backends []Backend) *Service {
 // if the service is not exported.
 func (m *composer) withTraffic(name ServiceName, s *Service) *Service {
 	objects := m.traffic.concerning(name)
-	if len(objects) == 0 {
+	defaults := m.cond.Defaults.Traffic(m.cond.Region, name.Namespace)
+	if len(objects)+len(defaults) == 0 {
 		delete(m.traffic.statuses, name)
 		return s
 	}
 	versions := map[traffic.Target]*Service{}
 	config, statuses := traffic.Merge(traffic.Input{
 		Name: traffic.Name(name), Service: m.describe(s), Objects: objects, Owns: m.records.mayWrite, Rollout: m.grantedRollout(name),
+		Defaults: defaults,
 		Grants: func(namespace string) []*traffic.Object {
 			return slices.Collect(maps.Keys(m.traffic.grants[namespace]))
 		},

@@ -43,11 +43,14 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 	} else {
 		cond.Policies, cond.PolicyOrigins = c.cond.Policies, c.cond.PolicyOrigins
 	}
-	if d.affectsKinds(KindMTLS, KindClusterMTLS, KindAccessPolicy, KindClusterAccessPolicy) {
+	if d.affectsKinds(serverPolicyKinds...) {
+		d.mtls = true
+		c.noteDefaults(cond)
 		c.noteMTLS(cond)
 		c.noteAccess(slices.Concat(c.objects.ofKind(KindAccessPolicy), c.objects.ofKind(KindClusterAccessPolicy), c.objects.ofKind(KindClusterMTLS)), cond)
 	} else {
 		cond.MTLS, cond.Access = c.cond.MTLS, c.cond.Access
+		cond.Defaults = c.cond.Defaults
 	}
 	c.noteEvacuations(cond)
 	c.noteDrills(slices.Concat(c.objects.ofKind(KindDrill), c.objects.ofKind(KindBallot)), cond)

@@ -15,6 +15,8 @@ type dirty struct {
 	roundTrips bool
 	// ownership is set when the registry may give clusters to other regions.
 	ownership bool
+	// mtls is set when the mTLS policies of the conditions may be others.
+	mtls bool
 	// rules is set when the export rules may be others.
 	rules bool
 	// objects are those that some region wrote. everyObject is set when the trust in a region
@@ -178,6 +180,7 @@ func (c *Catalog) settle(d *dirty) {
 	} else if d.roundTrips {
 		c.cond = c.withRoundTrips(c.cond)
 	}
+	c.switchServers(d)
 	d.conditions = d.conditions || d.roundTrips || d.tombstones || len(d.objects) > 0 // watches report objects as conditions
 	c.composer.serve(d, c.rules, c.cond, c.now)
 	if d.conditions || len(d.services) > 0 {

@@ -3,6 +3,8 @@ package catalog
 import (
 	"encoding/json"
 	"slices"
+
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // KindMTLS is the kind of an [MTLS] policy, which has the name of its service. It is separate
@@ -24,6 +26,8 @@ type MTLS struct {
 	// Servers are the service's identities when the policy was written. They keep requiring
 	// mTLS even if their source withdraws the service or its identities.
 	Servers Servers `json:"servers,omitzero"`
+	// Default is set if the service has no policy of its own, and this one follows from a default. It is not stored.
+	Default traffic.Origin `json:"-"`
 }
 
 // Servers are SPIFFE IDs, and the ports that they listen on; both in order.

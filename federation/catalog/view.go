@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -145,6 +146,8 @@ type Conditions struct {
 	MTLS map[string]*MTLS
 	// Access has the access policies in effect. The pointer changes only when they do.
 	Access *access.Set
+	// Defaults has the policies for namespaces and for the federation. The pointer changes only when they do.
+	Defaults *defaults.Set
 	// Evacuations in force now, by region.
 	Evacuations map[string]Evacuation
 	// Drills that take traffic away now, in the order of [DrillInForce.Compare].

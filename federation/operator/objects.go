@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/machine/maintenancerun"
 	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/preview"
 	"github.com/federator/federator/internal/sidecar/strictmtls"
 	"github.com/federator/federator/internal/spiffe/bundle"
 	"github.com/federator/federator/peering/pb"
@@ -40,6 +41,7 @@ func (s *Server) Objects(registry kinds.Registry, requireRole func(context.Conte
 		{Handlers: map[string]objectapi.Handler{string(external.Kind): {Apply: externalServices}}},
 		s.Ingress.Objects(),
 		policies.Feature(),
+		(&preview.Previewer{Surveyor: s.Sidecars, TrustDomain: s.TrustDomain, XDSClients: s.xdsClients}).Objects(),
 	}}
 }
 

@@ -78,7 +78,7 @@ func (e *explanation) pools(service *catalog.Service) (all []receiver) {
 
 // addAccess says what each server that can receive the request decides.
 func (e *explanation) addAccess(caller string) {
-	usesMTLS := e.in.Conditions.MTLS[e.service.Name.String()].Covers(e.port)
+	usesMTLS := serverport.MTLSOf(e.in.Conditions, e.service).Covers(e.port)
 	for _, r := range e.pools(e.service) {
 		request := access.Request{Method: e.request.Method, Path: e.pathAt(r.backend)}
 		if usesMTLS && caller == "" {

@@ -149,7 +149,7 @@ func (c *podCall) explainOutside(egress sidecar.Egress) {
 func egressReason(rules *sidecar.EgressRules, namespace string, to netip.AddrPort) string {
 	var names []string
 	for _, name := range rules.Policies {
-		names = append(names, "egresspolicy/"+namespace+"/"+name)
+		names = append(names, sidecar.EgressPolicyRef(namespace, name))
 	}
 	policies := strings.Join(brief.Most(names, maxSuggested), ", ")
 	for _, exception := range rules.Allow {

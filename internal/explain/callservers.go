@@ -5,6 +5,9 @@ import (
 
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/defaults"
+	"github.com/federator/federator/internal/policy/serverport"
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // addServers says whether the call uses mTLS, and what each server decides. offersMTLS is true if the caller
@@ -12,12 +15,16 @@ import (
 func (c *podCall) addServers(e *explanation, offersMTLS bool) {
 	strict := e.in.Conditions.MTLS[e.service.Name.String()].Covers(e.port)
 	reached, secured := 0, 0
+	var byDefault defaults.Decision
 	for _, r := range e.pools(e.in.Service) {
 		for endpoint := range r.Endpoints() {
 			if endpoint.IsClosed() {
 				continue
 			}
 			reached++
+			if !byDefault.Strict && endpoint.Sidecar {
+				byDefault = serverport.DefaultMTLS(e.in.Conditions, e.service.Name, e.port.Number, r.Set.Cluster)
+			}
 			mtls := offersMTLS && (strict || endpoint.Sidecar)
 			if mtls {
 				secured++
@@ -49,9 +56,18 @@ func (c *podCall) addServers(e *explanation, offersMTLS bool) {
 	case strict:
 		c.out.Mtls = routespb.MTLSYes
 		c.out.MtlsReason = "the port is strict"
+		if by := e.in.Conditions.MTLS[e.service.Name.String()].Default; by != (traffic.Origin{}) {
+			c.out.MtlsReason += ", because of " + by.String()
+		}
+	case secured == reached && byDefault.Strict:
+		c.out.Mtls = routespb.MTLSYes
+		c.out.MtlsReason = "the port is strict, because of " + byDefault.By.String()
 	case secured == reached:
 		c.out.Mtls = routespb.MTLSYes
 		c.out.MtlsReason = "every endpoint has a sidecar; the port is permissive, and also accepts plaintext"
+		if byDefault.By != (traffic.Origin{}) {
+			c.out.MtlsReason += ", because " + byDefault.By.String() + " exempts it"
+		}
 	default:
 		c.out.Mtls, c.out.MtlsReason = routespb.MTLSPartly, fmt.Sprintf("%d of %d endpoints have a sidecar", secured, reached)
 	}

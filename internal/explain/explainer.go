@@ -98,5 +98,5 @@ func (s *servers) podPort(at netip.AddrPort, namespace string) (serverport.Port,
 	if pod == nil {
 		return serverport.Port{}, false
 	}
-	return serverport.OfSidecar(pod.Namespace, pod.Port(at.Port()).Uses, s.directory.Conditions(), s.TrustDomain, s.cluster), true
+	return pod.Server(at.Port(), s.directory.Conditions(), s.TrustDomain, s.cluster), true
 }

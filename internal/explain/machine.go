@@ -126,7 +126,7 @@ func (c *machineCall) serverAt(destination sidecar.Destination) (serverport.Port
 			if account, port := sidecarAt(b.Set, c.to); account != "" && !cond.Topology.Remote(b.Region) {
 				declared := &sidecar.Machine{Service: service.Name.Name, Ports: []catalog.Port{port}}
 				pod := c.machines.Machine(declared, service.Name.Namespace, account).Pod("", "")
-				return serverport.OfSidecar(pod.Namespace, pod.Port(port.Number).Uses, cond, c.explainer.TrustDomain, b.Set.Cluster), true
+				return pod.Server(port.Number, cond, c.explainer.TrustDomain, b.Set.Cluster), true
 			}
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
@@ -78,7 +79,7 @@ func (s *Explainer) newExplanation(ctx context.Context, r *routespb.ExplainReque
 	if err != nil {
 		return nil, err
 	}
-	mtls := cond.MTLS[e.service.Name.String()]
+	mtls := serverport.MTLSOf(cond, e.service)
 	if e.port, err = explainedPort(e.service, mtls, r.GetResolve().GetPort()); err != nil {
 		return nil, err
 	}

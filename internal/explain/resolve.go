@@ -14,7 +14,11 @@ import (
 
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/policy/defaults"
+	"github.com/federator/federator/internal/policy/serverport"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
@@ -36,7 +40,7 @@ func (s *Explainer) Resolve(r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
 		in.Ramp = s.Ramp(service.Name)
 	}
 	shown := locality.Resolve(in)
-	mtls := cond.MTLS[service.Name.String()]
+	mtls := serverport.MTLSOf(cond, service)
 	res := shown // for address records
 	if cond.Topology.Separate() {
 		direct := in
@@ -68,7 +72,8 @@ func (s *Explainer) Resolve(r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
 			s.Self.Cluster, strings.Join(vips, ", ")))
 	}
 	remarks = slices.Concat(remarks, s.networkRemarks(in, res, shown), splitRemarks(res, shown),
-		xdsRemarks(service, mtls, s.TrustDomain), routeRemarks(s.Catalog, service))
+		xdsRemarks(service, cond.MTLS[service.Name.String()], s.TrustDomain), defaultRemarks(cond, service),
+		routeRemarks(s.Catalog, service))
 	out.Explanation = append(out.Explanation, remarks...)
 	out.Remarks = append(out.Remarks, remarks...)
 	for _, omission := range maintenanceOmissions(service) {
@@ -318,6 +323,34 @@ func xdsRemarks(service *catalog.Service, mtls *catalog.MTLS, trustDomain string
 				p.Number, n, len(service.Backends)))
 		}
 	}
+	return remarks
+}
+
+// defaultRemarks names the defaults that make the ports of a service strict, or that exempt them.
+func defaultRemarks(cond *catalog.Conditions, service *catalog.Service) (remarks []string) {
+	own := cond.MTLS[service.Name.String()]
+	for _, p := range service.Ports {
+		if p.Protocol != catalog.TCP || own.Covers(p) && own.Default == (traffic.Origin{}) {
+			continue
+		}
+		clusters := map[defaults.Decision][]string{}
+		for pool := range serverport.Pools(service, p) {
+			d := serverport.DefaultMTLS(cond, service.Name, p.Number, pool.Set.Cluster)
+			if own.Covers(p) {
+				d = defaults.Decision{Strict: true, By: own.Default}
+			}
+			clusters[d] = append(clusters[d], pool.Set.Cluster)
+		}
+		delete(clusters, defaults.Decision{})
+		for d, names := range clusters {
+			verb := "exempts port %d from mTLS"
+			if d.Strict {
+				verb = "requires mTLS on port %d"
+			}
+			remarks = append(remarks, fmt.Sprintf("%s "+verb+" in cluster %s", d.By, p.Number, brief.List(names, maxSuggested)))
+		}
+	}
+	slices.Sort(remarks)
 	return remarks
 }
 

@@ -123,3 +123,12 @@ func (p *Pod) Port(number uint16) PodPort {
 	}
 	return PodPort{Number: number}
 }
+
+// Server returns the policies of a port of the pod, which is in a cluster.
+func (p *Pod) Server(number uint16, cond *catalog.Conditions, trustDomain, cluster string) serverport.Port {
+	uses := p.Port(number).Uses
+	if !slices.ContainsFunc(p.Ports, func(port PodPort) bool { return port.Number == number }) {
+		number = 0 // the sidecar treats all undeclared ports alike
+	}
+	return serverport.OfSidecar(p.Namespace, number, uses, cond, trustDomain, cluster)
+}

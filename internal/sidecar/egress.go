@@ -3,21 +3,32 @@ package sidecar
 import (
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // Egress is the effect of a namespace's egress policies. The zero value allows every call.
 type Egress struct {
 	// Enforced is nil unless a policy denies by default. DryRun is nil unless a dry run would deny more.
 	Enforced, DryRun *EgressRules
+	// WithoutDefaults is the effect of the namespace's own policies. It is nil if no default of the federation applies.
+	WithoutDefaults *Egress
 }
 
 // EgressRules deny every call to the outside that none of their exceptions matches.
 type EgressRules struct {
-	// Policies are the names of the policies that they come from, in order.
+	// Policies are the names of the policies that they come from, in order. See [EgressPolicyRef].
 	Policies []string
 	Allow    []EgressException
 	// Services are the names of the allowed external services, in order. "*" stands for all of the namespace.
 	Services []string
+}
+
+// EgressPolicyRef returns how messages refer to one of [EgressRules.Policies]. The name of a default already has its kind.
+func EgressPolicyRef(namespace, name string) string {
+	if strings.Contains(name, "/") {
+		return name
+	}
+	return "egresspolicy/" + namespace + "/" + name
 }
 
 // EgressException allows the calls to one network.

@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/internal/kinds/builtin"
 	policies "github.com/federator/federator/internal/policy"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -38,6 +39,8 @@ type settingPlace struct {
 	others string
 	// refuses matches the settings whose samples may be errors. Any other error is a wrong sample.
 	refuses string
+	// skips matches the settings that are tried at another place.
+	skips string
 	// prepare adds what the settings need in order to matter.
 	prepare func(*replica)
 }
@@ -45,7 +48,7 @@ type settingPlace struct {
 func settingDocument(kind, object, spec string) string {
 	namespace, name, _ := strings.Cut(object, "/")
 	const format = "---\n{apiVersion: %s, kind: %s, metadata: {name: %s, namespace: %q}, spec: %s}\n"
-	return fmt.Sprintf(format, builtin.Kinds().Named(kind).APIVersion, kind, name, namespace, spec)
+	return strings.Replace(fmt.Sprintf(format, builtin.Kinds().Named(kind).APIVersion, kind, name, namespace, spec), `, namespace: ""}`, "}", 1)
 }
 
 func settingPlaces() []settingPlace {
@@ -83,6 +86,11 @@ func settingPlaces() []settingPlace {
 	bare := redirecting
 	bare.name, bare.spec = "a rule without backends", route(``)
 	bare.refuses = inRoutes
+	const strict = `{mtls: {mode: Strict}}`
+	exemption := settingDocument("NamespacePolicy", "n/p", `{mtls: {exempt: [{service: s00000}]}}`)
+	final := reflect.TypeFor[struct {
+		Final bool `json:"final"`
+	}]()
 	return []settingPlace{
 		httpRoute("one backend", `backendRefs: [{name: s00001}]`, ``),
 		httpRoute("two backends and a match", `matches: [{path: {value: /a}}], backendRefs: [{name: s00001}, {name: s00002}]`, ``),
@@ -108,13 +116,22 @@ func settingPlaces() []settingPlace {
 			name: "a service", kind: "AccessPolicy", fields: reflect.TypeFor[access.Policy](), spec: `{deny: [{callers: [a/*], paths: [/a]}]}`, refuses: references,
 			prepare: func(r *replica) { r.require("n/s00000", "{}") },
 		},
+		{
+			name: "all services", kind: "FederationPolicy", object: "/all", fields: reflect.TypeFor[defaults.Federation](), skips: `^final$`,
+			spec:    `{mtls: {mode: Strict}, access: {deny: [{callers: [a/*], paths: [/a]}]}}`,
+			refuses: `^mtls.(mode|exempt.service)$|^access.targetRefs`,
+			prepare: withTwoClusters,
+		},
+		{name: "a namespace", kind: "NamespacePolicy", fields: reflect.TypeFor[defaults.Namespace](), spec: strict, skips: `^final$`},
+		{name: "an exemption", kind: "FederationPolicy", object: "/all", fields: final, spec: strict, others: exemption},
+		{name: "an exemption", kind: "NamespacePolicy", fields: final, spec: strict, others: exemption},
 		{name: "a service", kind: "MTLSPolicy", fields: reflect.TypeFor[policies.MTLS](), spec: `{}`},
 		{name: "a service", kind: "ResolutionPolicy", fields: reflect.TypeFor[catalog.Policy](), spec: `{regionOrder: [east]}`, prepare: withThreeRegions},
 	}
 }
 
 // labels are the settings that only name something in messages.
-var labels = regexp.MustCompile(`^(allow|deny)\.name$`)
+var labels = regexp.MustCompile(`^(access\.)?(allow|deny)\.name$`)
 
 // TestEverySettingHasAnEffect gives each field of each route and policy two values, at every place where it can
 // stand. For Envoy and for gRPC, the configuration must then differ, or a message must name the field.
@@ -137,6 +154,9 @@ func TestEverySettingHasAnEffect(t *testing.T) {
 }
 
 func (p settingPlace) check(t *testing.T, s setting) error {
+	if p.skips != "" && regexp.MustCompile(p.skips).MatchString(s.String()) {
+		return nil
+	}
 	values, ok := s.values()
 	if !ok {
 		return fmt.Errorf("add two values of %s to the samples", s[len(s)-1].key())

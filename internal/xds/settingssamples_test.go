@@ -65,6 +65,8 @@ var samples = map[string]string{
 	"Rule.name": `[a, b]`, "Rule.callers": `[[a/a], [a/b]]`, "Rule.exceptCallers": `[[a/a], [a/b]]`, "Rule.ports": `[[80], [81]]`,
 	"Rule.methods": `[[GET], [POST]]`, "Rule.paths": `[[/a], [/b]]`, "Rule.grpcMethods": `[[a.A/A], [a.A/B]]`,
 	"PathParsing.percentEncoding": `[DecodeSegments, DecodePath]`, "PathParsing.semicolons": `[Literal, Parameters]`,
+	"Reach.regions": `[[r], [east]]`, "Reach.exceptNamespaces": `[["n"], [other]]`, "MTLS.mode": `[Strict, Permissive]`,
+	"Exemption.service": `[s00000, s00001]`, "Exemption.ports": `[[80], [81]]`,
 	"MTLS.ports": `[["80"], ["443"]]`, "MTLS.redirect": `[{}, {"80": "443"}]`, "MTLS.callers": `[[a/a], [a/b]]`,
 
 	"Policy.regionOrder": `[[east, west], [west, east]]`, "Policy.regionOrderFrom": `[[{from: r, order: [east]}], [{from: r, order: [west]}]]`,

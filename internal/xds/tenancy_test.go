@@ -35,6 +35,7 @@ func (r *replica) applyDocuments(documents ...string) (mistakes int) {
 // victimPolicies are what the victim's owners may have written. They always grant it to the tenant's routes.
 var victimPolicies = [][]string{
 	{},
+	{settingDocument("FederationPolicy", "/all", `{mtls: {mode: Strict}, access: {allow: [{callers: [n/*]}]}}`)},
 	{settingDocument("MTLSPolicy", "n/s00000", `{callers: [n/*]}`)},
 	{settingDocument("AccessPolicy", "n/p", `{deny: [{paths: [/admin]}]}`), settingDocument("TelemetryPolicy", "n/p", `{accessLog: {}}`)},
 	{settingDocument("HTTPRoute", "n/r", `{parentRefs: [{group: "", kind: Service, name: s00000}], rules: [{backendRefs: [{name: s00000}, {name: s00001}]}]}`)},
@@ -65,7 +66,8 @@ func tenantDocument(t *rapid.T) string {
 		return pick(label, `name: s00000, namespace: "n"`, `name: s00001, namespace: "n"`, "name: "+own)
 	}
 	target := pick("target", "", `targetRefs: [{kind: Service, name: `+own+`}], `, `targetRefs: [{kind: HTTPRoute, name: `+own+`}], `)
-	kind := pick("kind", "HTTPRoute", "GRPCRoute", "MTLSPolicy", "AccessPolicy", "TrafficPolicy", "TelemetryPolicy", "ResolutionPolicy", "ReferenceGrant")
+	kind := pick("kind", "HTTPRoute", "GRPCRoute", "MTLSPolicy", "AccessPolicy", "TrafficPolicy", "TelemetryPolicy", "ResolutionPolicy", "ReferenceGrant",
+		"NamespacePolicy")
 	var spec string
 	switch kind {
 	case "HTTPRoute", "GRPCRoute":
@@ -74,6 +76,8 @@ func tenantDocument(t *rapid.T) string {
 			pick("parent", "name: "+own, "name: "+own, `name: s00000, namespace: "n"`), mirror, own, pick("weight", "0", "1"), anywhere("backend"))
 	case "MTLSPolicy":
 		spec = pick("mTLS", `{}`, `{callers: [team/*]}`)
+	case "NamespacePolicy":
+		spec = pick("default", `{final: true, mtls: {mode: Strict}}`, `{mtls: {mode: Permissive}}`, `{mtls: {exempt: [{service: s00000}]}}`)
 	case "AccessPolicy":
 		spec = "{" + target + pick("access", `defaultDeny: true`, `deny: [{paths: [/a]}]`, `allow: [{callers: [team/*]}]`) + "}"
 	case "TrafficPolicy":

@@ -9846,7 +9846,9 @@ type ListMTLSResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Policies []*MTLSInfo            `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
 	// As in ServicesResponse.
-	NextPage      string `protobuf:"bytes,2,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
+	NextPage string `protobuf:"bytes,2,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
+	// A sentence for each policy of a namespace or of the federation that requires mTLS or exempts from it. The last page has them.
+	Defaults      []string `protobuf:"bytes,3,rep,name=defaults,proto3" json:"defaults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9893,6 +9895,13 @@ func (x *ListMTLSResponse) GetNextPage() string {
 		return x.NextPage
 	}
 	return ""
+}
+
+func (x *ListMTLSResponse) GetDefaults() []string {
+	if x != nil {
+		return x.Defaults
+	}
+	return nil
 }
 
 // DeleteMTLSRequest names the service.
@@ -9944,7 +9953,9 @@ func (x *DeleteMTLSRequest) GetService() string {
 type DeleteMTLSResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The Kubernetes clusters whose MTLSPolicy still requires it.
-	RequiredBy    []string `protobuf:"bytes,1,rep,name=required_by,json=requiredBy,proto3" json:"required_by,omitempty"`
+	RequiredBy []string `protobuf:"bytes,1,rep,name=required_by,json=requiredBy,proto3" json:"required_by,omitempty"`
+	// The policies of its namespace or of the federation that still require it.
+	Defaults      []string `protobuf:"bytes,2,rep,name=defaults,proto3" json:"defaults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9982,6 +9993,13 @@ func (*DeleteMTLSResponse) Descriptor() ([]byte, []int) {
 func (x *DeleteMTLSResponse) GetRequiredBy() []string {
 	if x != nil {
 		return x.RequiredBy
+	}
+	return nil
+}
+
+func (x *DeleteMTLSResponse) GetDefaults() []string {
+	if x != nil {
+		return x.Defaults
 	}
 	return nil
 }
@@ -11267,15 +11285,17 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\acallers\x18\x02 \x03(\tR\acallers\x12\x18\n" +
 	"\aremoved\x18\x03 \x01(\bR\aremoved\"9\n" +
 	"\x0fListMTLSRequest\x12&\n" +
-	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"c\n" +
+	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"\x7f\n" +
 	"\x10ListMTLSResponse\x122\n" +
 	"\bpolicies\x18\x01 \x03(\v2\x16.federator.v1.MTLSInfoR\bpolicies\x12\x1b\n" +
-	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"-\n" +
+	"\tnext_page\x18\x02 \x01(\tR\bnextPage\x12\x1a\n" +
+	"\bdefaults\x18\x03 \x03(\tR\bdefaults\"-\n" +
 	"\x11DeleteMTLSRequest\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\"5\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\"Q\n" +
 	"\x12DeleteMTLSResponse\x12\x1f\n" +
 	"\vrequired_by\x18\x01 \x03(\tR\n" +
-	"requiredBy\"\x17\n" +
+	"requiredBy\x12\x1a\n" +
+	"\bdefaults\x18\x02 \x03(\tR\bdefaults\"\x17\n" +
 	"\x15ListXDSServersRequest\"\xa0\x01\n" +
 	"\x16ListXDSServersResponse\x12!\n" +
 	"\ftrust_domain\x18\x01 \x01(\tR\vtrustDomain\x12\x16\n" +

@@ -119,6 +119,8 @@ var methods = map[string]need{
 	supportpb.Support_GetMetrics_FullMethodName: viewer,
 	supportpb.Support_GetProfile_FullMethodName: operator,
 
+	kindspb.Previews_Judge_FullMethodName: replica,
+
 	kindspb.Objects_List_FullMethodName:   viewer,
 	kindspb.Objects_Apply_FullMethodName:  operator,
 	kindspb.Objects_Delete_FullMethodName: operator,

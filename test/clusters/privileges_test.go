@@ -128,7 +128,8 @@ func TestEverythingThatIsGrantedIsUsedAndNothingElseIsAskedFor(t *testing.T) {
 			// These are checked within other requests; test/kube shows that they are needed.
 			// It also shows that those of routes and their policies are used.
 			ofRoutes := g.group == "gateway.networking.k8s.io" || g.group == "apiextensions.k8s.io" ||
-				slices.Contains([]string{"trafficpolicies/status", "telemetrypolicies/status", "accesspolicies/status", "mtlspolicies/status", "rollouts/status"}, g.resource)
+				slices.Contains([]string{"trafficpolicies/status", "telemetrypolicies/status", "accesspolicies/status", "mtlspolicies/status", "rollouts/status",
+					"namespacepolicies/status", "federationpolicies/status"}, g.resource)
 			unusable := !signs && g.group == "certificates.k8s.io"
 			if !ofRoutes && !unusable && g.resource != "signers" && g.verb+" "+g.resource != "create clustertrustbundles" {
 				unused[g] = true

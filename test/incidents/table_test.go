@@ -85,6 +85,14 @@ var incidents = []incident{
 			return func() { s.Admin("west", "mtls", "delete", s.service) }
 		}
 	}},
+	{name: "strict-namespace", cause: `namespacepolicy/audit/strict`, subject: "audit", build: func(s *scene) (load.Call, fault) {
+		v := s.meshedOn(s.machine(), "audit/"+s.name, "http")
+		return s.visitor.Get(v.machine.URL(port)), func() func() {
+			policy := "{apiVersion: federator.dev/v1alpha1, kind: NamespacePolicy, metadata: {name: strict, namespace: audit}, spec: {mtls: {mode: Strict}}}"
+			s.Admin("west", "apply", "--force", "-f", s.File("strict.yaml", policy))
+			return func() { s.Admin("west", "delete", "namespacepolicy", "audit/strict") }
+		}
+	}},
 	{name: "renamed-account", cause: `identity|wrong name`, counted: requests, build: func(s *scene) (load.Call, fault) {
 		var dir atomic.Pointer[string]
 		v := s.withMTLS(&dir)

@@ -32,6 +32,7 @@ func ownResources() map[string]string {
 		v1alpha1.KindResolutionPolicy: v1alpha1.ResourceResolutionPolicies, v1alpha1.KindDrill: v1alpha1.ResourceDrills,
 		"TrafficPolicy": "trafficpolicies", "TelemetryPolicy": "telemetrypolicies", "AccessPolicy": "accesspolicies", "MTLSPolicy": "mtlspolicies", "Rollout": "rollouts",
 		"EgressPolicy": "egresspolicies", "ExternalService": "externalservices",
+		"NamespacePolicy": "namespacepolicies", "FederationPolicy": "federationpolicies",
 	}
 }
 

@@ -159,7 +159,9 @@ func TestAccessPolicyGuide(t *testing.T) {
 	s.grpcClient("west", "other/batch", "shop").await(request{}, "an answer during the dry run", accessAllowed)
 	s.awaitFinding("/ns/other/sa/batch of $NS/shop")
 
-	s.apply("east", strings.Replace(defaultDeny, "dryRun: true", "", 1)+"---\n"+checkout)
+	enforced := strings.Replace(defaultDeny, "dryRun: true", "", 1) + "---\n" + checkout
+	s.try("east", enforced, "apply", "-f", "-").Fails(s, 1, "other/batch in region west", "--force")
+	s.apply("east", enforced, "--force")
 	s.awaitStatus(billing, behindEnvoy, "DELETE", "/orders/1", 403)
 	s.awaitStatus(billing, behindEnvoy, "GET", "/orders/1", 200)
 	s.awaitStatus(frontend, behindEnvoy, "DELETE", "/orders/1", 200)

@@ -23,6 +23,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/defaults"
+	"github.com/federator/federator/internal/policy/precedence"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
@@ -45,7 +47,7 @@ func TestServersEnforceTheVerdictsOfTheModel(t *testing.T) {
 	}
 	for round := range rounds {
 		t.Run(fmt.Sprint("round ", round), func(t *testing.T) {
-			m := drawMesh(t, rand.New(rand.NewPCG(seed, round)))
+			m := drawMesh(t, rand.New(rand.NewPCG(seed, round)), round%2 == 1)
 			calls := m.calls()
 			m.compareCommands(calls)
 			m.start()
@@ -85,7 +87,7 @@ type drawnMesh struct {
 
 func (m *drawnMesh) chance(percent int) bool { return m.random.IntN(100) < percent }
 
-func drawMesh(t *testing.T, random *rand.Rand) *drawnMesh {
+func drawMesh(t *testing.T, random *rand.Rand, withDefaults bool) *drawnMesh {
 	m := &drawnMesh{T: t, random: random, catalog: catalog.New(xdsserver.Region, xdsserver.Region)}
 	addresses := fleet.New(t, "")
 	for range 9 {
@@ -114,9 +116,17 @@ func drawMesh(t *testing.T, random *rand.Rand) *drawnMesh {
 		m.drawRoute(name)
 		m.drawPolicies(name)
 	}
+	if withDefaults {
+		m.drawDefaults()
+	}
 	all := catalog.Snapshot{Region: xdsserver.Region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: m.records}
 	ok(t, m.catalog.Reset(all, time.Now()))
 	for _, o := range m.catalog.Conditions().Access.All() {
+		if o.Invalid != "" {
+			t.Fatalf("drew the invalid policy %s: %s", o.Origin, o.Invalid)
+		}
+	}
+	for _, o := range m.catalog.Conditions().Defaults.All() {
 		if o.Invalid != "" {
 			t.Fatalf("drew the invalid policy %s: %s", o.Origin, o.Invalid)
 		}
@@ -199,6 +209,39 @@ func (m *drawnMesh) drawPolicies(service catalog.ServiceName) {
 		} else {
 			name = oneOf(m.random, drawnClusters...) + "/" + name
 			m.object(catalog.KindClusterAccessPolicy, name, traffic.FromCluster[access.Policy]{Spec: policy})
+		}
+	}
+}
+
+func (m *drawnMesh) drawDefaults() {
+	for i := range oneOf(m.random, 1, 2) {
+		policy := defaults.Federation{Reach: precedence.Reach{
+			Regions:          oneOf(m.random, nil, nil, []string{xdsserver.Region}, []string{"elsewhere"}),
+			ExceptNamespaces: oneOf(m.random, nil, nil, []string{"team"}),
+			Final:            m.chance(30),
+		}}
+		if m.chance(70) {
+			exempt := oneOf(m.random, nil, []defaults.Exemption{{Service: oneOf(m.random, drawnServices...)}, {Ports: []uint32{81}}})
+			policy.MTLS = &defaults.MTLS{Mode: defaults.Strict, Exempt: exempt}
+		}
+		if policy.MTLS == nil || m.chance(50) {
+			policy.Access = &access.Policy{
+				Allow: oneOf(m.random, nil, []access.Rule{m.drawRule(), m.drawRule(), m.drawRule()}),
+				Deny:  []access.Rule{m.drawRule()},
+			}
+		}
+		m.object(catalog.ObjectKind(defaults.FederationPolicy.StoredAs()), fmt.Sprint("default-", i), policy)
+	}
+	for _, namespace := range []string{"shop", "team"} {
+		policy := defaults.Namespace{MTLS: defaults.MTLS{
+			Mode:   oneOf(m.random, "", defaults.Strict, defaults.Permissive),
+			Exempt: []defaults.Exemption{{Service: oneOf(m.random, "s0", "s1"), Ports: oneOf(m.random, nil, []uint32{80})}},
+		}}
+		if m.chance(50) {
+			m.object(catalog.ObjectKind(defaults.NamespacePolicy.StoredAs()), namespace+"/default", policy)
+		} else {
+			name := oneOf(m.random, drawnClusters...) + "/" + namespace + "/default"
+			m.object(catalog.ObjectKind(defaults.NamespacePolicy.StoredFromClusterAs()), name, traffic.FromCluster[defaults.Namespace]{Spec: policy})
 		}
 	}
 }
@@ -391,6 +434,7 @@ func (m *drawnMesh) compareCommands(calls []drawnCall) {
 			return l.VersionPort.Number == p.Number && l.RejectsDirectCalls(cond.MTLS)
 		}
 		known := slices.ContainsFunc(shared, isReported) || slices.ContainsFunc(serverport.LinksTo(all.Services, s.Name), isBackend)
+		known = known || all.StrictWithoutPolicy(e) != (traffic.Origin{})
 		if c.verdict.NeedsMTLS && !cond.MTLS[s.Name.String()].Covers(p) && !known {
 			m.Fatalf("check does not report that %s breaks the plaintext port %d of %s", c.verdict.DeniedBy, p.Number, s.Name)
 		}
@@ -428,7 +472,14 @@ func (m *drawnMesh) deniedByAParent(c drawnCall) string {
 				// In these cases the server knows more about the call than the parent expects.
 				identifies := c.caller != "" && !cond.MTLS[parent.Name.String()].Covers(use.Port)
 				readsHTTP := c.host.isGRPC && parent.AccessPort(use.Port).Protocol == access.TCP
-				if !listed || !owned || use.Version.Name.Namespace != parent.Name.Namespace || identifies || readsHTTP {
+				if !listed || !owned || use.Version.Name.Namespace != parent.Name.Namespace {
+					continue
+				}
+				byDefault := serverport.DefaultMTLS(cond, parent.Name, use.Port.Number, b.Set.Cluster)
+				if byDefault.Strict && c.caller == "" {
+					return fmt.Sprintf("%s makes %s strict", byDefault.By, parent.Name)
+				}
+				if identifies || readsHTTP {
 					continue
 				}
 				if d := cond.Authorize(parent, use.Port, b.Set.Cluster, c.request); !d.Allowed {

@@ -55,15 +55,18 @@ rules:
     resources: [httproutes/status, grpcroutes/status]
     verbs: [update]
   - apiGroups: [federator.dev]
-    resources: [trafficpolicies, telemetrypolicies, accesspolicies, mtlspolicies, rollouts]
+    resources: [trafficpolicies, telemetrypolicies, accesspolicies, mtlspolicies, namespacepolicies, federationpolicies, rollouts]
     verbs: [list, watch]
   - apiGroups: [federator.dev]
     resources: [trafficpolicies/status, telemetrypolicies/status, accesspolicies/status, mtlspolicies/status, rollouts/status]
     verbs: [update]
-  # Tells the deletion of an AccessPolicy from that of its CRD, which must not lift the policy.
+  - apiGroups: [federator.dev]
+    resources: [namespacepolicies/status, federationpolicies/status]
+    verbs: [update]
+  # Tells the deletion of a policy from that of its CRD, which must not lift the policy.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
-    resourceNames: [accesspolicies.federator.dev]
+    resourceNames: [accesspolicies.federator.dev, namespacepolicies.federator.dev, federationpolicies.federator.dev]
     verbs: [get]
   # patch increments the count of a repeated Event.
   - apiGroups: [""]

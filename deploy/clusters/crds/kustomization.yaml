@@ -15,7 +15,9 @@ resources:
   - federator.dev_edgepolicies.yaml
   - federator.dev_egresspolicies.yaml
   - federator.dev_externalservices.yaml
+  - federator.dev_federationpolicies.yaml
   - federator.dev_mtlspolicies.yaml
+  - federator.dev_namespacepolicies.yaml
   - federator.dev_resolutionpolicies.yaml
   - federator.dev_rollouts.yaml
   - federator.dev_telemetrypolicies.yaml

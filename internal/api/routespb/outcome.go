@@ -57,7 +57,7 @@ const (
 
 // Ref returns how messages refer to the object, such as "httproute/shop/checkout in cluster west-1".
 func (s *Source) Ref() string {
-	ref := strings.ToLower(s.GetKind()) + "/" + s.GetNamespace() + "/" + s.GetName()
+	ref := strings.ToLower(s.GetKind()) + "/" + strings.TrimPrefix(s.GetNamespace()+"/"+s.GetName(), "/")
 	if s.GetCluster() != "" {
 		ref += " in cluster " + s.GetCluster()
 	}

@@ -27,6 +27,8 @@ func All() kinds.Registry {
 		policy.ReferenceGrantKind(), policy.HTTPRouteKind(), policy.GRPCRouteKind(), policy.TrafficPolicyKind(), policy.TelemetryPolicyKind(),
 		compile.TLSRouteKind(), compile.TCPRouteKind(),
 		gateway.Declaration(), external.Declaration(), egress.Declaration(),
+		// A default is written after the policies that allow what it denies, and deleted before them.
+		policy.NamespacePolicyKind(), policy.FederationPolicyKind(),
 		rollout.ActiveBackendKind(), rollout.RolloutKind(), maintenancerun.Declaration(),
 	}, kinds.DeclaredByTest...)
 }

@@ -22,6 +22,300 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type JudgeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Writes        []*Write               `protobuf:"bytes,1,rep,name=writes,proto3" json:"writes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JudgeRequest) Reset() {
+	*x = JudgeRequest{}
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JudgeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JudgeRequest) ProtoMessage() {}
+
+func (x *JudgeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JudgeRequest.ProtoReflect.Descriptor instead.
+func (*JudgeRequest) Descriptor() ([]byte, []int) {
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *JudgeRequest) GetWrites() []*Write {
+	if x != nil {
+		return x.Writes
+	}
+	return nil
+}
+
+// Write is a new version of a replicated object.
+type Write struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The kind as it is stored.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Empty for a deletion.
+	Spec          []byte `protobuf:"bytes,3,opt,name=spec,proto3" json:"spec,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Write) Reset() {
+	*x = Write{}
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Write) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Write) ProtoMessage() {}
+
+func (x *Write) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Write.ProtoReflect.Descriptor instead.
+func (*Write) Descriptor() ([]byte, []int) {
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Write) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Write) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Write) GetSpec() []byte {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+// Preview is the effect of a change of policies on the recent calls.
+type Preview struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The certain ones first, and then the busiest.
+	Calls []*RefusedCall `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	// Set if there are more than are listed.
+	MoreCalls bool `protobuf:"varint,2,opt,name=more_calls,json=moreCalls,proto3" json:"more_calls,omitempty"`
+	// The other reasons not to make the change, such as a region that did not answer.
+	Problems []string `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
+	// What the list may lack.
+	Unknown []string `protobuf:"bytes,4,rep,name=unknown,proto3" json:"unknown,omitempty"`
+	// The change is refused unless it is forced.
+	NeedsForce    bool `protobuf:"varint,5,opt,name=needs_force,json=needsForce,proto3" json:"needs_force,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Preview) Reset() {
+	*x = Preview{}
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Preview) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Preview) ProtoMessage() {}
+
+func (x *Preview) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Preview.ProtoReflect.Descriptor instead.
+func (*Preview) Descriptor() ([]byte, []int) {
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Preview) GetCalls() []*RefusedCall {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+func (x *Preview) GetMoreCalls() bool {
+	if x != nil {
+		return x.MoreCalls
+	}
+	return false
+}
+
+func (x *Preview) GetProblems() []string {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *Preview) GetUnknown() []string {
+	if x != nil {
+		return x.Unknown
+	}
+	return nil
+}
+
+func (x *Preview) GetNeedsForce() bool {
+	if x != nil {
+		return x.NeedsForce
+	}
+	return false
+}
+
+type RefusedCall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// NAMESPACE/ACCOUNT, or the pod or the address of a caller in plaintext.
+	Caller string `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	// The region that has reported the call.
+	Region  string `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
+	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	// That of the servers.
+	Cluster   string  `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	PerSecond float64 `protobuf:"fixed64,5,opt,name=per_second,json=perSecond,proto3" json:"per_second,omitempty"`
+	// "requests" or "connections".
+	Unit   string `protobuf:"bytes,6,opt,name=unit,proto3" json:"unit,omitempty"`
+	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	// What the refusal depends on that no report has. It is empty if the call is certainly refused.
+	Condition     string `protobuf:"bytes,8,opt,name=condition,proto3" json:"condition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedCall) Reset() {
+	*x = RefusedCall{}
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedCall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedCall) ProtoMessage() {}
+
+func (x *RefusedCall) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedCall.ProtoReflect.Descriptor instead.
+func (*RefusedCall) Descriptor() ([]byte, []int) {
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RefusedCall) GetCaller() string {
+	if x != nil {
+		return x.Caller
+	}
+	return ""
+}
+
+func (x *RefusedCall) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *RefusedCall) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *RefusedCall) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *RefusedCall) GetPerSecond() float64 {
+	if x != nil {
+		return x.PerSecond
+	}
+	return 0
+}
+
+func (x *RefusedCall) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *RefusedCall) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RefusedCall) GetCondition() string {
+	if x != nil {
+		return x.Condition
+	}
+	return ""
+}
+
 type Object struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The kind as documents spell it, such as "ExportRule".
@@ -45,7 +339,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[0]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -57,7 +351,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[0]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -70,7 +364,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{0}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Object) GetKind() string {
@@ -136,7 +430,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[1]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -148,7 +442,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[1]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -161,7 +455,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{1}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Status) GetAccepted() bool {
@@ -197,7 +491,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[2]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -209,7 +503,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[2]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -222,7 +516,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{2}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Revision) GetGeneration() uint64 {
@@ -270,7 +564,7 @@ type ChangeRequest struct {
 
 func (x *ChangeRequest) Reset() {
 	*x = ChangeRequest{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[3]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -282,7 +576,7 @@ func (x *ChangeRequest) String() string {
 func (*ChangeRequest) ProtoMessage() {}
 
 func (x *ChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[3]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -295,7 +589,7 @@ func (x *ChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRequest.ProtoReflect.Descriptor instead.
 func (*ChangeRequest) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{3}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ChangeRequest) GetObjects() []*Object {
@@ -336,14 +630,16 @@ func (x *ChangeRequest) GetIgnoreNotFound() bool {
 type ChangeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the order of writing.
-	Changes       []*Change `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	Changes []*Change `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	// Set for a dry run that changes an mTLS, access or egress policy.
+	Preview       *Preview `protobuf:"bytes,2,opt,name=preview,proto3" json:"preview,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangeResponse) Reset() {
 	*x = ChangeResponse{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[4]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -355,7 +651,7 @@ func (x *ChangeResponse) String() string {
 func (*ChangeResponse) ProtoMessage() {}
 
 func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[4]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -368,12 +664,19 @@ func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeResponse.ProtoReflect.Descriptor instead.
 func (*ChangeResponse) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{4}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ChangeResponse) GetChanges() []*Change {
 	if x != nil {
 		return x.Changes
+	}
+	return nil
+}
+
+func (x *ChangeResponse) GetPreview() *Preview {
+	if x != nil {
+		return x.Preview
 	}
 	return nil
 }
@@ -395,7 +698,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[5]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -407,7 +710,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[5]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -420,7 +723,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{5}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Change) GetKind() string {
@@ -491,7 +794,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[6]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -503,7 +806,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[6]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -516,7 +819,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{6}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListRequest) GetKind() string {
@@ -572,7 +875,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[7]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +887,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[7]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +900,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{7}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListResponse) GetObjects() []*Object {
@@ -618,7 +921,31 @@ var File_federator_objects_v1_objects_proto protoreflect.FileDescriptor
 
 const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\n" +
-	"\"federator/objects/v1/objects.proto\x12\x14federator.objects.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe8\x01\n" +
+	"\"federator/objects/v1/objects.proto\x12\x14federator.objects.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"C\n" +
+	"\fJudgeRequest\x123\n" +
+	"\x06writes\x18\x01 \x03(\v2\x1b.federator.objects.v1.WriteR\x06writes\"C\n" +
+	"\x05Write\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04spec\x18\x03 \x01(\fR\x04spec\"\xb8\x01\n" +
+	"\aPreview\x127\n" +
+	"\x05calls\x18\x01 \x03(\v2!.federator.objects.v1.RefusedCallR\x05calls\x12\x1d\n" +
+	"\n" +
+	"more_calls\x18\x02 \x01(\bR\tmoreCalls\x12\x1a\n" +
+	"\bproblems\x18\x03 \x03(\tR\bproblems\x12\x18\n" +
+	"\aunknown\x18\x04 \x03(\tR\aunknown\x12\x1f\n" +
+	"\vneeds_force\x18\x05 \x01(\bR\n" +
+	"needsForce\"\xda\x01\n" +
+	"\vRefusedCall\x12\x16\n" +
+	"\x06caller\x18\x01 \x01(\tR\x06caller\x12\x16\n" +
+	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aservice\x12\x18\n" +
+	"\acluster\x18\x04 \x01(\tR\acluster\x12\x1d\n" +
+	"\n" +
+	"per_second\x18\x05 \x01(\x01R\tperSecond\x12\x12\n" +
+	"\x04unit\x18\x06 \x01(\tR\x04unit\x12\x16\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x12\x1c\n" +
+	"\tcondition\x18\b \x01(\tR\tcondition\"\xe8\x01\n" +
 	"\x06Object\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -643,9 +970,10 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x16\n" +
 	"\x06loosen\x18\x04 \x01(\bR\x06loosen\x12(\n" +
-	"\x10ignore_not_found\x18\x05 \x01(\bR\x0eignoreNotFound\"H\n" +
+	"\x10ignore_not_found\x18\x05 \x01(\bR\x0eignoreNotFound\"\x81\x01\n" +
 	"\x0eChangeResponse\x126\n" +
-	"\achanges\x18\x01 \x03(\v2\x1c.federator.objects.v1.ChangeR\achanges\"\xac\x01\n" +
+	"\achanges\x18\x01 \x03(\v2\x1c.federator.objects.v1.ChangeR\achanges\x127\n" +
+	"\apreview\x18\x02 \x01(\v2\x1d.federator.objects.v1.PreviewR\apreview\"\xac\x01\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -669,7 +997,9 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\aObjects\x12R\n" +
 	"\x05Apply\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12S\n" +
 	"\x06Delete\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12M\n" +
-	"\x04List\x12!.federator.objects.v1.ListRequest\x1a\".federator.objects.v1.ListResponseB7Z5github.com/federator/federator/internal/kinds/kindspbb\x06proto3"
+	"\x04List\x12!.federator.objects.v1.ListRequest\x1a\".federator.objects.v1.ListResponse2V\n" +
+	"\bPreviews\x12J\n" +
+	"\x05Judge\x12\".federator.objects.v1.JudgeRequest\x1a\x1d.federator.objects.v1.PreviewB7Z5github.com/federator/federator/internal/kinds/kindspbb\x06proto3"
 
 var (
 	file_federator_objects_v1_objects_proto_rawDescOnce sync.Once
@@ -683,36 +1013,45 @@ func file_federator_objects_v1_objects_proto_rawDescGZIP() []byte {
 	return file_federator_objects_v1_objects_proto_rawDescData
 }
 
-var file_federator_objects_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_federator_objects_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_federator_objects_v1_objects_proto_goTypes = []any{
-	(*Object)(nil),                // 0: federator.objects.v1.Object
-	(*Status)(nil),                // 1: federator.objects.v1.Status
-	(*Revision)(nil),              // 2: federator.objects.v1.Revision
-	(*ChangeRequest)(nil),         // 3: federator.objects.v1.ChangeRequest
-	(*ChangeResponse)(nil),        // 4: federator.objects.v1.ChangeResponse
-	(*Change)(nil),                // 5: federator.objects.v1.Change
-	(*ListRequest)(nil),           // 6: federator.objects.v1.ListRequest
-	(*ListResponse)(nil),          // 7: federator.objects.v1.ListResponse
-	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
+	(*JudgeRequest)(nil),          // 0: federator.objects.v1.JudgeRequest
+	(*Write)(nil),                 // 1: federator.objects.v1.Write
+	(*Preview)(nil),               // 2: federator.objects.v1.Preview
+	(*RefusedCall)(nil),           // 3: federator.objects.v1.RefusedCall
+	(*Object)(nil),                // 4: federator.objects.v1.Object
+	(*Status)(nil),                // 5: federator.objects.v1.Status
+	(*Revision)(nil),              // 6: federator.objects.v1.Revision
+	(*ChangeRequest)(nil),         // 7: federator.objects.v1.ChangeRequest
+	(*ChangeResponse)(nil),        // 8: federator.objects.v1.ChangeResponse
+	(*Change)(nil),                // 9: federator.objects.v1.Change
+	(*ListRequest)(nil),           // 10: federator.objects.v1.ListRequest
+	(*ListResponse)(nil),          // 11: federator.objects.v1.ListResponse
+	(*timestamppb.Timestamp)(nil), // 12: google.protobuf.Timestamp
 }
 var file_federator_objects_v1_objects_proto_depIdxs = []int32{
-	2, // 0: federator.objects.v1.Object.revision:type_name -> federator.objects.v1.Revision
-	1, // 1: federator.objects.v1.Object.status:type_name -> federator.objects.v1.Status
-	8, // 2: federator.objects.v1.Revision.written:type_name -> google.protobuf.Timestamp
-	0, // 3: federator.objects.v1.ChangeRequest.objects:type_name -> federator.objects.v1.Object
-	5, // 4: federator.objects.v1.ChangeResponse.changes:type_name -> federator.objects.v1.Change
-	0, // 5: federator.objects.v1.ListResponse.objects:type_name -> federator.objects.v1.Object
-	3, // 6: federator.objects.v1.Objects.Apply:input_type -> federator.objects.v1.ChangeRequest
-	3, // 7: federator.objects.v1.Objects.Delete:input_type -> federator.objects.v1.ChangeRequest
-	6, // 8: federator.objects.v1.Objects.List:input_type -> federator.objects.v1.ListRequest
-	4, // 9: federator.objects.v1.Objects.Apply:output_type -> federator.objects.v1.ChangeResponse
-	4, // 10: federator.objects.v1.Objects.Delete:output_type -> federator.objects.v1.ChangeResponse
-	7, // 11: federator.objects.v1.Objects.List:output_type -> federator.objects.v1.ListResponse
-	9, // [9:12] is the sub-list for method output_type
-	6, // [6:9] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	1,  // 0: federator.objects.v1.JudgeRequest.writes:type_name -> federator.objects.v1.Write
+	3,  // 1: federator.objects.v1.Preview.calls:type_name -> federator.objects.v1.RefusedCall
+	6,  // 2: federator.objects.v1.Object.revision:type_name -> federator.objects.v1.Revision
+	5,  // 3: federator.objects.v1.Object.status:type_name -> federator.objects.v1.Status
+	12, // 4: federator.objects.v1.Revision.written:type_name -> google.protobuf.Timestamp
+	4,  // 5: federator.objects.v1.ChangeRequest.objects:type_name -> federator.objects.v1.Object
+	9,  // 6: federator.objects.v1.ChangeResponse.changes:type_name -> federator.objects.v1.Change
+	2,  // 7: federator.objects.v1.ChangeResponse.preview:type_name -> federator.objects.v1.Preview
+	4,  // 8: federator.objects.v1.ListResponse.objects:type_name -> federator.objects.v1.Object
+	7,  // 9: federator.objects.v1.Objects.Apply:input_type -> federator.objects.v1.ChangeRequest
+	7,  // 10: federator.objects.v1.Objects.Delete:input_type -> federator.objects.v1.ChangeRequest
+	10, // 11: federator.objects.v1.Objects.List:input_type -> federator.objects.v1.ListRequest
+	0,  // 12: federator.objects.v1.Previews.Judge:input_type -> federator.objects.v1.JudgeRequest
+	8,  // 13: federator.objects.v1.Objects.Apply:output_type -> federator.objects.v1.ChangeResponse
+	8,  // 14: federator.objects.v1.Objects.Delete:output_type -> federator.objects.v1.ChangeResponse
+	11, // 15: federator.objects.v1.Objects.List:output_type -> federator.objects.v1.ListResponse
+	2,  // 16: federator.objects.v1.Previews.Judge:output_type -> federator.objects.v1.Preview
+	13, // [13:17] is the sub-list for method output_type
+	9,  // [9:13] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_federator_objects_v1_objects_proto_init() }
@@ -726,9 +1065,9 @@ func file_federator_objects_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_objects_v1_objects_proto_rawDesc), len(file_federator_objects_v1_objects_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   12,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_federator_objects_v1_objects_proto_goTypes,
 		DependencyIndexes: file_federator_objects_v1_objects_proto_depIdxs,

@@ -207,3 +207,111 @@ var Objects_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "federator/objects/v1/objects.proto",
 }
+
+const (
+	Previews_Judge_FullMethodName = "/federator.objects.v1.Previews/Judge"
+)
+
+// PreviewsClient is the client API for Previews service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Previews is served to the replicas of all trusted regions.
+type PreviewsClient interface {
+	// Judge says which of the calls that the replica has seen recently would be refused after some writes.
+	Judge(ctx context.Context, in *JudgeRequest, opts ...grpc.CallOption) (*Preview, error)
+}
+
+type previewsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewPreviewsClient(cc grpc.ClientConnInterface) PreviewsClient {
+	return &previewsClient{cc}
+}
+
+func (c *previewsClient) Judge(ctx context.Context, in *JudgeRequest, opts ...grpc.CallOption) (*Preview, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Preview)
+	err := c.cc.Invoke(ctx, Previews_Judge_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// PreviewsServer is the server API for Previews service.
+// All implementations must embed UnimplementedPreviewsServer
+// for forward compatibility.
+//
+// Previews is served to the replicas of all trusted regions.
+type PreviewsServer interface {
+	// Judge says which of the calls that the replica has seen recently would be refused after some writes.
+	Judge(context.Context, *JudgeRequest) (*Preview, error)
+	mustEmbedUnimplementedPreviewsServer()
+}
+
+// UnimplementedPreviewsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedPreviewsServer struct{}
+
+func (UnimplementedPreviewsServer) Judge(context.Context, *JudgeRequest) (*Preview, error) {
+	return nil, status.Error(codes.Unimplemented, "method Judge not implemented")
+}
+func (UnimplementedPreviewsServer) mustEmbedUnimplementedPreviewsServer() {}
+func (UnimplementedPreviewsServer) testEmbeddedByValue()                  {}
+
+// UnsafePreviewsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to PreviewsServer will
+// result in compilation errors.
+type UnsafePreviewsServer interface {
+	mustEmbedUnimplementedPreviewsServer()
+}
+
+func RegisterPreviewsServer(s grpc.ServiceRegistrar, srv PreviewsServer) {
+	// If the following call panics, it indicates UnimplementedPreviewsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Previews_ServiceDesc, srv)
+}
+
+func _Previews_Judge_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(JudgeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PreviewsServer).Judge(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Previews_Judge_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PreviewsServer).Judge(ctx, req.(*JudgeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Previews_ServiceDesc is the grpc.ServiceDesc for Previews service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Previews_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "federator.objects.v1.Previews",
+	HandlerType: (*PreviewsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Judge",
+			Handler:    _Previews_Judge_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "federator/objects/v1/objects.proto",
+}

@@ -171,8 +171,8 @@ func partlyWritten(err error, done []string) error {
 	return reworded(err, "%[2]s\nAlready changed: %[1]s. Fix the cause and repeat the command", brief.List(done, most))
 }
 
-func reportOf(batches []changeBatch, withSpecs bool) *kindspb.ChangeResponse {
-	out := &kindspb.ChangeResponse{}
+func reportOf(batches []changeBatch, preview *kindspb.Preview, withSpecs bool) *kindspb.ChangeResponse {
+	out := &kindspb.ChangeResponse{Preview: preview}
 	for _, b := range batches {
 		for _, c := range b.changes {
 			change := &kindspb.Change{Kind: b.kind.Name, Name: c.Name, Cluster: c.Cluster, Action: c.action, Warnings: c.Warnings}

@@ -4,7 +4,7 @@
 // "delete" for the kinds of a registry, and knows none of them by name:
 //
 //	request ──> roles, validation ──> each kind's [Handler], on a store that only records ──> diff
-//	                                   └──> one Raft command ──> the warnings of each [Feature] ──> response
+//	                                   └──> review ──> one Raft command ──> the warnings of each [Feature] ──> response
 //
 // A dry run stops before the Raft command. A kind that is only stored needs no handler.
 package objectapi

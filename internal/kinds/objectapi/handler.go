@@ -21,6 +21,8 @@ type Feature struct {
 	Handlers map[string]Handler
 	// Admit may refuse a valid object of any kind.
 	Admit func(*Store, *Change) error
+	// Review predicts the effect of a request, or refuses it. Only one feature has it.
+	Review func(context.Context, Plan) (*kindspb.Preview, error)
 	// Applied adds warnings once a request is written, or its dry run is planned.
 	Applied func(context.Context, Outcome)
 	// Deleting adds warnings before the objects of a request are deleted.
@@ -195,7 +197,7 @@ func (s *Store) stored(objects []*catalog.Object) Stored {
 type ID struct{ Cluster, Name string }
 
 // IDOf returns the ID of a route or a policy.
-func IDOf(o traffic.Origin) ID { return ID{o.Cluster, o.Namespace + "/" + o.Name} }
+func IDOf(o traffic.Origin) ID { return ID{o.Cluster, o.Path()} }
 
 // Listed is an object as "federator get" shows it.
 type Listed struct {

@@ -62,6 +62,10 @@ func (o *Service) Apply(ctx context.Context, r *kindspb.ChangeRequest) (*kindspb
 			return nil, err
 		}
 	}
+	preview, err := o.review(ctx, batches, r)
+	if err != nil {
+		return nil, err
+	}
 	if err := o.commit(ctx, batches, r); err != nil {
 		return nil, err
 	}
@@ -71,7 +75,7 @@ func (o *Service) Apply(ctx context.Context, r *kindspb.ChangeRequest) (*kindspb
 			f.Applied(ctx, outcome)
 		}
 	}
-	return reportOf(batches, r.GetDryRun()), nil
+	return reportOf(batches, preview, r.GetDryRun()), nil
 }
 
 // Delete implements [kindspb.ObjectsServer].
@@ -92,10 +96,14 @@ func (o *Service) Delete(ctx context.Context, r *kindspb.ChangeRequest) (*kindsp
 			f.Deleting(changesOf(batches))
 		}
 	}
+	preview, err := o.review(ctx, batches, r)
+	if err != nil {
+		return nil, err
+	}
 	if err := o.commit(ctx, batches, r); err != nil {
 		return nil, err
 	}
-	return reportOf(batches, r.GetDryRun()), nil
+	return reportOf(batches, preview, r.GetDryRun()), nil
 }
 
 func changesOf(batches []changeBatch) (all []*Change) {

@@ -86,7 +86,7 @@ func (c *converter) convert(k *kind, object *unstructured.Unstructured) *item {
 	namespace := object.GetNamespace()
 	it := &item{kind: k, object: object, created: object.GetCreationTimestamp().UTC(), status: readStatus[objectStatus](object)}
 	it.origin = traffic.Origin{Kind: k.name, Cluster: c.cluster, Namespace: namespace, Name: c.storedName(namespace, object.GetName())}
-	it.key = catalog.ObjectKey{Kind: k.Kubernetes.CopiedAs, Name: c.cluster + "/" + namespace + "/" + it.origin.Name}
+	it.key = catalog.ObjectKey{Kind: k.Kubernetes.CopiedAs, Name: c.cluster + "/" + it.origin.Path()}
 	if it.key.Kind != "" {
 		k.convert(c, it)
 	}
@@ -160,6 +160,17 @@ func (c *converter) verbatim(it *item) {
 	if limited, ok := spec.(interface{ Limitations() traffic.Limitations }); ok {
 		it.warnings = limited.Limitations().Warnings()
 	}
+}
+
+// validated is [converter.verbatim] for a kind that package traffic does not validate.
+func (c *converter) validated(it *item) {
+	spec, _ := json.Marshal(it.object.Object["spec"]) // it was decoded from JSON
+	checked, err := it.kind.Check(it.origin.Path(), spec)
+	if err != nil {
+		it.problem = invalid(err)
+		return
+	}
+	it.spec = encode(it.created, json.RawMessage(checked))
 }
 
 func (c *converter) httpRoute(it *item) {

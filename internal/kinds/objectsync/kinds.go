@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/rollout"
 )
@@ -56,6 +57,10 @@ func newKind(declared *kinds.Kind) *kind {
 		k.localize = localizeMTLS
 		k.volatile = true
 		k.retire = retireMTLS
+	case defaults.FederationPolicy, defaults.NamespacePolicy:
+		k.convert = (*converter).validated
+		k.localize = nil // the sidecars get the stored version
+		k.survivesCRD = true
 	case egress.Kind:
 		k.localize = localizeEgress
 	case external.Kind:
@@ -65,6 +70,10 @@ func newKind(declared *kinds.Kind) *kind {
 }
 
 func (k *kind) isRoute() bool { return k.name.Is(traffic.CategoryRoute) }
+
+func (k *kind) isDefault() bool {
+	return k.name == defaults.FederationPolicy || k.name == defaults.NamespacePolicy
+}
 
 // kindsWhere returns the kinds that [traffic.Merge] reads, in which routes come before policies, and then the others by name.
 func kindsWhere(holds func(kinds.Resource) bool) []*kind {

@@ -220,7 +220,9 @@ func (s *Syncer) readStored() {
 			continue
 		}
 		entry := &stored{Object: o, kind: kinds[o.Kind]}
-		entry.namespace, _, _ = strings.Cut(rest, "/")
+		if entry.kind.Namespaced {
+			entry.namespace, _, _ = strings.Cut(rest, "/")
+		}
 		if !o.Deleted {
 			entry.decoded = traffic.Decode(traffic.Stored{Kind: string(o.Kind), Name: o.Name, Region: o.Version.Region, WrittenAt: time.Unix(0, o.Version.HLC), Spec: o.Spec})
 		}
@@ -264,7 +266,8 @@ func (s *Syncer) readVerdicts(in *input) {
 			in.verdicts[v.Origin] = append(in.verdicts[v.Origin], v)
 		}
 	}
-	for _, v := range s.Catalog.AccessStatuses(s.TrustDomain) {
+	cond := s.Catalog.Conditions()
+	for _, v := range append(s.Catalog.AccessStatuses(s.TrustDomain), cond.Defaults.Statuses(cond.Regions(), cond.ClusterRegion)...) {
 		in.accessVerdicts[v.Origin] = v
 	}
 	if s.Local != nil {

@@ -208,6 +208,9 @@ func (w *watcher) listed(kinds []*kind) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return !slices.ContainsFunc(kinds, func(k *kind) bool {
+		if k.isDefault() { // the catalog has them already
+			return false
+		}
 		i, watched := w.informers[k]
 		since, missing := w.missingSince[k]
 		if !watched {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/sidecar"
 )
@@ -26,6 +27,7 @@ type Catalog struct {
 	endpoints  *endpoints
 	routes     serverport.Routes[catalog.ServiceName]
 	egress     egressRules
+	defaults   egress.Defaults
 }
 
 // New returns the index of a catalog. The caller passes that catalog's changes to [Catalog.Apply].
@@ -89,7 +91,10 @@ func (c *Catalog) apply(changed catalog.Changes) (out sidecar.Changes) {
 		before := c.conditions
 		now := c.federation.Conditions()
 		c.conditions = now
-		allListeners = before.Access != now.Access || !reflect.DeepEqual(before.MTLS, now.MTLS)
+		allListeners = before.Access != now.Access || before.Defaults != now.Defaults || !reflect.DeepEqual(before.MTLS, now.MTLS)
+		if before.Defaults != now.Defaults {
+			c.defaults = egress.NewDefaults(now.Defaults)
+		}
 		changed.All = changed.All || !maps.Equal(networksOf(before), networksOf(now))
 		out.Egress = c.egress.read(c.federation.Objects())
 	}

@@ -1,8 +1,6 @@
 package machinecatalog
 
 import (
-	"bytes"
-	"encoding/json"
 	"maps"
 	"reflect"
 	"slices"
@@ -28,11 +26,7 @@ func (x *egressRules) read(all []*catalog.Object) (changed []string) {
 	policies := map[string][]*egress.Object{}
 	for _, o := range objects {
 		namespace, name, _ := strings.Cut(o.Name, "/")
-		var spec egress.Policy
-		decoder := json.NewDecoder(bytes.NewReader(o.Spec))
-		decoder.DisallowUnknownFields() // a field of a later release may restrict something
-		err := decoder.Decode(&spec)
-		policies[namespace] = append(policies[namespace], egress.NewObject(name, spec, err))
+		policies[namespace] = append(policies[namespace], egress.Decode(name, o.Spec))
 	}
 	next := map[string]sidecar.Egress{}
 	for namespace, own := range policies {

@@ -115,7 +115,7 @@ func (m *Machine) Serves(at netip.AddrPort) bool {
 func (m *Machine) Egress(namespace string) sidecar.Egress {
 	m.catalog.mu.RLock()
 	defer m.catalog.mu.RUnlock()
-	return m.catalog.egress.byNamespace[namespace]
+	return m.catalog.defaults.Apply(m.catalog.egress.byNamespace[namespace], m.catalog.conditions.Region, namespace)
 }
 
 // Ranges implements [sidecar.Lookup].

@@ -30,7 +30,7 @@ func ask(protocol Protocol, request string, objects ...*Object) Decision {
 	if words[0] != "-" {
 		r.Caller = Caller(words[0]).ID(trustDomain)
 	}
-	return NewSet(objects).Decide(Scope{checkout, Port{80, protocol}, []string{"west"}}, r)
+	return NewSet(objects).Decide(Scope{checkout, Port{80, protocol}, "", []string{"west"}}, r)
 }
 
 func TestDecide(t *testing.T) {
@@ -162,7 +162,7 @@ func anySet(t *rapid.T) *Set {
 func TestTablesAgreeWithDecisions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		set := anySet(t)
-		scope := Scope{checkout, Port{rapid.SampledFrom([]uint16{0, 80}).Draw(t, "port"), rapid.SampledFrom([]Protocol{HTTP, TCP}).Draw(t, "protocol")}, []string{"west"}}
+		scope := Scope{checkout, Port{rapid.SampledFrom([]uint16{0, 80}).Draw(t, "port"), rapid.SampledFrom([]Protocol{HTTP, TCP}).Draw(t, "protocol")}, "", []string{"west"}}
 		server := Server{TrustDomain: trustDomain, Callers: []string{Caller("*").ID(trustDomain)}, Scopes: []Scope{scope}}
 		table, later := set.Compile(server), anySet(t).Compile(server)
 		for _, caller := range []Caller{"a/x", "a/y", "a/z", "b/x", "c/x", "d/x"} {

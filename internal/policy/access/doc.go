@@ -7,7 +7,7 @@
 // A request is allowed if no deny rule matches it, and every layer allows it. The admins' policies
 // are one layer and those of each Kubernetes cluster another, so a cluster can only narrow access.
 // A layer allows a request if one of its allow rules matches, or if it has neither allow rules nor
-// a default deny.
+// a default deny. Package precedence says how the defaults of the federation join these layers.
 //
 // A fact that a server cannot establish matches every deny rule and no allow rule. That applies to
 // the caller on a plaintext port, to an ambiguous path, and to the port of a service that is not

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/policy/precedence"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -20,6 +21,8 @@ type Object struct {
 	Policy Policy
 	// MTLS is set for a cluster's MTLSPolicy.
 	MTLS *StoredMTLS
+	// Default is set for the access section of a FederationPolicy.
+	Default *precedence.Reach
 	// Invalid says what is wrong with the object, which then denies every request to its targets.
 	Invalid string
 }
@@ -91,8 +94,16 @@ func firstProblem(decoding error, validation []error) string {
 
 // Targets reports whether the object governs a service.
 func (o *Object) Targets(service traffic.Name) bool {
+	if o.Default != nil {
+		return !slices.Contains(o.Default.ExceptNamespaces, service.Namespace)
+	}
 	refs := o.Policy.TargetRefs
 	return o.Namespace == service.Namespace && (refs == nil || slices.ContainsFunc(refs, func(t TargetRef) bool { return t.Name == service.Name }))
+}
+
+// AppliesIn reports whether the object governs any server in a region.
+func (o *Object) AppliesIn(region string) bool {
+	return o.Default == nil || o.Default.Covers(region, "")
 }
 
 // restricts reports whether the object makes its layer deny what no allow rule matches.
@@ -102,6 +113,7 @@ func (o *Object) restricts() bool { return o.Policy.DefaultDeny || o.Policy.Allo
 type Set struct {
 	all         []*Object
 	byNamespace map[string][]*Object
+	defaults    []*Object
 }
 
 // NewSet returns the set of the objects, or nil if there are none.
@@ -109,15 +121,19 @@ func NewSet(objects []*Object) *Set {
 	if len(objects) == 0 {
 		return nil
 	}
-	s := &Set{all: slices.Clone(objects), byNamespace: map[string][]*Object{}}
-	slices.SortFunc(s.all, func(a, b *Object) int { return a.Compare(b.Origin) })
-	for _, o := range s.all {
+	s := &Set{byNamespace: map[string][]*Object{}}
+	for _, o := range slices.SortedFunc(slices.Values(objects), func(a, b *Object) int { return a.Compare(b.Origin) }) {
+		if o.Default != nil {
+			s.defaults = append(s.defaults, o)
+			continue
+		}
+		s.all = append(s.all, o)
 		s.byNamespace[o.Namespace] = append(s.byNamespace[o.Namespace], o)
 	}
 	return s
 }
 
-// All returns the objects, ordered by origin. The caller must not change the slice.
+// All returns the objects other than the defaults, ordered by origin. The caller must not change the slice.
 func (s *Set) All() []*Object {
 	if s == nil {
 		return nil
@@ -125,23 +141,42 @@ func (s *Set) All() []*Object {
 	return s.all
 }
 
-// For returns the objects of all sources that govern a service, ordered by origin.
+// For returns the objects of all sources that govern a service, ordered by origin. The defaults of all regions come last.
 func (s *Set) For(service traffic.Name) (objects []*Object) {
 	if s == nil {
 		return nil
 	}
-	for _, o := range s.byNamespace[service.Namespace] {
-		if o.Targets(service) {
-			objects = append(objects, o)
+	for _, candidates := range [...][]*Object{s.byNamespace[service.Namespace], s.defaults} {
+		for _, o := range candidates {
+			if o.Targets(service) {
+				objects = append(objects, o)
+			}
 		}
 	}
 	return objects
+}
+
+// HasDefault reports whether a default of the federation governs a scope, even as a dry run.
+func (s *Set) HasDefault(scope Scope) bool { return len(s.defaultsOf(scope, true)) > 0 }
+
+func (s *Set) defaultsOf(scope Scope, withDryRun bool) (found layer) {
+	if s == nil {
+		return nil
+	}
+	for _, o := range s.defaults {
+		if o.Default.Covers(scope.Region, scope.Service.Namespace) && (withDryRun || !o.Policy.DryRun) {
+			found = append(found, o)
+		}
+	}
+	return found
 }
 
 // Scope is one port of a service on which a server receives requests.
 type Scope struct {
 	Service traffic.Name
 	Port    Port
+	// Region is that of the server.
+	Region string
 	// Clusters are those that the server may belong to. Their policies apply with the admins'.
 	Clusters []string
 }
@@ -162,14 +197,27 @@ func (s *Set) layers(scope Scope, withDryRun bool) (layers []layer) {
 			}
 		}
 	}
-	return layers
+	defaults := s.defaultsOf(scope, withDryRun)
+	if len(defaults) == 0 {
+		return layers
+	}
+	var allowLists, others []layer
+	for _, l := range layers {
+		if l[0].Kind == AccessPolicy && slices.ContainsFunc(l, (*Object).restricts) {
+			allowLists = append(allowLists, l)
+		} else {
+			others = append(others, l)
+		}
+	}
+	return append(precedence.AllowLists(allowLists, defaults, func(o *Object) precedence.Level { return o.Default.Level() }), others...)
 }
 
 // LimitsCallers reports whether an enforced AccessPolicy treats the callers of a service's servers in a
 // cluster differently.
 func (s *Set) LimitsCallers(service traffic.Name, cluster string) bool {
 	return slices.ContainsFunc(s.For(service), func(o *Object) bool {
-		return o.Kind == AccessPolicy && (o.Cluster == "" || o.Cluster == cluster) && !o.Policy.DryRun && slices.ContainsFunc(slices.Concat(o.Policy.Allow, o.Policy.Deny), func(r Rule) bool {
+		applies := o.Default != nil || o.Kind == AccessPolicy && (o.Cluster == "" || o.Cluster == cluster)
+		return applies && !o.Policy.DryRun && slices.ContainsFunc(slices.Concat(o.Policy.Allow, o.Policy.Deny), func(r Rule) bool {
 			return r.ExceptCallers != nil || r.Callers != nil && !slices.Contains(r.Callers, "*")
 		})
 	})

@@ -50,7 +50,7 @@ func newlyBrokenPort(cond *catalog.Conditions, policy *access.Object, services [
 		return messages
 	}
 	var known []string
-	for _, o := range cond.Access.All() {
+	for _, o := range slices.Concat(cond.Access.All(), cond.Defaults.Access()) {
 		if o.Origin == policy.Origin {
 			known = undeclared(o)
 		}

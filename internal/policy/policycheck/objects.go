@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/peering/pb"
@@ -29,6 +30,8 @@ type Objects struct {
 // Feature returns the handlers of the kinds. It must come after ingress, whose verdicts it completes.
 func (o Objects) Feature() objectapi.Feature {
 	handlers := map[string]objectapi.Handler{string(access.AccessPolicy): {Apply: o.applyAccessPolicies, Statuses: o.accessStatuses}}
+	handlers[string(defaults.FederationPolicy)] = defaultsHandler()
+	handlers[string(defaults.NamespacePolicy)] = defaultsHandler()
 	for _, d := range traffic.Decoders {
 		if d.Category != traffic.CategoryGrant {
 			handlers[string(d.Kind)] = objectapi.Handler{Statuses: o.trafficStatuses}
@@ -40,18 +43,20 @@ func (o Objects) Feature() objectapi.Feature {
 
 func (o Objects) accessStatuses(s *objectapi.Store, _ *kinds.Kind, all objectapi.Statuses) {
 	for _, status := range sidecar.AccessStatuses(s.Catalog, o.Directory(), s.Self.Cluster, s.TrustDomain) {
-		if status.Origin.Kind != access.AccessPolicy {
-			continue
+		if status.Origin.Kind == access.AccessPolicy {
+			all.Add(status.Origin, status.Acceptance.Reason, problemsOf(status))
 		}
-		var problems []string
-		if status.Acceptance.Reason != traffic.Accepted {
-			problems = append(problems, status.Acceptance.Message)
-		}
-		for _, warning := range status.Warnings {
-			problems = append(problems, warning.Message)
-		}
-		all.Add(status.Origin, status.Acceptance.Reason, problems)
 	}
+}
+
+func problemsOf(status access.Status) (problems []string) {
+	if status.Acceptance.Reason != traffic.Accepted {
+		problems = append(problems, status.Acceptance.Message)
+	}
+	for _, warning := range status.Warnings {
+		problems = append(problems, warning.Message)
+	}
+	return problems
 }
 
 func (o Objects) trafficStatuses(_ *objectapi.Store, k *kinds.Kind, all objectapi.Statuses) {

@@ -60,12 +60,22 @@ type Call struct {
 // checkAccess reports what the statuses of access policies cannot know.
 func (ports *Ports) checkAccess(facts *feature.Facts) (out []feature.Problem) {
 	xdsServers := feature.XDSServers(ports.Replicas)
+	servers := &serverport.Federation{
+		Services:    facts.Services,
+		Conditions:  facts.Conditions,
+		TrustDomain: facts.TrustDomain,
+		Region:      facts.Region,
+		Running:     func() serverport.Running { return xdsServers },
+	}
 	for _, s := range facts.Services {
 		out = append(out, checkBackends(facts, s)...)
-		if len(facts.Conditions.Access.For(traffic.Name(s.Name))) == 0 {
+		out = append(out, checkStrictByDefault(servers, s)...)
+		policies := facts.Conditions.Access.For(traffic.Name(s.Name))
+		if len(policies) == 0 {
 			continue
 		}
-		if found := serverport.Unenforced(s, facts.Region, xdsServers); found != "" {
+		governed := slices.ContainsFunc(policies, func(o *access.Object) bool { return o.AppliesIn(facts.Region) })
+		if found := serverport.Unenforced(s, facts.Region, xdsServers); governed && found != "" {
 			out = append(out, feature.Problem{
 				Severity: feature.Warning, Code: "access-not-enforced", Subject: "service " + s.Name.String(),
 				Expected: "every server enforces the access policies",
@@ -74,7 +84,9 @@ func (ports *Ports) checkAccess(facts *feature.Facts) (out []feature.Problem) {
 				Affects:  feature.OfService(s.Name)})
 		}
 		out = append(out, ports.checkDryRuns(facts, s)...)
-		out = append(out, checkForeignBackends(s)...)
+		if policies[0].Default == nil { // a default applies to the backends too
+			out = append(out, checkForeignBackends(s)...)
+		}
 	}
 	return out
 }
@@ -106,7 +118,7 @@ func checkBackends(facts *feature.Facts, s *catalog.Service) (out []feature.Prob
 	for _, link := range serverport.Governed(s) {
 		backend := link.Version
 		exported := slices.ContainsFunc(backend.Backends, func(b catalog.Backend) bool { return !b.Set.Unexported })
-		if !link.IsBackend() || !exported || !link.ParentUsesMTLS(facts.Conditions.MTLS) {
+		if !link.IsBackend() || !exported || !serverport.MTLSOf(facts.Conditions, s).Covers(link.Port) {
 			continue
 		}
 		subject := fmt.Sprintf("service %s, a backend of %s", backend.Name, s.Name)

@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/token"
 )
@@ -24,7 +25,7 @@ import (
 // Problems access-policy-rejected, access-policy-ineffective (error or warning, warning): An AccessPolicy or a cluster's MTLSPolicy is
 // invalid or not in effect, or a part of it does not do what it seems to. An invalid policy denies every request.
 //
-// Problem route-old-replica (error): A replica runs a release that ignores routes and access policies. Upgrade it.
+// Problem route-old-replica (error): A replica runs a release that ignores routes, access policies or defaults. Upgrade it.
 
 // checkRoutes reports the routes and policies that do not take effect as they were written.
 func (s *Snapshot) checkRoutes(facts *feature.Facts) []feature.Problem {
@@ -146,7 +147,7 @@ func replicasWithoutRoutes(facts *feature.Facts) (out []feature.Problem) {
 func callerLimitsWithoutMTLS(facts *feature.Facts) (out []feature.Problem) {
 	for _, s := range facts.Services {
 		policy := s.Traffic.ServicePolicy()
-		if len(policy.CallerLimits()) > 0 && facts.Conditions.MTLS[s.Name.String()] == nil {
+		if len(policy.CallerLimits()) > 0 && serverport.MTLSOf(facts.Conditions, s) == nil {
 			out = append(out, feature.Problem{Severity: feature.Warning, Code: "rate-limit-without-mtls",
 				Subject:  policy.Sources["rateLimits"].String() + " for " + s.Name.String(),
 				Expected: "the service requires mTLS, which identifies its callers",

@@ -23,8 +23,8 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		{
 			Name:     "routes, traffic policies and access policies",
 			Area:     feature.Policies,
-			Skipped:  len(s.TrafficStatuses)+len(s.AccessStatuses) == 0,
-			Problems: s.checkRoutes(facts),
+			Skipped:  len(s.TrafficStatuses)+len(s.AccessStatuses)+len(facts.Conditions.Defaults.All()) == 0,
+			Problems: append(s.checkRoutes(facts), checkDefaults(facts)...),
 		},
 	}
 }

@@ -12,6 +12,9 @@
 // Both ways end in a [Port]. [Port.Policy] is what the server is told to enforce, and [Port.Decide] explains what
 // that means for one call. test/xds compares the two with a real Envoy and a real gRPC server.
 //
+// A default for a namespace or the federation is judged where the server runs. It also governs a server to which no service
+// leads yet. [MTLSOf] says when the clients that cannot choose for each endpoint follow it.
+//
 // The users of a Kubernetes namespace can name servers of other namespaces in two ways: as the backend of a route, if
 // a ReferenceGrant admits it, and as an address in an EndpointSlice. Both let them send requests to those servers.
 // Neither lets them decide who else can.

@@ -56,7 +56,7 @@ func (f *Federation) withPolicies(policies map[string]*catalog.MTLS) map[catalog
 // At returns the port of an endpoint without a sidecar: one for each identity with which its server may run.
 func (f *Federation) At(e Endpoint) (ports []Port) {
 	ids := e.Set.DeclaredSPIFFEIDs(f.TrustDomain)
-	if len(ids) != 1 && len(f.Conditions.MTLS) > 0 && e.Region == f.Region && f.Running().Enforces(e) {
+	if len(ids) != 1 && (len(f.Conditions.MTLS) > 0 || f.Conditions.Defaults != nil) && e.Region == f.Region && f.Running().Enforces(e) {
 		ids = []string{f.Running()[e.At]}
 	}
 	if len(ids) == 0 {
@@ -90,7 +90,7 @@ func (f *Federation) OfPool(pool Pool) Port {
 	if f.byPool == nil {
 		f.byPool = map[Pool]Port{}
 	}
-	f.byPool[pool] = OfSidecar(name.Namespace, SortUses(uses), f.Conditions, f.TrustDomain, pool.Set.Cluster)
+	f.byPool[pool] = OfSidecar(name.Namespace, pool.Port.Number, SortUses(uses), f.Conditions, f.TrustDomain, pool.Set.Cluster)
 	return f.byPool[pool]
 }
 

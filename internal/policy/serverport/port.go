@@ -29,22 +29,34 @@ type requirement struct {
 	policy  *catalog.MTLS
 }
 
+func (r requirement) origin() traffic.Origin { return OriginOf(r.service, r.policy) }
+
+// OriginOf returns the object that the mTLS policy of a service comes from.
+func OriginOf(service catalog.ServiceName, policy *catalog.MTLS) traffic.Origin {
+	return cmp.Or(policy.Default, traffic.Origin{Kind: access.MTLSPolicy, Namespace: service.Namespace, Name: service.Name})
+}
+
 // add lets the policies of a service's port govern p.
 func (p *Port) add(use Use, port access.Port, cond *catalog.Conditions, clusters ...string) {
-	p.Scopes = append(p.Scopes, access.Scope{Service: traffic.Name(use.Service), Port: port, Clusters: clusters})
+	scope := access.Scope{Service: traffic.Name(use.Service), Port: port, Region: regionOf(cond, clusters...), Clusters: clusters}
+	p.Scopes = append(p.Scopes, scope)
 	if policy := cond.MTLS[use.Service.String()]; policy.Covers(use.Port) {
 		p.requirements = append(p.requirements, requirement{use.Service, policy})
+	} else if use.Port.Protocol == catalog.TCP {
+		p.requireByDefault(cond, use.Service, use.Port.Number, clusters...)
 	}
 }
 
 // OfSidecar returns a port of a sidecar in a cluster. The policies of its whole namespace also govern a port without uses.
-func OfSidecar(namespace string, uses []Use, cond *catalog.Conditions, trustDomain, cluster string) Port {
+// number is the port on which the program listens, or zero for the ports that it does not declare.
+func OfSidecar(namespace string, number uint16, uses []Use, cond *catalog.Conditions, trustDomain, cluster string) Port {
 	p := Port{TrustDomain: trustDomain, Sidecar: true, access: cond.Access}
 	for _, use := range uses {
 		p.add(use, access.Port{Number: use.Port.Number, Protocol: access.ProtocolOf(use.Port.Name, use.Port.AppProtocol)}, cond, cluster)
 	}
 	if len(uses) == 0 {
-		p.Scopes = []access.Scope{{Service: traffic.Name{Namespace: namespace}, Clusters: []string{cluster}}}
+		p.Scopes = []access.Scope{{Service: traffic.Name{Namespace: namespace}, Region: regionOf(cond, cluster), Clusters: []string{cluster}}}
+		p.requireByDefault(cond, catalog.ServiceName{Namespace: namespace}, number, cluster)
 	}
 	return p
 }
@@ -58,6 +70,14 @@ func OfService(s *catalog.Service, port catalog.Port, cond *catalog.Conditions, 
 
 // Strict reports whether the port refuses plaintext.
 func (p Port) Strict() bool { return len(p.requirements) > 0 }
+
+// RequiredBy returns the policy that makes the port strict, or zero.
+func (p Port) RequiredBy() traffic.Origin {
+	if !p.Strict() {
+		return traffic.Origin{}
+	}
+	return p.requirements[0].origin()
+}
 
 // ServicePorts returns the ports of the scopes.
 func (p Port) ServicePorts() (ports []access.Port) {
@@ -166,6 +186,10 @@ func (p Port) Decide(r access.Request, preferred ...catalog.ServiceName) Verdict
 	switch {
 	case r.Caller == "" && p.Strict():
 		denial := access.Decision{Reason: "the port is strict, and the call is in plaintext"}
+		if by := requirements[0].policy.Default; by != (traffic.Origin{}) {
+			denial.Origin = by
+			denial.Reason += "; " + by.String() + " requires mTLS"
+		}
 		return Verdict{Decision: denial, DeniedBy: requirements[0].service, NeedsMTLS: true}
 	case r.Caller != "" && !p.Strict() && !p.Sidecar:
 		return Verdict{Decision: access.Decision{Reason: "the call uses mTLS, and no policy tells the server to accept it"}}

@@ -54,7 +54,7 @@ func TestAServerTakesTheCallersThatAllItsPoliciesAllow(t *testing.T) {
 		{"two policies", "checkout", "10.0.1.0:80", []*Servers{policy("a/*", "c/d"), policy("a/b", "ab/c")}, "ns/a/sa/b"},
 		{"two that share no caller", "checkout", "10.0.1.0:80", []*Servers{policy("a/b"), policy("c/d")}, "nobody"},
 	} {
-		x := &Index{TrustDomain: domain, Services: map[catalog.ServiceName]*Servers{}}
+		x := &Index{TrustDomain: domain, Conditions: &catalog.Conditions{}, Services: map[catalog.ServiceName]*Servers{}}
 		for i, p := range tt.policies {
 			x.Services[catalog.ServiceName{Name: strings.Repeat("s", i)}] = p
 		}
@@ -67,7 +67,7 @@ func TestAServerTakesTheCallersThatAllItsPoliciesAllow(t *testing.T) {
 // Envoy closes the connections of a caller whose filter chain is removed.
 func TestASidecarKeepsTheChainOfACallerWhenEveryWorkloadIsAllowed(t *testing.T) {
 	s := checkout()
-	port := OfSidecar("shop", []Use{{s.Name, s.Ports[0]}}, requiring(&catalog.MTLS{Subsumed: []string{"a/b"}}), domain, "c")
+	port := OfSidecar("shop", 0, []Use{{s.Name, s.Ports[0]}}, requiring(&catalog.MTLS{Subsumed: []string{"a/b"}}), domain, "c")
 	if found, want := callersOf(port), "ns/* ns/a/sa/b"; found != want {
 		t.Errorf("expected %q, found %q", want, found)
 	}

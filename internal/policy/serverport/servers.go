@@ -44,7 +44,11 @@ type group struct {
 func (g *group) lists(id string, at netip.AddrPort) bool { return g.addresses[at] && g.owner.owns(id) }
 
 func (g *group) matches(id string, at netip.AddrPort) bool {
-	return g.lists(id, at) || g.mtls && slices.Contains(g.identities, id) && slices.Contains(g.listenPorts, at.Port())
+	return g.lists(id, at) || g.mtls && g.expects(id, at)
+}
+
+func (g *group) expects(id string, at netip.AddrPort) bool {
+	return slices.Contains(g.identities, id) && slices.Contains(g.listenPorts, at.Port())
 }
 
 // ServersOf returns the servers in a network that a service governs, or nil if it has no policy for servers. s is nil
@@ -56,7 +60,9 @@ func ServersOf(name catalog.ServiceName, s *catalog.Service, cond *catalog.Condi
 	if s != nil {
 		telemetry = s.Traffic.ActiveTelemetry()
 	}
-	if mtls == nil && telemetry == nil && (len(policies) == 0 || s == nil) {
+	// A default governs every service. Those that consist of sidecars are left out, so that their changes cost xDS servers nothing.
+	hasOwnPolicy := slices.ContainsFunc(policies, func(o *access.Object) bool { return o.Default == nil })
+	if mtls == nil && telemetry == nil && (s == nil || !hasOwnPolicy && (cond.Defaults == nil || !mayHaveServers(s))) {
 		return nil
 	}
 	if s == nil {
@@ -87,6 +93,13 @@ func ServersOf(name catalog.ServiceName, s *catalog.Service, cond *catalog.Condi
 		}
 	}
 	return out
+}
+
+// mayHaveServers reports whether a service can lead to a server without a sidecar.
+func mayHaveServers(s *catalog.Service) bool {
+	return len(s.Versions) > 0 || slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool {
+		return len(b.Set.Identities) > 0 || slices.ContainsFunc(b.Set.Endpoints, func(e catalog.Endpoint) bool { return e.Sidecar == "" })
+	})
 }
 
 // KeepFormer lets the servers of a backend require mTLS for a while after it has left the routes of a service. previous
@@ -175,13 +188,19 @@ func (x *Index) At(id string, at netip.AddrPort) Port {
 			continue
 		}
 		for _, port := range s.PortsOf(id, at) {
-			p.Scopes = append(p.Scopes, access.Scope{Service: traffic.Name(name), Port: port, Clusters: x.clustersOf(s, id, at)})
+			scope := access.Scope{Service: traffic.Name(name), Port: port, Region: x.Region, Clusters: x.clustersOf(s, id, at)}
+			p.Scopes = append(p.Scopes, scope)
 			for _, o := range s.access {
 				objects[o.Origin] = o
 			}
 		}
 	}
-	slices.SortFunc(p.requirements, func(a, b requirement) int { return a.service.Compare(b.service) })
+	if x.Conditions.Defaults != nil {
+		for _, o := range x.applyDefaults(&p, id, at) {
+			objects[o.Origin] = o
+		}
+	}
+	slices.SortStableFunc(p.requirements, func(a, b requirement) int { return a.service.Compare(b.service) })
 	slices.SortStableFunc(p.Scopes, func(a, b access.Scope) int { return a.Service.Compare(b.Service) })
 	p.access = access.NewSet(slices.Collect(maps.Values(objects)))
 	return p

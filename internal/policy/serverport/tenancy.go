@@ -32,6 +32,13 @@ func (o owner) owns(id string) bool {
 	return o == "" || strings.HasPrefix(path, "ns/"+string(o)+"/")
 }
 
+// namespaceOf returns that of a workload's SPIFFE ID.
+func namespaceOf(id string) string {
+	_, path, _ := strings.Cut(id, "/ns/")
+	namespace, _, _ := strings.Cut(path, "/")
+	return namespace
+}
+
 // Running has the SPIFFE IDs of a region's xDS servers, by the address at which they serve.
 type Running map[netip.AddrPort]string
 

@@ -45,6 +45,8 @@ type Input struct {
 	Local *Local
 	// Objects are the routes with this parent, and the policies that target it or those routes.
 	Objects []*Object
+	// Defaults are the traffic and telemetry sections of the FederationPolicies that apply. They get no status.
+	Defaults []*Object
 	// Grants returns the ReferenceGrants of a namespace.
 	Grants func(namespace string) []*Object
 	// Backend returns the endpoints that can serve on behalf of the service, or nil.

@@ -60,12 +60,17 @@ func (m *merger) applyPolicies() {
 		return cmp.Or(compareBool(a.Cluster != "", b.Cluster != ""), cmp.Compare(a.specificity(), b.specificity()))
 	})
 	outcomes := sectionOutcomes{}
-	m.config.Policy = outcomes.combine(targets, nil)
+	ranked := m.withDefaults(targets)
+	m.config.Policy = outcomes.combine(ranked, nil)
 	for i := range m.config.Rules {
 		r := &m.config.Rules[i]
-		r.Policy = outcomes.combine(targets, r)
-		r.Policy.Timeouts = override(&r.Policy, "timeouts", r.Policy.Timeouts, r.Timeouts, r.Origin)
-		r.Policy.Retry = override(&r.Policy, "retry", r.Policy.Retry, r.Retry, r.Origin)
+		r.Policy = outcomes.combine(ranked, r)
+		if !m.isFinal(&r.Policy, "timeouts") {
+			r.Policy.Timeouts = override(&r.Policy, "timeouts", r.Policy.Timeouts, r.Timeouts, r.Origin)
+		}
+		if !m.isFinal(&r.Policy, "retry") {
+			r.Policy.Retry = override(&r.Policy, "retry", r.Policy.Retry, r.Retry, r.Origin)
+		}
 	}
 	for _, t := range targets {
 		outcomes.report(t)

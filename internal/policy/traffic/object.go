@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/federator/federator/internal/policy/precedence"
 )
 
 // Name is the name of a service. It converts to and from catalog.ServiceName.
@@ -73,12 +75,15 @@ type Origin struct {
 
 // String returns a name such as "httproute/shop/checkout in cluster west-1".
 func (o Origin) String() string {
-	name := o.Kind.StoredAs() + "/" + o.Namespace + "/" + o.Name
+	name := o.Kind.StoredAs() + "/" + o.Path()
 	if o.Cluster != "" {
 		name += " in cluster " + o.Cluster
 	}
 	return name
 }
+
+// Path returns NAMESPACE/NAME, or NAME for a kind without a namespace.
+func (o Origin) Path() string { return strings.TrimPrefix(o.Namespace+"/"+o.Name, "/") }
 
 // Rule names a rule of a route, as in "rule 1 of httproute/shop/checkout". The first rule has the index 0.
 func (o Origin) Rule(index int) string { return fmt.Sprintf("rule %d of %s", index+1, o) }
@@ -104,6 +109,8 @@ type Object struct {
 	// Spec points to the spec of a kind without such a field, and Targets are its references to services.
 	Spec    any
 	Targets []ServiceRef
+	// Default is set for the sections of a FederationPolicy; see [Input.Defaults].
+	Default *precedence.Reach
 	// Invalid says why the object has no effect. It is empty for a valid object.
 	Invalid string
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+
+	"github.com/federator/federator/internal/policy/precedence"
 )
 
 // applyTelemetry chooses the one telemetry policy of the service. Operators' policies come first,
@@ -14,8 +16,17 @@ func (m *merger) applyTelemetry() {
 	slices.SortStableFunc(policies, func(a, b *Object) int {
 		return cmp.Or(compareBool(a.Cluster != "", b.Cluster != ""), compareBool(a.CoversNamespace(), b.CoversNamespace()))
 	})
+	policies = append(policies, m.Defaults...)
+	precedence.Sort(policies, func(o *Object) precedence.Level { return o.Default.Level() })
 	var winner *Object
 	for _, o := range policies {
+		if o.Default != nil {
+			if winner == nil && o.Telemetry != nil && m.Service != nil {
+				winner = o
+				m.config.Telemetry = &EffectiveTelemetry{o.Telemetry.TelemetrySettings, o.Origin}
+			}
+			continue
+		}
 		refs := m.telemetryRefs(o)
 		if len(refs) == 0 {
 			continue

@@ -188,7 +188,7 @@ func (c *Catalog) Ready() bool {
 func (c *Catalog) Egress(namespace string) sidecar.Egress {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.egress[namespace]
+	return c.policies.egress.Apply(c.egress[namespace], c.config.Region, namespace)
 }
 
 // Changed implements [sidecar.Directory].

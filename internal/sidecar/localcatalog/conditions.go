@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/locality"
@@ -21,6 +22,7 @@ type policies struct {
 	// resolved has the MTLSPolicies with the numbers of their ports.
 	resolved   map[catalog.ServiceName]*access.Object
 	conditions *catalog.Conditions
+	egress     egress.Defaults
 }
 
 func (c *Catalog) setPolicies(o Objects) {
@@ -40,6 +42,7 @@ func (c *Catalog) rebuildConditions() {
 		Reach:         map[string]catalog.Reach{c.config.Region: catalog.Reachable},
 		ClusterRegion: map[string]string{c.config.Cluster: c.config.Region},
 		MTLS:          map[string]*catalog.MTLS{},
+		Defaults:      p.federated.Defaults,
 	}
 	if len(c.spanning) > 0 {
 		f := p.federated
@@ -68,10 +71,10 @@ func (c *Catalog) rebuildConditions() {
 		o := c.resolveMTLS(name, spec)
 		objects[o.Origin], p.resolved[name] = o, o
 		if o.MTLS.Required {
-			next.MTLS[name.String()] = alsoRequiring(next.MTLS[name.String()], o.MTLS.Ports)
+			next.MTLS[name.String()] = AlsoRequiring(next.MTLS[name.String()], o.MTLS.Ports)
 		}
 	}
-	next.Access = access.NewSet(slices.Collect(maps.Values(objects)))
+	next.Access = access.NewSet(slices.AppendSeq(next.Defaults.Access(), maps.Values(objects)))
 	if reflect.DeepEqual(next.Access, p.conditions.Access) {
 		next.Access = p.conditions.Access
 	}
@@ -80,7 +83,13 @@ func (c *Catalog) rebuildConditions() {
 	}
 	c.markStricterServices(p.conditions.MTLS, next.MTLS)
 	c.markStricterServices(next.MTLS, p.conditions.MTLS)
+	if !next.Defaults.SameTraffic(p.conditions.Defaults) {
+		for name := range c.services {
+			c.stale.traffic.add(name)
+		}
+	}
 	p.conditions = &next
+	p.egress = egress.NewDefaults(next.Defaults)
 	c.changes.all = true
 }
 
@@ -131,12 +140,13 @@ func (s *service) portNumber(written string) uint16 {
 	return 0
 }
 
-// alsoRequiring returns a policy that covers some more ports. No ports mean all. policy may be nil.
-func alsoRequiring(policy *catalog.MTLS, ports []uint16) *catalog.MTLS {
+// AlsoRequiring returns a policy that covers some more ports. No ports mean all. policy may be nil.
+func AlsoRequiring(policy *catalog.MTLS, ports []uint16) *catalog.MTLS {
 	if policy == nil {
 		return &catalog.MTLS{Ports: ports}
 	}
 	merged := *policy
+	merged.Default = traffic.Origin{}
 	merged.Ports = nil
 	if len(policy.Ports) > 0 && len(ports) > 0 {
 		merged.Ports = sortedOnce(slices.Concat(policy.Ports, ports))

@@ -62,7 +62,7 @@ func (c *Catalog) localDestination(s *service, port Port, ipv6, filtered bool) s
 	case len(config.RulesFor(port.Number, c.config.Cluster)) > 0:
 		return d
 	case !endpoints.usable: // kube-proxy refuses the connection, where Envoy would answer with status 503
-	case len(config.ServicePolicy().Sources) > 0:
+	case config.ServicePolicy().HasOwnSection(): // a default must not end session affinity, for example
 		return d
 	case !s.NodeChooses && !endpoints.foreign && ipv6 == s.prefersIPv6():
 		return d
@@ -81,7 +81,7 @@ func (c *Catalog) importedDestination(s *service, port uint16) sidecar.Destinati
 		return d
 	}
 	federated := c.config.Federation.Service(d.Service)
-	if federated == nil || len(federated.Traffic.RulesFor(port, c.config.Cluster)) > 0 || len(federated.Traffic.ServicePolicy().Sources) > 0 {
+	if federated == nil || len(federated.Traffic.RulesFor(port, c.config.Cluster)) > 0 || federated.Traffic.ServicePolicy().HasOwnSection() {
 		return d
 	}
 	var endpoints reach

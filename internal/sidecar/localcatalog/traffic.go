@@ -72,17 +72,19 @@ func reuse(old, next *catalog.Service) *catalog.Service {
 func (c *Catalog) merge(
 	name catalog.ServiceName, plain *catalog.Service, consumer string, objects []*traffic.Object,
 ) (*catalog.Service, []traffic.Status) {
-	if len(objects) == 0 {
+	defaults := c.policies.conditions.Defaults.Traffic(c.config.Region, name.Namespace)
+	if len(objects)+len(defaults) == 0 {
 		return plain, nil
 	}
 	versions := map[traffic.Target]*catalog.Service{}
 	config, statuses := traffic.Merge(traffic.Input{
-		Name:    traffic.Name(name),
-		Service: describe(plain),
-		Local:   &traffic.Local{Consumer: consumer, Headless: plain != nil && plain.Headless},
-		Objects: objects,
-		Owns:    func(_, _ string) bool { return true },
-		Refuses: func(_, _ string, _ traffic.Name) []string { return nil },
+		Name:     traffic.Name(name),
+		Service:  describe(plain),
+		Local:    &traffic.Local{Consumer: consumer, Headless: plain != nil && plain.Headless},
+		Objects:  objects,
+		Defaults: defaults,
+		Owns:     func(_, _ string) bool { return true },
+		Refuses:  func(_, _ string, _ traffic.Name) []string { return nil },
 		Grants: func(namespace string) []*traffic.Object {
 			return slices.Collect(maps.Keys(c.objects.grants[namespace]))
 		},

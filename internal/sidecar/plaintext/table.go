@@ -36,6 +36,14 @@ type Source struct {
 	Pod sidecar.PodName
 }
 
+// Describe returns "pod NAMESPACE/NAME" or "address ADDRESS".
+func (s Source) Describe() string {
+	if s.Pod == (sidecar.PodName{}) {
+		return "address " + s.Address.String()
+	}
+	return "pod " + s.Pod.Namespace + "/" + s.Pod.Name
+}
+
 // Caller is a source of plaintext connections to one port of a service.
 type Caller struct {
 	Source
@@ -43,6 +51,14 @@ type Caller struct {
 	LastSeen time.Time
 	// SentData is false while no report has shown a byte from it, as for a TCP health probe.
 	SentData bool
+	// Connections counts those that it has opened.
+	Connections  uint32
+	countedSince time.Time
+}
+
+// Rate returns the caller's connections a second.
+func (c Caller) Rate(now time.Time) float64 {
+	return float64(c.Connections) / max(1, now.Sub(c.countedSince).Seconds())
 }
 
 // Table holds the recent callers. The zero value is empty, and it is safe for concurrent use.
@@ -71,8 +87,13 @@ func (t *Table) Record(service catalog.ServiceName, c Caller) {
 	}
 	p := t.port(service, c.Port)
 	earlier, known := p.callers[c.Source]
+	if c.Connections > 0 {
+		c.countedSince = c.LastSeen
+	}
 	switch {
 	case known:
+		c.countedSince = cmp.Or(earlier.countedSince, c.countedSince)
+		c.Connections += earlier.Connections
 		c.SentData = c.SentData || earlier.SentData
 	case len(p.callers) < maxPerPort && t.size < maxCallers:
 		t.size++

@@ -32,7 +32,11 @@ type destination struct {
 }
 
 func (d destination) Topics() []ir.Topic {
-	return []ir.Topic{{Aspect: ir.DestinationOf, Address: d.address().Addr()}, ir.EgressTopic(d.namespace), {Aspect: ir.AnyLocal}}
+	topics := []ir.Topic{{Aspect: ir.DestinationOf, Address: d.address().Addr()}, ir.EgressTopic(d.namespace), {Aspect: ir.AnyLocal}}
+	if d.machine != nil { // for the defaults of egress
+		topics = append(topics, ir.PodTopic(sidecar.EveryMachine()))
+	}
+	return topics
 }
 
 func (d destination) address() netip.AddrPort { return ir.ParseDestination(d.name) }

@@ -114,6 +114,9 @@ func (l *PlaintextLog) record(pod *sidecar.Pod, serves func(netip.AddrPort) bool
 		LastSeen: time.Now(),
 		SentData: entry.GetConnectionProperties().GetReceivedBytes() > 0,
 	}
+	if entry.GetCommonProperties().GetAccessLogType() == accesslogv3.AccessLogType_TcpUpstreamConnected {
+		caller.Connections = 1
+	}
 	if l.directory != nil {
 		caller.Pod = l.directory.Destination(from, pod.Namespace).Pod
 	}

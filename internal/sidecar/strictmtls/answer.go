@@ -95,8 +95,7 @@ func (s *Surveyor) addCallers(
 	ctx context.Context, out *plaintextpb.SurveyResponse, name catalog.ServiceName, wanted func(uint16) bool, window time.Duration,
 ) {
 	now := time.Now()
-	callers, more := s.Log.Callers(name, wanted, now.Add(-window))
-	callers = slices.DeleteFunc(callers, s.isProbe)
+	callers, more := s.PlaintextCallers(name, wanted, window)
 	out.MoreCallers = more || len(callers) > maxListed
 
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
@@ -114,6 +113,12 @@ func (s *Surveyor) addCallers(
 			})
 		}
 	}
+}
+
+// PlaintextCallers is [plaintext.Table.Callers] within a window, without the probes of replicas.
+func (s *Surveyor) PlaintextCallers(name catalog.ServiceName, wanted func(uint16) bool, window time.Duration) ([]plaintext.Caller, bool) {
+	callers, more := s.Log.Callers(name, wanted, time.Now().Add(-window))
+	return slices.DeleteFunc(callers, s.isProbe), more
 }
 
 // isProbe reports whether the caller is a replica that tests whether an endpoint accepts connections, which

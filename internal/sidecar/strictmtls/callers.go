@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/plaintextpb"
@@ -60,13 +59,12 @@ func (s *Surveyor) ListCallers(context.Context, *plaintextpb.ListCallersRequest)
 // ownCallers lists those that sidecars have reported to this replica.
 func (s *Surveyor) ownCallers() *plaintextpb.ListCallersResponse {
 	out := &plaintextpb.ListCallersResponse{}
-	since := time.Now().Add(-DefaultWindow)
 	services := s.Log.Services()
 	slices.SortFunc(services, catalog.ServiceName.Compare)
 	for _, name := range services {
-		callers, more := s.Log.Callers(name, func(uint16) bool { return true }, since)
+		callers, more := s.PlaintextCallers(name, func(uint16) bool { return true }, DefaultWindow)
 		out.MoreCallers = out.MoreCallers || more
-		for _, c := range slices.DeleteFunc(callers, s.isProbe) {
+		for _, c := range callers {
 			if len(out.Callers) == maxCallers {
 				out.MoreCallers = true
 				return out

@@ -77,7 +77,11 @@ func (s *Policies) List(r *pb.ListMTLSRequest) (*pb.ListMTLSResponse, error) {
 	name := func(service string) string { return service }
 	describe := func(service string) *pb.MTLSInfo { return s.addMTLSSources(all[service], cond, sources[service]) }
 	part, next, err := objectapi.Page(r.GetPage(), slices.Sorted(maps.Keys(all)), name, describe)
-	return &pb.ListMTLSResponse{Policies: part, NextPage: next}, err
+	out := &pb.ListMTLSResponse{Policies: part, NextPage: next}
+	if next == "" {
+		out.Defaults = describeDefaults(cond.Defaults)
+	}
+	return out, err
 }
 
 // Delete deletes an admin's mTLS policy for a service, and the requirements that remain from
@@ -88,7 +92,7 @@ func (s *Policies) Delete(ctx context.Context, r *pb.DeleteMTLSRequest) (*pb.Del
 	if notFound == nil {
 		keys = append(keys, o.ObjectKey)
 	}
-	out := &pb.DeleteMTLSResponse{}
+	out := &pb.DeleteMTLSResponse{Defaults: requiringDefaults(s.Catalog, r.GetService(), s.Self.Cluster)}
 	for _, source := range mtlsFromClusters(s.Catalog.Conditions())[r.GetService()] {
 		if source.GetRemoved() {
 			keys = append(keys, catalog.ObjectKey{Kind: catalog.KindClusterMTLS, Name: source.GetCluster() + "/" + r.GetService()})
@@ -102,6 +106,9 @@ func (s *Policies) Delete(ctx context.Context, r *pb.DeleteMTLSRequest) (*pb.Del
 		return nil, apierror.Unmet("REQUIRED_BY_CLUSTER", "%s requires mTLS because of the %s objects in these Kubernetes clusters: %s; "+
 			"delete them there, and then repeat this command",
 			r.GetService(), access.MTLSPolicy, strings.Join(brief.Most(out.GetRequiredBy(), maxSuggested), ", "))
+	case len(out.GetDefaults()) > 0:
+		return nil, apierror.Unmet("REQUIRED_BY_DEFAULT", "%s has no mTLS policy of its own, and requires mTLS because of %s; "+
+			"list it in mtls.exempt there, or in a NamespacePolicy", r.GetService(), brief.List(out.GetDefaults(), maxSuggested))
 	default:
 		return nil, notFound
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/plaintext"
+	"github.com/federator/federator/internal/signals/loadreport"
 )
 
 const (
@@ -40,8 +41,8 @@ type Surveyor struct {
 	Connect func(catalog.Replica) (*grpc.ClientConn, error)
 	// Log has the reports of the sidecars of pods and of machines.
 	Log *plaintext.Table
-	// Unknown says which of a service's callers do not report their encryption. It may be nil.
-	Unknown func(catalog.ServiceName) []string
+	// Load has the calls that the region's clients report. It may be nil.
+	Load *loadreport.Store
 	// Cluster is nil unless the replica serves the sidecars of pods.
 	Cluster *Cluster
 }
@@ -77,8 +78,17 @@ type reply struct {
 	err error
 }
 
-// askAll asks all replicas at once. exported is the service in the federation's catalog, or nil.
-func (s *Surveyor) askAll(ctx context.Context, exported *catalog.Service, r *plaintextpb.SurveyRequest) Report {
+// Reply is the answer of one replica to [AskAll], or why there is none.
+type Reply[T any] struct {
+	Replica catalog.Replica
+	Answer  T
+	Err     error
+}
+
+// AskAll asks all replicas of the federation at once: this one by calling own, and the others through their connections.
+func AskAll[T any](
+	ctx context.Context, s *Surveyor, own func(context.Context) (T, error), other func(context.Context, *grpc.ClientConn) (T, error),
+) []Reply[T] {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	byName := func(a, b catalog.Replica) int {
@@ -87,35 +97,47 @@ func (s *Surveyor) askAll(ctx context.Context, exported *catalog.Service, r *pla
 	replicas := append([]catalog.Replica{s.Members.Self}, s.Members.All()...)
 	slices.SortStableFunc(replicas, byName)
 	replicas = slices.CompactFunc(replicas, func(a, b catalog.Replica) bool { return byName(a, b) == 0 })
-	replies := make([]reply, len(replicas))
+	ask := func(replica catalog.Replica) (none T, err error) {
+		if byName(replica, s.Members.Self) == 0 {
+			return own(ctx)
+		}
+		conn, err := s.Connect(replica)
+		if err != nil {
+			return none, err
+		}
+		return other(ctx, conn)
+	}
+	replies := make([]Reply[T], len(replicas))
 	var asking sync.WaitGroup
 	for i, replica := range replicas {
 		asking.Go(func() {
-			response, err := s.ask(ctx, replica, r)
-			replies[i] = reply{replica, response, err}
+			answer, err := ask(replica)
+			replies[i] = Reply[T]{replica, answer, err}
 		})
 	}
 	asking.Wait()
-	report := newReport(replies, clustersWithSidecars(exported), r.GetWindow().AsDuration())
-	if exported != nil && s.Unknown != nil {
-		report.Gaps = append(report.Gaps, s.Unknown(exported.Name)...)
-	}
-	return report
+	return replies
 }
 
-func (s *Surveyor) ask(ctx context.Context, replica catalog.Replica, r *plaintextpb.SurveyRequest) (*plaintextpb.SurveyResponse, error) {
-	if self := s.Members.Self; replica.Region == self.Region && replica.Name == self.Name {
-		return s.Survey(ctx, r)
+// askAll surveys all clusters. exported is the service in the federation's catalog, or nil.
+func (s *Surveyor) askAll(ctx context.Context, exported *catalog.Service, r *plaintextpb.SurveyRequest) Report {
+	own := func(ctx context.Context) (*plaintextpb.SurveyResponse, error) { return s.Survey(ctx, r) }
+	other := func(ctx context.Context, conn *grpc.ClientConn) (*plaintextpb.SurveyResponse, error) {
+		response, err := plaintextpb.NewPlaintextClient(conn).Survey(ctx, r)
+		if status.Code(err) == codes.Unimplemented { // its release serves no sidecars
+			return &plaintextpb.SurveyResponse{}, nil
+		}
+		return response, err
 	}
-	conn, err := s.Connect(replica)
-	if err != nil {
-		return nil, err
+	var replies []reply
+	for _, one := range AskAll(ctx, s, own, other) {
+		replies = append(replies, reply{one.Replica, one.Answer, one.Err})
 	}
-	response, err := plaintextpb.NewPlaintextClient(conn).Survey(ctx, r)
-	if status.Code(err) == codes.Unimplemented { // its release serves no sidecars
-		return &plaintextpb.SurveyResponse{}, nil
+	report := newReport(replies, clustersWithSidecars(exported), r.GetWindow().AsDuration())
+	if exported != nil && s.Load != nil {
+		report.Gaps = append(report.Gaps, s.Load.UnknownEncryption(exported.Name)...)
 	}
-	return response, err
+	return report
 }
 
 func clustersWithSidecars(s *catalog.Service) map[string]bool {

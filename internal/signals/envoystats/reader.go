@@ -51,7 +51,7 @@ type reading struct {
 	pools map[string]pool
 	// denials and strict have what was looked up in the policies.
 	denials map[cause.Call]denial
-	strict  map[netip.AddrPort]destination
+	strict  map[netip.AddrPort]strictService
 }
 
 // Read returns the report of an encoded ExportMetricsServiceRequest from an authenticated caller, which is a SPIFFE ID.

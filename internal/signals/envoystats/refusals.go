@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/policy/serverport"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/signals/cause"
 	"github.com/federator/federator/internal/xds/ir"
@@ -125,14 +126,19 @@ func (m *reading) readPlaintext(s *series, n uint64) bool {
 	}
 	d, found := m.strictServiceAt(netip.AddrPortFrom(at.Addr().Unmap(), at.Port()))
 	if found {
-		rule := "mtlspolicy/" + d.service.String()
-		countFailed(&m.Rows[m.rowOf(d, signals.TCP, "", verdict{signals.PlaintextRefused, rule})], n)
+		countFailed(&m.Rows[m.rowOf(d.destination, signals.TCP, "", verdict{signals.PlaintextRefused, cause.Printable(d.by.String())})], n)
 	}
 	return found
 }
 
+// strictService is a service with the policy that makes it strict.
+type strictService struct {
+	destination
+	by traffic.Origin
+}
+
 // strictServiceAt returns the service that makes a port of the sender strict.
-func (m *reading) strictServiceAt(at netip.AddrPort) (destination, bool) {
+func (m *reading) strictServiceAt(at netip.AddrPort) (strictService, bool) {
 	view := m.destinations.view
 	_, namespace := ir.WorkloadName(m.Caller)
 	if m.strict == nil {
@@ -144,41 +150,47 @@ func (m *reading) strictServiceAt(at netip.AddrPort) (destination, bool) {
 		}
 	}
 	if view.Local == nil {
-		return destination{}, false
+		return strictService{}, false
 	}
 	directory := view.Local.Directory
 	name := directory.Destination(at, namespace).Pod
 	pod := directory.Pod(namespace, name.Name)
 	if pod == nil || name.Namespace != namespace {
-		return destination{}, false
+		return strictService{}, false
 	}
+	cond := directory.Conditions()
 	for _, use := range pod.Port(at.Port()).Uses {
-		if directory.Conditions().MTLS[use.Service.String()].Covers(use.Port) {
-			return destination{kind: signals.Local, service: use.Service, version: use.Service}, true
+		cluster := ""
+		if s := directory.Service(use.Service, ""); s != nil && len(s.Backends) > 0 {
+			cluster = s.Backends[0].Set.Cluster
+		}
+		port := serverport.OfSidecar(namespace, at.Port(), []serverport.Use{use}, cond, view.TrustDomain, cluster)
+		if port.Strict() {
+			return strictService{destination{kind: signals.Local, service: use.Service, version: use.Service}, port.RequiredBy()}, true
 		}
 	}
-	return destination{}, false
+	return strictService{}, false
 }
 
 func anyAddress(port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.IPv4Unspecified(), port) }
 
 // strictServers returns the strict endpoints of the federated services in the namespace of an identity. A server behind NAT does not
 // know its registered address, so those that have the identity are also listed under [anyAddress].
-func strictServers(v *ir.View, id string) map[netip.AddrPort]destination {
+func strictServers(v *ir.View, id string) map[netip.AddrPort]strictService {
 	_, namespace := ir.WorkloadName(id)
-	policies := v.Catalog.Conditions().MTLS
-	found := map[netip.AddrPort]destination{}
-	for _, written := range slices.Sorted(maps.Keys(policies)) {
-		name, err := catalog.ParseServiceName(written)
-		if err != nil || name.Namespace != namespace {
+	cond := v.Catalog.Conditions()
+	found := map[netip.AddrPort]strictService{}
+	for _, s := range v.Catalog.Services() {
+		if s.Name.Namespace != namespace {
 			continue
 		}
-		for _, link := range serverport.Governed(v.Catalog.Service(name)) {
-			if !link.ParentUsesMTLS(policies) {
-				continue
-			}
+		for _, link := range serverport.Governed(s) {
 			for pool := range link.Pools() {
-				d := destination{kind: signals.Federated, service: name, version: link.Version.Name}
+				port := serverport.OfService(s, link.Port, cond, v.TrustDomain, pool.Set.Cluster)
+				if !port.Strict() {
+					continue
+				}
+				d := strictService{destination{kind: signals.Federated, service: s.Name, version: link.Version.Name}, port.RequiredBy()}
 				declared := slices.Contains(pool.Set.DeclaredSPIFFEIDs(v.TrustDomain), id)
 				for e := range pool.Endpoints() {
 					found[e.At] = d

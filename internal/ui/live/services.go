@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -55,7 +56,7 @@ func search(latest *snapshot, result *health.Result, r *livepb.ServicesRequest) 
 
 func row(e *entry, cond *catalog.Conditions, result *health.Result) *livepb.ServiceRow {
 	out := &livepb.ServiceRow{
-		Name: e.name, Healthy: e.healthy, Endpoints: e.endpoints, Headless: e.Headless, Mtls: cond.MTLS[e.name] != nil,
+		Name: e.name, Healthy: e.healthy, Endpoints: e.endpoints, Headless: e.Headless, Mtls: serverport.MTLSOf(cond, e.Service) != nil,
 		Routed: e.Traffic != nil && len(e.Traffic.Rules)+len(e.Traffic.Splits) > 0,
 		Health: healthProto(result.Service(e.Name)), Traffic: trafficProto(result, health.Destination{Name: e.Name}),
 	}

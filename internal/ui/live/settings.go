@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/internal/api/hide"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -71,9 +72,13 @@ func settings(s *catalog.Service, cond *catalog.Conditions) (all []*livepb.Setti
 	if policy, name := cond.Policy(s.Name); name != "" {
 		all = append(all, setting("resolution", "policy "+name, encode(policy)))
 	}
-	if m := cond.MTLS[s.Name.String()]; m != nil {
+	if m := serverport.MTLSOf(cond, s); m != nil {
 		written := catalog.MTLS{Ports: m.Ports, Redirect: m.Redirect, Callers: m.Callers}
-		all = append(all, setting("mTLS required", "mTLS policy", encode(written)))
+		source := "mTLS policy"
+		if m.Default != (traffic.Origin{}) {
+			source = m.Default.String()
+		}
+		all = append(all, setting("mTLS required", source, encode(written)))
 	}
 	policy := s.Traffic.ServicePolicy()
 	var sections map[string]json.RawMessage

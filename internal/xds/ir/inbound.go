@@ -42,6 +42,18 @@ func (v *View) addInboundNames(names map[catalog.ServiceName]bool) {
 	}
 }
 
+// followDefaults applies the defaults to the servers of a federation without any service, for which [View.updateInbound] is not called.
+func (v *View) followDefaults(changed map[Topic]bool) {
+	cond := v.Follower.Conditions()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.servers.Conditions.Defaults != cond.Defaults {
+		v.servers.Conditions = cond
+		v.servers.Region = cond.Region
+		changed[Topic{Aspect: AnyInbound}] = true
+	}
+}
+
 // updateInbound applies the current policy of a service, after the service itself was updated.
 // It adds the topics that this affects to changed, and returns when to call it again, or zero.
 func (v *View) updateInbound(name catalog.ServiceName, in locality.Input, now time.Time, changed map[Topic]bool) (again time.Time) {
@@ -50,7 +62,8 @@ func (v *View) updateInbound(name catalog.ServiceName, in locality.Input, now ti
 	if next != nil {
 		again = next.KeepFormer(previous, name, now, RemovalTimeout)
 	}
-	clustersMayDiffer := in.Conditions.Access != nil && in.Conditions != v.servers.Conditions
+	clustersMayDiffer := in.Conditions != v.servers.Conditions &&
+		(in.Conditions.Access != nil || in.Conditions.Defaults != nil || v.servers.Conditions.Defaults != nil)
 	if !reflect.DeepEqual(previous, next) || clustersMayDiffer || next != nil && changed[Topic{Aspect: ConfigOf, Service: name}] {
 		changed[Topic{Aspect: AnyInbound}] = true
 	}

@@ -68,6 +68,9 @@ type Config struct {
 
 func newService(in locality.Input, scope, trustDomain string, now time.Time) *Service {
 	s := &Service{Input: in, Config: Config{Name: in.Service.Name, scope: scope, MTLS: in.Conditions.MTLS[in.Service.Name.String()]}}
+	if scope == "" { // only sidecars and gateways call a local Service, and they choose mTLS for each endpoint
+		s.MTLS = serverport.MTLSOf(in.Conditions, in.Service)
+	}
 	for _, p := range in.Service.Ports {
 		if p.Protocol == catalog.TCP {
 			s.Ports = append(s.Ports, p)

@@ -77,6 +77,7 @@ func (v *View) Take(ch catalog.Changes, now time.Time) (changed map[Topic]bool, 
 		names = v.everyName()
 	}
 	changed = v.update(names, now)
+	v.followDefaults(changed)
 	v.Gateways.take(ch, changed)
 	return changed, all
 }

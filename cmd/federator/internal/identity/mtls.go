@@ -23,12 +23,15 @@ func (a *app) mtlsCmd() *cobra.Command {
 	cmd.AddCommand(a.mtlsRequireCmd(),
 		cli.List(a.App, "list", "List the services that require mTLS", cobra.NoArgs, pb.OperatorClient.ListMTLS,
 			func([]string) *pb.ListMTLSRequest { return &pb.ListMTLSRequest{Page: &pb.Page{}} },
-			func(p *output.Printer, r *pb.ListMTLSResponse) { mtlsTable(p, r.GetPolicies()...) }),
+			showMTLSList),
 		a.Ask("delete SERVICE", "Stop requiring mTLS for a service", cobra.ExactArgs(1),
 			func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 				r, err := agent.DeleteMTLS(ctx, &pb.DeleteMTLSRequest{Service: args[0]})
 				if clusters := strings.Join(r.GetRequiredBy(), ", "); clusters != "" {
 					return r, output.Line("%s still requires mTLS because of the MTLSPolicy objects in these Kubernetes clusters: %s; delete them there, and then repeat this command", args[0], clusters), err
+				}
+				if defaults := strings.Join(r.GetDefaults(), ", "); defaults != "" {
+					return r, output.Line("%s no longer has an mTLS policy of its own, and still requires mTLS because of %s", args[0], defaults), err
 				}
 				return r, output.Line("%s no longer requires mTLS: any client can call it in plaintext", args[0]), err
 			}))
@@ -57,7 +60,9 @@ For a service with sidecars, which need not be exported, this makes the ports st
 command refuses while callers use plaintext or pods of the service have no sidecar, and names them.
 
 Without sidecars, a port uses either TLS or plaintext. To migrate a running service without
-failed calls, add a second port, require mTLS on it, and then redirect the first port to it.`
+failed calls, add a second port, require mTLS on it, and then redirect the first port to it.
+
+To require mTLS for a whole namespace or the federation, apply a NamespacePolicy or a FederationPolicy.`
 	cmd.Example = `  federator mtls require shop/checkout --allow shop/frontend --allow 'billing/*'
   federator mtls require shop/cart --port grpc-tls --redirect grpc=grpc-tls`
 	f := cmd.Flags()
@@ -69,6 +74,16 @@ failed calls, add a second port, require mTLS on it, and then redirect the first
 		"write the policy even if callers use plaintext, pods have no sidecar, or it also applies to another service's servers")
 	f.DurationVar(&window, "window", 0, "how far to look back for callers that used plaintext with a sidecar, 40s to 24h (default: 5m)")
 	return cmd
+}
+
+func showMTLSList(p *output.Printer, r *pb.ListMTLSResponse) {
+	mtlsTable(p, r.GetPolicies()...)
+	for i, line := range r.GetDefaults() {
+		if i == 0 {
+			p.Gap()
+		}
+		p.Line("%s", line)
+	}
 }
 
 func showRequired(p *output.Printer, m *pb.MTLSInfo) {

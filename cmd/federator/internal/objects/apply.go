@@ -24,6 +24,9 @@ func (c commands) applyCmd() *cobra.Command {
 		Long: `Create or replace the objects in YAML or JSON files. All objects are checked first, and
 then written as one change. With --context, the objects are written to federator, not to Kubernetes.
 
+A dry run of an mTLS, access or egress policy lists the recent calls of all regions that it would
+refuse. A policy for a namespace or the federation that would refuse any requires --force.
+
 ` + c.kindsHelp(),
 		Example: `  federator apply --dry-run -f config/
   helm template shop ./chart | federator apply -n shop --skip-other-kinds -f -
@@ -43,8 +46,8 @@ then written as one change. With --context, the objects are written to federator
 	}
 	files.register(cmd)
 	flags := cmd.Flags()
-	flags.BoolVar(&request.DryRun, "dry-run", false, "run the checks and show a diff, but change nothing")
-	flags.BoolVar(&request.Force, "force", false, "override safety checks, such as the one for export rules that remove existing exports")
+	flags.BoolVar(&request.DryRun, "dry-run", false, "run the checks, show a diff and the calls that would be refused, but change nothing")
+	flags.BoolVar(&request.Force, "force", false, "override safety checks, such as those for policies that refuse calls or remove exports")
 	flags.BoolVar(&request.Loosen, "loosen", false, "allow an mTLS policy to drop a port, a redirect or the list of callers")
 	return cmd
 }
@@ -69,7 +72,7 @@ func (c commands) change(ctx context.Context, method changeMethod, request *kind
 		if err != nil {
 			return err
 		}
-		return c.printChanges(response.GetChanges(), request.GetDryRun())
+		return c.printChanges(response, request.GetDryRun())
 	})
 }
 
@@ -83,10 +86,10 @@ type changeReport struct {
 	Diff     string   `json:"diff,omitempty"`
 }
 
-func (c commands) printChanges(changes []*kindspb.Change, dryRun bool) error {
+func (c commands) printChanges(response *kindspb.ChangeResponse, dryRun bool) error {
 	reports := []changeReport{}
 	var text strings.Builder
-	for _, change := range changes {
+	for _, change := range response.GetChanges() {
 		k := c.kinds.Named(change.GetKind())
 		if k == nil {
 			return fmt.Errorf("the agent reported a change to the unknown kind %q", change.GetKind())
@@ -109,8 +112,13 @@ func (c commands) printChanges(changes []*kindspb.Change, dryRun bool) error {
 		}
 		text.WriteString("\n" + diff)
 	}
+	data := map[string]any{"changes": reports, "dryRun": dryRun}
+	if preview := response.GetPreview(); preview != nil {
+		data["preview"] = reportOfPreview(preview)
+		writePreview(&text, preview)
+	}
 	if c.MachineReadable() {
-		return c.PrintData(map[string]any{"changes": reports, "dryRun": dryRun})
+		return c.PrintData(data)
 	}
 	_, err := fmt.Fprint(output.SafeWriter(c.Out), text.String())
 	return err

@@ -30,7 +30,7 @@ if one of the objects does not exist or fails a safety check.
 	files.register(cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&request.DryRun, "dry-run", false, "run the checks and show a diff, but delete nothing")
-	flags.BoolVar(&request.Force, "force", false, "delete an export rule even if that removes existing exports")
+	flags.BoolVar(&request.Force, "force", false, "delete an export rule or a policy even if that removes exports or refuses calls")
 	flags.BoolVar(&request.IgnoreNotFound, "ignore-not-found", false, "skip objects that do not exist")
 	return cmd
 }

@@ -76,6 +76,9 @@ func TestANewKindNeedsOnlyItsDeclaration(t *testing.T) {
 // everyKind returns objects of all built-in kinds that use most of their fields.
 func everyKind(a *agent) string {
 	return earlierKinds(a) +
+		document("NamespacePolicy", "bank/strict", `{mtls: {mode: Strict, exempt: [{service: front, ports: [80]}]}}`) +
+		document("FederationPolicy", "baseline", `{regions: [us-west], exceptNamespaces: [shop], mtls: {mode: Strict}, access: {defaultDeny: true},
+  egress: {allow: [{externalServices: ["*"]}]}, telemetry: {accessLog: {}}, traffic: {timeouts: {request: 9s}}}`) +
 		document("EgressGateway", "exit", `{namespaces: [shop], regions: [{name: us-west, exitAddresses: [203.0.113.7]}], failover: true}`)
 }
 

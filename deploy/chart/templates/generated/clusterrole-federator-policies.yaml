@@ -20,6 +20,7 @@ rules:
   - telemetrypolicies
   - accesspolicies
   - mtlspolicies
+  - namespacepolicies
   - egresspolicies
   - externalservices
   - rollouts

@@ -112,6 +112,8 @@ rules:
   - telemetrypolicies
   - accesspolicies
   - mtlspolicies
+  - namespacepolicies
+  - federationpolicies
   - rollouts
   verbs:
   - list
@@ -127,9 +129,18 @@ rules:
   verbs:
   - update
 - apiGroups:
+  - federator.dev
+  resources:
+  - namespacepolicies/status
+  - federationpolicies/status
+  verbs:
+  - update
+- apiGroups:
   - apiextensions.k8s.io
   resourceNames:
   - accesspolicies.federator.dev
+  - namespacepolicies.federator.dev
+  - federationpolicies.federator.dev
   resources:
   - customresourcedefinitions
   verbs:

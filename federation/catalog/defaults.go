@@ -1,0 +1,119 @@
+package catalog
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/federator/federator/internal/policy/defaults"
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+// serverPolicyKinds are those from which the conditions get their mTLS policies, access policies and defaults.
+var serverPolicyKinds = func() []ObjectKind {
+	kinds := []ObjectKind{KindMTLS, KindClusterMTLS, KindAccessPolicy, KindClusterAccessPolicy}
+	for _, kind := range defaults.StoredKinds() {
+		kinds = append(kinds, ObjectKind(kind))
+	}
+	return kinds
+}()
+
+// defaultsStore holds the decoded policies for namespaces and for the federation.
+type defaultsStore struct {
+	decoded map[objectVersionKey]*defaults.Object
+	set     *defaults.Set
+	// written has the mTLS policies of the services, before [Catalog.switchServers] adds to them.
+	written map[string]*MTLS
+}
+
+// noteDefaults adds the defaults to the conditions. Like access policies, they are accepted from every region.
+func (c *Catalog) noteDefaults(cond *Conditions) {
+	decoded := map[objectVersionKey]*defaults.Object{}
+	for _, kind := range defaults.StoredKinds() {
+		for _, o := range c.objects.ofKind(ObjectKind(kind)) {
+			id := objectVersionKey{o.ObjectKey, o.Version}
+			d := c.defaults.decoded[id]
+			if d == nil && !o.Deleted {
+				d = defaults.Decode(kind, o.Name, o.Spec)
+			}
+			if d != nil && (d.Cluster == "" || c.records.mayWrite(o.Version.Region, d.Cluster)) {
+				decoded[id] = d
+			}
+		}
+	}
+	if !maps.Equal(decoded, c.defaults.decoded) {
+		c.defaults.decoded = decoded
+		c.defaults.set = defaults.NewSet(slices.Collect(maps.Values(decoded)))
+	}
+	cond.Defaults = c.defaults.set
+}
+
+// switchServers gives an mTLS policy to each service whose servers without a sidecar a default makes strict. Such a server speaks
+// either TLS or plaintext, and its clients cannot choose for each endpoint. So the port switches in all regions at once, as it does
+// for "mtls require". Sidecars need no such policy, because they use mTLS to each other in any case.
+func (c *Catalog) switchServers(d *dirty) {
+	names := maps.Keys(d.services)
+	if d.mtls {
+		c.defaults.written = c.cond.MTLS
+		names = maps.Keys(c.services.entries)
+	}
+	if !c.cond.Defaults.AnyStrict() {
+		return
+	}
+	var next map[string]*MTLS
+	for name := range names {
+		key := name.String()
+		policy := switched(c.services.published(name), c.defaults.written[key], c.cond.Defaults)
+		if reflect.DeepEqual(policy, c.cond.MTLS[key]) {
+			continue
+		}
+		if next == nil {
+			next = map[string]*MTLS{}
+			maps.Copy(next, c.cond.MTLS)
+		}
+		if next[key] = policy; policy == nil {
+			delete(next, key)
+		}
+	}
+	if next != nil {
+		c.cond = new(*c.cond)
+		c.cond.MTLS = next
+		d.conditions = true
+		d.mtls = true
+	}
+}
+
+// switched returns the written policy of a service, extended by the ports that a default switches. s and written may be nil.
+func switched(s *Service, written *MTLS, set *defaults.Set) *MTLS {
+	if s == nil {
+		return written
+	}
+	policy := &MTLS{}
+	if written != nil {
+		*policy = *written
+	}
+	var added []uint16
+	for _, b := range s.Backends {
+		if len(b.Set.Identities) == 0 || b.Set.HasSidecars() && !slices.ContainsFunc(b.Set.Endpoints, lacksSidecar) {
+			continue
+		}
+		for _, p := range b.Set.Ports {
+			if p.Protocol != TCP || written.Covers(p) || policy.Redirect[p.Number] != 0 {
+				continue
+			}
+			d := set.MTLS(defaults.Port{Region: b.Region, Cluster: b.Set.Cluster, Service: traffic.Name(s.Name), Number: p.Number})
+			if !d.Strict {
+				continue
+			}
+			added = append(added, p.Number)
+			if written == nil {
+				policy.Default = d.By
+			}
+		}
+	}
+	if added == nil {
+		return written
+	}
+	policy.Ports = sortedUnion(policy.Ports, added)
+	return policy
+}

@@ -1,0 +1,45 @@
+package objectapi
+
+import (
+	"context"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/kinds/kindspb"
+)
+
+// Plan is a request that has passed its checks, and is not written yet.
+type Plan struct {
+	Request *kindspb.ChangeRequest
+	// Writes are the replicated objects that it changes. A deleted one has no spec.
+	Writes []*kindspb.Write
+}
+
+// review lets the features predict the effect of a request, and refuse it.
+func (o *Service) review(ctx context.Context, batches []changeBatch, r *kindspb.ChangeRequest) (*kindspb.Preview, error) {
+	plan := Plan{Request: r}
+	for _, b := range batches {
+		for _, cmd := range b.commands {
+			if put, isObject := cmd.(*state.PutObject); isObject {
+				plan.Writes = append(plan.Writes, &kindspb.Write{Kind: string(put.Kind), Name: put.Name, Spec: put.Spec})
+			}
+		}
+	}
+	for _, f := range o.Features {
+		if f.Review != nil {
+			return f.Review(ctx, plan)
+		}
+	}
+	return nil, nil
+}
+
+// CatalogWith returns a copy of the catalog with some writes. It uses only the fields Self, Catalog and Now.
+func (s *Store) CatalogWith(writes []*kindspb.Write) (*catalog.Catalog, error) {
+	w := &writeRecorder{real: s}
+	for _, write := range writes {
+		key := catalog.ObjectKey{Kind: catalog.ObjectKind(write.GetKind()), Name: write.GetName()}
+		w.recordObject(&catalog.Object{ObjectKey: key, Spec: write.GetSpec(), Deleted: len(write.GetSpec()) == 0})
+	}
+	_, err := w.store(true)
+	return w.preview, err
+}

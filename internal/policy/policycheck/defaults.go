@@ -1,0 +1,134 @@
+package policycheck
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/kinds/objectapi"
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/defaults"
+	"github.com/federator/federator/internal/policy/serverport"
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+// Problems default-invalid, default-ineffective (error, warning): A [FederationPolicy or NamespacePolicy](access.md#defaults) is invalid,
+// names a region that does not exist, or has an exemption that another policy overrules.
+//
+// Problem mtls-not-enforced (warning): A [default](access.md#defaults) requires mTLS, and an exported service has healthy endpoints
+// in this region that have no sidecar and do not use xDS. They accept plaintext.
+//
+// Problem mtls-identities-missing (error): A default makes xDS servers strict, and their service lists no identities, so its clients
+// use plaintext and are refused.
+
+func defaultStatuses(cond *catalog.Conditions) []access.Status {
+	return cond.Defaults.Statuses(cond.Regions(), cond.ClusterRegion)
+}
+
+// checkDefaults reports the defaults that do not take effect as they were written.
+func checkDefaults(facts *feature.Facts) (out []feature.Problem) {
+	for _, s := range defaultStatuses(facts.Conditions) {
+		if s.Acceptance.Reason != traffic.Accepted {
+			out = append(out, feature.Problem{
+				Severity: feature.Error, Code: "default-invalid", Subject: s.Origin.String(),
+				Expected: "a valid policy",
+				Found:    s.Acceptance.Message,
+				Action:   "correct the policy, or delete it",
+				Affects:  feature.OfRegion(facts.Region)})
+		}
+		for _, w := range s.Warnings {
+			out = append(out, feature.Problem{
+				Severity: feature.Warning, Code: "default-ineffective", Subject: s.Origin.String(),
+				Expected: "all of it takes effect",
+				Found:    w.Message,
+				Action:   "correct or remove that part of the policy",
+				Affects:  feature.OfRegion(facts.Region)})
+		}
+	}
+	return out
+}
+
+// checkStrictByDefault reports the endpoints of a service in this region that a default makes strict, and that cannot use mTLS.
+func checkStrictByDefault(servers *serverport.Federation, s *catalog.Service) (out []feature.Problem) {
+	cond := servers.Conditions
+	if !cond.Defaults.AnyStrict() || servers.Running() == nil { // the xDS servers are not all known
+		return nil
+	}
+	var by traffic.Origin
+	var open, unidentified []string
+	for _, link := range serverport.Governed(s) {
+		for pool := range link.Pools() {
+			if pool.Region != servers.Region || link.ParentUsesMTLS(cond.MTLS) {
+				continue // the checks of mTLS policies cover the latter
+			}
+			d := link.DefaultMTLS(cond, pool)
+			for e := range pool.Endpoints() {
+				switch strict := servers.StrictWithoutPolicy(e); {
+				case strict != traffic.Origin{}:
+					by = strict
+					unidentified = append(unidentified, e.At.String())
+				case d.Strict && e.IsHealthy() && !servers.Running().Enforces(e):
+					by = d.By
+					open = append(open, e.At.String())
+				}
+			}
+		}
+	}
+	list := func(endpoints []string) string {
+		return brief.List(slices.Compact(slices.Sorted(slices.Values(endpoints))), 3)
+	}
+	if len(open) > 0 {
+		out = append(out, feature.Problem{
+			Severity: feature.Warning, Code: "mtls-not-enforced", Subject: "service " + s.Name.String(),
+			Expected: fmt.Sprintf("every server requires mTLS, as %s says", by),
+			Found:    "these endpoints have no sidecar and do not use xDS, so they accept plaintext: " + list(open),
+			Action:   "give them a sidecar, or list the service in mtls.exempt",
+			Affects:  feature.OfService(s.Name)})
+	}
+	if len(unidentified) > 0 {
+		out = append(out, feature.Problem{
+			Severity: feature.Error, Code: "mtls-identities-missing", Subject: "service " + s.Name.String(),
+			Expected: fmt.Sprintf("the identities of its servers, since %s requires mTLS", by),
+			Found:    "its clients use plaintext, and these xDS servers refuse them: " + list(unidentified),
+			Action:   serverport.HowToSetIdentities + "; an exempt service needs servers of its own",
+			Affects:  feature.OfService(s.Name)})
+	}
+	return out
+}
+
+// defaultsHandler returns that of both kinds.
+func defaultsHandler() objectapi.Handler {
+	statuses := func(s *objectapi.Store, k *kinds.Kind, all objectapi.Statuses) {
+		for _, status := range defaultStatuses(s.Catalog.Conditions()) {
+			if string(status.Origin.Kind) == k.Name {
+				all.Add(status.Origin, status.Acceptance.Reason, problemsOf(status))
+			}
+		}
+	}
+	return objectapi.Handler{Apply: objectapi.OneByOne(applyDefault), Statuses: statuses}
+}
+
+// applyDefault writes a policy, and warns of the parts that have no effect.
+func applyDefault(ctx context.Context, s *objectapi.Store, c *objectapi.Change, r *kindspb.ChangeRequest) error {
+	cond := s.Catalog.Conditions()
+	policy := defaults.Decode(string(c.Kind.StoredAs), c.Name, c.Spec)
+	if policy.Access != nil && !r.GetForce() {
+		if found := newlyBrokenPort(cond, policy.Access, s.Catalog.Services()); found != "" {
+			return apierror.Unmet("NEEDS_FORCE", "%s, or pass --force", found)
+		}
+	}
+	others := slices.DeleteFunc(slices.Clone(cond.Defaults.All()), func(o *defaults.Object) bool { return o.Origin == policy.Origin })
+	for _, status := range defaults.NewSet(append(others, policy)).Statuses(cond.Regions(), cond.ClusterRegion) {
+		if status.Origin == policy.Origin {
+			c.Warnings = problemsOf(status)
+		}
+	}
+	_, err := s.Write(ctx, c.Key(), c.Spec)
+	return err
+}

@@ -1,0 +1,41 @@
+package localcatalog
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+func TestDefaultsGovernPodsAndServicesThatAreNotExported(t *testing.T) {
+	w := newWorld()
+	w.SetPod(aPod("shop/a", "web", "10.0.0.1"))
+	w.SetService(aService("shop/early", "10.96.0.2"))
+	w.Take()
+	w.federate(byAdmin("federationpolicy", "all", json.RawMessage(`{"mtls": {"mode": "Strict"}, "access": {"defaultDeny": true},
+		"egress": {"defaultDeny": true}, "traffic": {"timeouts": {"request": "1s"}}}`)))
+	expect(t, w.Take().All, "true")
+	expect(t, w.Egress("shop").Enforced.Policies, "[federationpolicy/all]")
+
+	late := aService("shop/late", "10.96.0.1", endpoint("10.0.0.1", Ready))
+	late.NodeChooses = true
+	w.SetService(late)
+	for _, name := range []string{"shop/early", "shop/late"} {
+		expect(t, w.Service(named(name), "").Traffic.ServicePolicy().Timeouts.Request, "1s")
+	}
+	expect(t, w.call("10.96.0.1:80", "shop"), "direct [shop/web]") // a default does not end its session affinity
+
+	allowed := func(caller string) bool {
+		return w.Pod("shop", "a").Server(8080, w.Conditions(), "td", cluster).Decide(access.Request{Caller: caller}).Allowed
+	}
+	front := access.Caller("shop/front").ID("td")
+	expect(t, []bool{allowed(""), allowed(front)}, "[false false]")
+	origin := traffic.Origin{Kind: access.AccessPolicy, Cluster: cluster, Namespace: "shop", Name: "open"}
+	w.SetObjects(Objects{Access: []*access.Object{access.Decode(origin, []byte(`{"spec": {"allow": [{"ports": [80]}]}}`))}})
+	expect(t, []bool{allowed(""), allowed(front)}, "[false true]")
+
+	w.federate()
+	expect(t, allowed(""), "true")
+	expect(t, w.Egress("shop").Enforced == nil && w.Service(late.Name, "").Traffic == nil, "true")
+}
