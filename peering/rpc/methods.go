@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/acmepb"
 	"github.com/federator/federator/internal/api/keysetspb"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
@@ -94,6 +95,11 @@ var methods = map[string]need{
 	routespb.Routes_ExplainURL_FullMethodName:        viewer,
 
 	publicdnspb.PublicDNS_ListEnvoys_FullMethodName: sibling,
+
+	acmepb.Keys_Create_FullMethodName:      admin,
+	acmepb.Keys_Delete_FullMethodName:      admin,
+	acmepb.Keys_List_FullMethodName:        viewer,
+	acmepb.Challenges_Await_FullMethodName: replica,
 
 	livepb.Live_WatchOverview_FullMethodName:    viewer,
 	livepb.Live_WatchServices_FullMethodName:    viewer,

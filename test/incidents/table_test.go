@@ -64,6 +64,13 @@ var incidents = []incident{
 		build: withPolicy("TrafficPolicy", "timeouts: {request: 100ms}", slow(time.Second))},
 	{name: "forgotten-test", cause: `inject`, counted: requests,
 		build: withPolicy("TrafficPolicy", "fault: {abort: {httpStatus: 503, percentage: 50}, duration: 1h}", nil)},
+	{name: "forgotten-notice", cause: `fixed error`, counted: requests,
+		build: withPolicy("TrafficPolicy", "fixedResponse: {status: 503, body: closed}", nil)},
+	{name: "behind-a-fallback", cause: `connection was refused`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		v := s.static(s.name, "http", "")
+		s.policy("TrafficPolicy", "fixedResponse: {when: Unavailable, status: 503, body: sorry}")()
+		return s.get("/"), s.stops(v)
+	}},
 	{name: "backend-typo", cause: `nowhere`, counted: requests, build: func(s *scene) (load.Call, fault) {
 		s.meshed("http")
 		return s.get("/"), s.route("[{name: nowhere, port: 8080}]")
@@ -198,6 +205,15 @@ var incidents = []incident{
 	{name: "partner-errors", cause: `5xx`, counted: requests, build: func(s *scene) (load.Call, fault) {
 		v := s.plain()
 		return s.external(v, ""), v.answers(status(503))
+	}},
+	{name: "partner-rehearsal", cause: `inject`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		return s.external(s.plain(), ""), func() func() {
+			declare := func(more string) {
+				s.apply("ExternalService", fmt.Sprintf("{hosts: [%s.example], ports: [{port: %d, protocol: HTTP}], %s}", s.name, port, more))
+			}
+			declare("fault: {abort: {httpStatus: 503, percentage: 50}, duration: 1h}")
+			return func() { declare("") }
+		}
 	}},
 	{name: "partner-new-ca", cause: `certificate`, counted: requests, build: func(s *scene) (load.Call, fault) {
 		known, authority := s.selfSigned(s.name+".example", time.Now().Add(time.Hour))

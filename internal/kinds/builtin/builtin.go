@@ -7,6 +7,7 @@ import (
 	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/ingress/zonerecords"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/internal/machine/maintenancerun"
@@ -25,7 +26,7 @@ func All() kinds.Registry {
 		edgepolicy.Declaration(), compile.BackendTLSPolicyKind(),
 		compile.GatewayClassKind(), compile.GatewayKind(), compile.ListenerSetKind(),
 		policy.ReferenceGrantKind(), policy.HTTPRouteKind(), policy.GRPCRouteKind(), policy.TrafficPolicyKind(), policy.TelemetryPolicyKind(),
-		compile.TLSRouteKind(), compile.TCPRouteKind(),
+		compile.TLSRouteKind(), compile.TCPRouteKind(), zonerecords.Declaration(),
 		gateway.Declaration(), external.Declaration(), egress.Declaration(),
 		// A default is written after the policies that allow what it denies, and deleted before them.
 		policy.NamespacePolicyKind(), policy.FederationPolicyKind(),
