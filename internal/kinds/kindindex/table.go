@@ -16,6 +16,7 @@ var Stored = map[string]Entry{
 	"clusterreferencegrant":   {Kind: "ReferenceGrant", Protocol: 9, Fields: GatewayReferences},
 	"clustertelemetrypolicy":  {Kind: "TelemetryPolicy", Protocol: 9, Fields: GatewayTargets},
 	"clustertrafficpolicy":    {Kind: "TrafficPolicy", Protocol: 9, Fields: TrafficOptions},
+	"dnsrecord":               {Kind: "DNSRecord", Protocol: 17},
 	"edgepolicy":              {Kind: "EdgePolicy", Protocol: 13, Fields: TokenOptions, MaxSpec: 1048576, Ingress: true},
 	"egressgateway":           {Kind: "EgressGateway", Protocol: 17},
 	"egresspolicy":            {Kind: "EgressPolicy", Protocol: 14},
