@@ -142,5 +142,15 @@ tools: envoy ## Envoy, Helm from conda-forge, and axe-core for the tests of the 
 	@[ -f "$(AXE)/node_modules/axe-core/axe.min.js" ] || { mkdir -p "$(AXE)" && \
 		npm install --silent --no-package-lock --ignore-scripts --prefix "$(AXE)" axe-core@$(AXE_VERSION) >&2; }
 
+OAUTH2_PROXY_VERSION = 7.15.1
+OIDC_PROVIDER_VERSION = 8.8.1
+LOGIN = $(CACHE)/login-$(OAUTH2_PROXY_VERSION)-$(OIDC_PROVIDER_VERSION)
+login-tools: ## oauth2-proxy from conda-forge and oidc-provider from npm, for the test of single sign-on; prints their directory
+	@[ -x "$(LOGIN)/bin/oauth2-proxy" ] || { packages=$$(mktemp -d) && trap 'rm -rf "$$packages"' EXIT && \
+		micromamba create --yes --quiet --no-rc --root-prefix "$$packages" --prefix "$(LOGIN)" --override-channels --channel conda-forge oauth2-proxy=$(OAUTH2_PROXY_VERSION) >&2; }
+	@[ -d "$(LOGIN)/node_modules/oidc-provider" ] || \
+		npm install --silent --no-package-lock --ignore-scripts --prefix "$(LOGIN)" oidc-provider@$(OIDC_PROVIDER_VERSION) >&2
+	@echo "$(LOGIN)"
+
 controlplane: ## Kubernetes 1.37, built from source once; without it the tests install 1.34
 	FEDERATOR_KUBERNETES=built go run ./test/controlplane/build

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -64,7 +66,7 @@ func (s *Explainer) ExplainURL(ctx context.Context, request *routespb.ExplainURL
 			out.Warnings = append(out.Warnings, "more Gateways have a listener for this URL; choose one with --gateway")
 			break
 		}
-		explained, err := v.explain(g, l)
+		explained, err := v.asReadBy(g).explain(g, l)
 		if err != nil {
 			return nil, err
 		}
@@ -117,9 +119,9 @@ func (s *Explainer) newVisit(r *routespb.ExplainURLRequest) (v *visit, err error
 		return nil, apierror.Invalid("expected a URL with a port from 1 to 65535, found %.100q", r.GetUrl())
 	}
 	v.port = uint16(number)
-	// A gateway decodes unreserved characters, and removes dot segments and repeated slashes, before it routes.
+	// A gateway decodes unreserved characters, and removes dot segments, before it routes.
 	parsed.RawPath = ingress.DecodeUnreserved(parsed.EscapedPath())
-	path := repeatedSlashes.ReplaceAllString(cmp.Or(parsed.ResolveReference(parsed).EscapedPath(), "/"), "/")
+	path := cmp.Or(parsed.ResolveReference(parsed).EscapedPath(), "/")
 	if parsed.RawQuery != "" {
 		path += "?" + parsed.RawQuery
 	}
@@ -130,6 +132,19 @@ func (s *Explainer) newVisit(r *routespb.ExplainURLRequest) (v *visit, err error
 	v.request.Headers["host"] = []string{parsed.Host}
 	v.from, err = s.locateClient(s.Catalog.Conditions(), &pb.ResolveRequest{From: r.GetFrom()})
 	return v, err
+}
+
+// asReadBy returns a copy of the visit without the repeated slashes and the headers that a Gateway does not preserve.
+func (v visit) asReadBy(g *ingress.Gateway) *visit {
+	if !g.Edge.Preserve.RepeatedSlashes {
+		path, _, _ := strings.Cut(v.request.Path, "?")
+		v.request.Path = repeatedSlashes.ReplaceAllString(path, "/") + v.request.Path[len(path):]
+	}
+	if !g.Edge.Preserve.HeadersWithUnderscores {
+		v.request.Headers = maps.Clone(v.request.Headers)
+		maps.DeleteFunc(v.request.Headers, func(name string, _ []string) bool { return strings.Contains(name, "_") })
+	}
+	return &v
 }
 
 func (v *visit) listenerOf(g *ingress.Gateway) *ingress.Listener {
@@ -186,7 +201,7 @@ func (v *visit) explain(g *ingress.Gateway, l *ingress.Listener) (*routespb.Gate
 	if rule == nil {
 		return out, nil
 	}
-	out.Edge = append(out.Edge, describeEdge(rule.Edge)...)
+	out.Edge = append(out.Edge, v.describeEdge(rule.Edge)...)
 	if rule.Failure != "" {
 		out.Routing.Outcome = routespb.OutcomeFailure
 		out.Failure = rule.Failure
@@ -261,7 +276,7 @@ func (v *visit) addFilters(out *routespb.ExplainResponse, rule *ingress.Rule) {
 }
 
 // describeEdge says what the edge policies of a rule do to a request. e may be nil.
-func describeEdge(e *edgepolicy.Effective) (effects []string) {
+func (v *visit) describeEdge(e *edgepolicy.Effective) (effects []string) {
 	if e == nil {
 		return nil
 	}
@@ -278,16 +293,39 @@ func describeEdge(e *edgepolicy.Effective) (effects []string) {
 		}
 	}
 	add(e.Keys, "requires an API key")
+	for _, p := range e.Checks {
+		effects = append(effects, v.describeCheck(p))
+	}
 	for _, bound := range e.Limits {
 		add([]*edgepolicy.Resolved{bound.Policy}, "limits the rate of requests")
 	}
 	if e.MaxBodyBytes > 0 {
 		effects = append(effects, fmt.Sprintf("the body may have %d bytes", e.MaxBodyBytes))
 	}
+	if e.GRPCWeb {
+		effects = append(effects, "gRPC-Web is translated to gRPC")
+	}
+	if e.ForwardingHeaders {
+		effects = append(effects, "the backend gets X-Forwarded-Host, X-Forwarded-Port and X-Real-IP")
+	}
 	if e.Cache {
 		effects = append(effects, "the response may come from the cache")
 	}
 	return effects
+}
+
+// describeCheck names an authorization server, and the causes under which its denials and its outages are counted.
+func (v *visit) describeCheck(p *edgepolicy.Resolved) string {
+	a := p.Spec.ExternalAuth
+	asks := fmt.Sprintf("%s asks %s:%d over %s", p.CheckName(), p.Server.Service, p.Server.Port, a.Protocol)
+	if service, _ := v.backendService(p.Server); service == nil || !hasHealthyEndpoint(service) {
+		asks += ", which has no healthy endpoint"
+	}
+	if a.DryRun {
+		return asks + "; it is a dry run, so the request passes in any case"
+	}
+	return fmt.Sprintf("%s; a denial counts as %s, and no decision within %s gets status 503 as %s",
+		asks, signals.EdgeAuthDenied, a.Limit(), signals.AuthUnavailable)
 }
 
 // explainBackend follows the request from the gateway to a backend, as if it were a call from a pod with a sidecar.
@@ -359,4 +397,8 @@ func describeBackendTLS(call *routespb.ExplainCallResponse, secured *ingress.Bac
 		return "mTLS as " + call.GetIdentity() + " where possible: " + call.GetMtlsReason()
 	}
 	return "none that the gateway adds"
+}
+
+func hasHealthyEndpoint(s *catalog.Service) bool {
+	return slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return slices.Contains(b.Health, catalog.Healthy) })
 }

@@ -48,7 +48,8 @@ func (r *Reading) Applies(request traffic.Request) bool {
 // hasOtherReadings is a quick test for whether [Rule.OtherReadings] can have a result.
 func (r *Rule) hasOtherReadings() bool {
 	m := &r.Match
-	return r.Refuses() && (m.PathType == traffic.PathRegex || len(m.Query) > 0 || Stem(m.Path) != m.Path || isDeep(m.Path))
+	return r.Refuses() && (m.PathType == traffic.PathRegex || len(m.Query) > 0 || Stem(m.Path) != m.Path || isDeep(m.Path) ||
+		r.SlashesMatter() || r.underscoresMatter())
 }
 
 // isDeep reports whether a path has more segments than [Rule.AmbiguousPrefixes] covers.
@@ -58,7 +59,7 @@ func isDeep(path string) bool { return strings.Count(path, "/") > MaxAmbiguousPr
 // [Rule.AmbiguousPrefixes]. They include requests that the rule matches.
 func (r *Rule) OtherReadings() (all []Reading) {
 	m := r.Match
-	pattern, hasEscapes := loosen(&m)
+	pattern, hasEscapes := loosen(&m, r.SlashesMatter())
 	var markers []string
 	switch {
 	case len(m.Query) > 0:
@@ -66,8 +67,11 @@ func (r *Rule) OtherReadings() (all []Reading) {
 	case strings.Contains(m.Path, "%"):
 		markers = []string{""}
 	default:
-		if hasEscapes {
+		if hasEscapes || r.SlashesMatter() {
 			markers = append(markers, "%")
+		}
+		if r.SlashesMatter() {
+			markers = append(markers, "//")
 		}
 		if m.PathType == traffic.PathRegex || isDeep(m.Path) {
 			markers = append(markers, ";")
@@ -79,6 +83,9 @@ func (r *Rule) OtherReadings() (all []Reading) {
 	}
 	for _, marker := range markers {
 		all = append(all, Reading{loose, marker})
+	}
+	if r.underscoresMatter() {
+		all = append(all, withAliases(loose)...)
 	}
 	return all
 }
@@ -98,26 +105,35 @@ func anyOccurrence(q traffic.ValueMatch) string {
 	return `[^?]*\?(?:.*[&;])?` + name + `=(?:` + traffic.QueryPattern(q) + `)(?:[&;].*)?`
 }
 
-// LoosePathPattern is like [PathPattern], and also has every path that a backend may read as one of those.
-func LoosePathPattern(m *traffic.Match) string {
-	pattern, _ := loosen(m)
+// LoosePathPattern is like [PathPattern], and also has every path that a backend may read as one of those. slashes
+// is true if the Gateway preserves their spelling.
+func LoosePathPattern(m *traffic.Match, slashes bool) string {
+	pattern, _ := loosen(m, slashes)
 	return pattern
 }
 
 // loosen also reports whether it has added an escape.
-func loosen(m *traffic.Match) (pattern string, hasEscapes bool) {
+func loosen(m *traffic.Match, slashes bool) (pattern string, hasEscapes bool) {
 	exact := PathPattern(m)
 	parsed, err := syntax.Parse(exact, syntax.Perl)
 	if err != nil {
 		return exact, false
 	}
 	// The parser may divide an escape, as it does in %C3%A8|%C3%A9.
-	l := loosener{anyHexCase: m.PathType == traffic.PathRegex && strings.Contains(m.Path, "%")}
-	pattern = "(?:" + l.expression(parsed) + ")" + parameters
-	if patternCost(pattern) > maxPatternCost {
-		return "(?:" + exact + ")|" + regexp.QuoteMeta(Stem(literalPrefix(exact))) + ".*[%;].*", true
+	l := loosener{anyHexCase: m.PathType == traffic.PathRegex && strings.Contains(m.Path, "%"), slash: parameters + "/"}
+	start := ""
+	if slashes {
+		start = anyAuthority
+		l.slash = anySlashes
 	}
-	return pattern, l.hasEscapes
+	pattern = start + "(?:" + l.expression(parsed) + ")" + parameters
+	switch {
+	case patternCost(pattern) <= maxPatternCost:
+		return pattern, l.hasEscapes
+	case slashes:
+		return "(?:" + exact + ")|.*(?:[%;]|//).*", true
+	}
+	return "(?:" + exact + ")|" + regexp.QuoteMeta(Stem(literalPrefix(exact))) + ".*[%;].*", true
 }
 
 func literalPrefix(pattern string) (prefix string) {
@@ -151,6 +167,8 @@ func patternCost(pattern string) (cost int) {
 type loosener struct {
 	anyHexCase bool
 	hasEscapes bool
+	// slash is the expression for every spelling of a slash.
+	slash string
 }
 
 func (l *loosener) expression(re *syntax.Regexp) string {
@@ -172,6 +190,9 @@ func (l *loosener) expression(re *syntax.Regexp) string {
 	case syntax.OpAlternate:
 		return strings.Join(parts, "|")
 	case syntax.OpBeginText:
+		if l.slash == anySlashes { // it may follow [anyAuthority]
+			return ""
+		}
 		return "^"
 	case syntax.OpEndText:
 		return parameters + "$"
@@ -252,7 +273,7 @@ func (l *loosener) class(ranges []rune) string {
 		choices[0] = "(?i:" + choices[0] + ")"
 	}
 	if has(ranges, '/') {
-		choices = append(choices, parameters+"/")
+		choices = append(choices, l.slash)
 	}
 	return strings.Join(choices, "|")
 }
@@ -267,7 +288,7 @@ func (l *loosener) literal(text string, anyCase bool) string {
 		text = text[size:]
 		switch upper, lower := unicode.ToUpper(r), unicode.ToLower(r); {
 		case r == '/':
-			pattern.WriteString(parameters + "/")
+			pattern.WriteString(l.slash)
 		case isSpecial(r):
 			l.hasEscapes = true
 			fmt.Fprintf(&pattern, "(?:%s|%%[%X%[2]x][%X%[3]x])", printableClass([]rune{r, r}), r>>4, r&15)

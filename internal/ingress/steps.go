@@ -16,6 +16,8 @@ type Step struct {
 	Prefix string
 	// Misread is a rule whose [Rule.OtherReadings] are refused.
 	Misread *Rule
+	// HiddenDots refuses the paths of [HiddenDotSegment].
+	HiddenDots bool
 }
 
 // Steps returns the rules of a host, together with the refusals of the requests that could get past one of them.
@@ -24,6 +26,9 @@ type Step struct {
 // and has other restrictions. So a route can list several spellings of a path.
 func Steps(rules []*Rule) []Step {
 	steps := make([]Step, 0, len(rules))
+	if len(rules) > 0 && rules[0].Edge.Preserves().Slashes() {
+		steps = append(steps, Step{HiddenDots: true})
+	}
 	refused := map[string]bool{}
 	var pending []*Rule
 	for _, rule := range rules {
@@ -50,6 +55,10 @@ func Steps(rules []*Rule) []Step {
 
 // Refuses reports whether the step answers a request with status 400.
 func (s Step) Refuses(request traffic.Request) bool {
+	if s.HiddenDots {
+		path, _, _ := strings.Cut(request.Path, "?")
+		return hiddenDotSegment.MatchString(path)
+	}
 	if s.Misread != nil {
 		return slices.ContainsFunc(s.Misread.OtherReadings(), func(r Reading) bool { return r.Applies(request) })
 	}
@@ -73,7 +82,8 @@ func sameRestrictions(a, b *Rule) bool {
 
 func samePolicies(a, b *edgepolicy.Effective) bool {
 	return slices.Equal(a.Claims, b.Claims) && slices.Equal(a.Keys, b.Keys) && slices.Equal(a.Addresses, b.Addresses) &&
-		slices.Equal(a.Limits, b.Limits) && a.MaxBodyBytes == b.MaxBodyBytes
+		slices.Equal(a.Limits, b.Limits) && a.MaxBodyBytes == b.MaxBodyBytes &&
+		slices.EqualFunc(a.Enforced(), b.Enforced(), (*edgepolicy.Resolved).SameCheck)
 }
 
 // Refuses reports whether the gateway may refuse some of the rule's requests.

@@ -32,6 +32,7 @@ const (
 	UnresolvedName    Cause = "unresolved-name"
 	ProtocolError     Cause = "protocol-error"
 	KeysUnavailable   Cause = "jwks-unavailable"
+	AuthUnavailable   Cause = "auth-unavailable"
 	LimitUnavailable  Cause = "limiter-unavailable"
 	ProxyError        Cause = "proxy-error"
 )
@@ -43,6 +44,7 @@ const (
 	EgressDenied        Cause = "egress-denied"
 	EdgeUnauthenticated Cause = "edge-unauthenticated"
 	EdgeDenied          Cause = "edge-denied"
+	EdgeAuthDenied      Cause = "edge-auth-denied"
 	EdgeRateLimited     Cause = "edge-rate-limited"
 	// PlaintextRefused is the only cause that a server counts. The Caller of its key is therefore the server.
 	PlaintextRefused Cause = "plaintext-refused"
@@ -86,6 +88,7 @@ var meanings = map[Cause]string{
 	UnresolvedName:    "the host name does not resolve",
 	ProtocolError:     "the server's answer violated the protocol",
 	KeysUnavailable:   "the gateway cannot fetch the keys that verify JWTs",
+	AuthUnavailable:   "the gateway got no decision from its authorization server",
 	LimitUnavailable:  "no replica answered for a regional rate limit that fails closed",
 	ProxyError:        "Envoy ended the request for another reason",
 
@@ -94,6 +97,7 @@ var meanings = map[Cause]string{
 	EgressDenied:        "denied by an egress policy",
 	EdgeUnauthenticated: "refused by the gateway for lack of a valid JWT or API key",
 	EdgeDenied:          "denied by the gateway for the visitor's address or claims",
+	EdgeAuthDenied:      "denied, or sent to a login, by the gateway's authorization server",
 	EdgeRateLimited:     "over a rate limit of the gateway",
 	PlaintextRefused:    "refused because the port requires mTLS and the caller uses plaintext",
 
@@ -114,7 +118,7 @@ func (c Cause) IsRefusal() bool {
 
 // IsAtEdge reports whether a gateway has refused a visitor.
 func (c Cause) IsAtEdge() bool {
-	return c == EdgeUnauthenticated || c == EdgeDenied || c == EdgeRateLimited
+	return c == EdgeUnauthenticated || c == EdgeDenied || c == EdgeAuthDenied || c == EdgeRateLimited
 }
 
 // IsError reports whether the traffic counts among the errors of its service.

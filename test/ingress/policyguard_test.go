@@ -97,7 +97,9 @@ func TestNoRequestGetsAroundItsPolicy(t *testing.T) {
 	t.Logf("FEDERATOR_SEED=%d", seed)
 	e := &exposed{Fleet: fleet.New(t, fleet.Program(t)), login: issuer.New("login"), port: 10_000}
 	e.agent = e.Init("west")
-	objects := e.Write("objects.yaml", service("readers", startReaders(t, e.Fleet))+e.listeners())
+	sessions := e.Address()
+	serveAt(t, sessions+":8080", checkSession)
+	objects := e.Write("objects.yaml", service("readers", startReaders(t, e.Fleet))+service("sessions", sessions)+e.listeners())
 	await.Until(t, patience, "the first objects", func() error { return e.agent.CLI("apply", "-f", objects).Failure() })
 	e.envoy = ingresstest.StartPrinted(t, e.agent, "shop/edge")
 
@@ -177,6 +179,14 @@ func (r *round) judge(q request, status int, d *delivery, warned []string) (prob
 		add("a server has not answered: %+v", d.Readings)
 	}
 	taker := r.routeNamed(d.Header.Get("X-Route"))
+	// As in CGI, a server may read an underscore in the name of a header as a hyphen.
+	byAnySpelling := http.Header{}
+	for name, values := range d.Header {
+		for _, value := range values {
+			byAnySpelling.Add(strings.ReplaceAll(name, "_", "-"), value)
+		}
+	}
+	q.canary = byAnySpelling.Get("X-Canary") == "1"
 
 	// A protected handler is not reached without its credential, unless apply and check have warned.
 	if !taker.admits(q) {
@@ -209,6 +219,9 @@ func (r *round) judge(q request, status int, d *delivery, warned []string) (prob
 		if id := d.Header.Get("X-Verified-Id"); id != "" && id != q.id {
 			add("a claim was changed: %s arrived as %s", q.id, id)
 		}
+	}
+	if named := strings.Join(byAnySpelling.Values(userHeader), "|"); taker.protection >= byServer && named != strings.TrimSuffix(q.session, "guest") {
+		add("the backend got another user than the server has named: %q", named)
 	}
 	for name, values := range d.Header {
 		if strings.Contains(strings.Join(values, ","), forged) || strings.HasPrefix(name, "X-Federator-") {

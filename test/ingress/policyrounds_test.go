@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -36,6 +37,7 @@ var paths = []writtenPath{
 	{`value: "/caf%C3%A9"`, `/café(/.*)?`, "/caf%C3%A9/menu"},
 	{`value: "/%7Eroot"`, `/~root(/.*)?`, "/~root"},
 	{`type: RegularExpression, value: "/users/[0-9]+@[a-z]+"`, `/users/[0-9]+@[a-z]+`, "/users/7@eu"},
+	{`type: RegularExpression, value: "(?i)/Docs/v[0-9]+:purge.*"`, `(?i)/docs/v[0-9]+:purge.*`, "/DOCS/V1:Purge"},
 	{`type: Exact, value: "/a%2cb"`, `/a,b`, "/a%2cb"},
 	{`type: RegularExpression, value: "/th%C3%A9/[^/]+/x"`, `/thé/[^/]+/x`, "/th%C3%A9/1/x"},
 	{`value: /`, `/.*`, "/"},
@@ -45,10 +47,12 @@ var paths = []writtenPath{
 	{`type: RegularExpression, value: "/api(/|$)(.*)"`, `/api(/|$)(.*)`, "/api/admin"},
 	{`type: RegularExpression, value: "/v1/[^:]+"`, `/v1/[^:]+`, "/v1/orders"},
 	{`type: RegularExpression, value: '.*\.css'`, `.*\.css`, "/api/admin/a.css"},
+	{`type: RegularExpression, value: "(?i)/api/admin.*"`, `(?i)/api/admin.*`, "/API/admin/x"},
+	{`type: RegularExpression, value: "/api/[^/]+"`, `/api/[^/]+`, "/api/x"},
 	{`value: /a/b/c/d/e/f/g/h/i/j`, `/a/b/c/d/e/f/g/h/i/j(/.*)?`, "/a/b/c/d/e/f/g/h/i/j"},
 }
 
-const pathsWithEscapes, anyPath = 6, 6
+const pathsWithEscapes, anyPath = 7, 7
 
 // The conditions of a match beside its path.
 const (
@@ -65,12 +69,31 @@ const (
 	byKey
 	byAllowList
 	byDenyList
+	// byServer and byFilter ask the service shop/sessions, in a policy and in the route.
+	byServer
+	byFilter
 )
 
 // The allow list has the load balancer's own address too.
 var allowed, denied = []string{"198.51.100.0/24", "2001:db8:a::/48", "127.0.0.0/8"}, []string{"203.0.113.0/24", "2001:db8:d::/48"}
 
 const apiKey = "the-key-of-the-guard"
+
+// The service shop/sessions knows the sessions of ann and of a guest without a name. It names the user in a header, in
+// which clients send the impostor.
+const userHeader, impostor = "X-Session-User", "mallory"
+
+var asksForSession = asks("HTTP", "sessions", "http: {allowedHeaders: [X-Session], allowedResponseHeaders: ["+userHeader+"]}")
+
+func checkSession(w http.ResponseWriter, r *http.Request) {
+	switch r.Header.Get("X-Session") {
+	case "ann":
+		w.Header().Set(userHeader, "ann")
+	case "guest":
+	default:
+		w.WriteHeader(http.StatusUnauthorized)
+	}
+}
 
 type randomRoute struct {
 	name, host, listener, condition string
@@ -89,6 +112,8 @@ func (r *randomRoute) admits(q request) bool {
 		return q.token != ""
 	case byKey:
 		return q.hasKey
+	case byServer, byFilter:
+		return q.session == "ann" || q.session == "guest"
 	case byAllowList:
 		return err == nil && slices.ContainsFunc(allowed, within)
 	case byDenyList:
@@ -118,12 +143,18 @@ func (r *randomRoute) handles(q request, seen reading) bool {
 }
 
 // balancers are the settings of the Gateway, one for each round.
-var balancers = []string{"trustedHops: 1", "proxyProtocol: true", "", "trustedHops: 2"}
+var balancers = []string{"trustedHops: 1", "proxyProtocol: true", "", "trustedHops: 2", "trustedNetworks: [127.0.0.0/8]"}
+
+// preserved are the spellings that the Gateway lets in, for one round each.
+var preserved = []string{
+	"", "", "", "", "escapedSlashes: true, repeatedSlashes: true, headersWithUnderscores: true",
+	"escapedSlashes: true", "repeatedSlashes: true", "headersWithUnderscores: true", "escapedSlashes: true, repeatedSlashes: true",
+}
 
 type round struct {
 	*rand.Rand
-	balancer string
-	routes   []*randomRoute
+	balancer, preserve string
+	routes             []*randomRoute
 	// divided is true if the routes are too many for one table.
 	divided bool
 }
@@ -134,11 +165,13 @@ func (r *round) oneIn(n int) bool { return r.IntN(n) == 0 }
 
 // newRound always has a public route for all requests, behind a protected one with an unusual path.
 func newRound(random *rand.Rand, number int) *round {
-	r := &round{Rand: random, balancer: balancers[number%len(balancers)], divided: number%5 == 3}
+	r := &round{Rand: random, balancer: balancers[number%len(balancers)], divided: number%4 == 3}
+	r.preserve = preserved[number%len(preserved)]
 	r.routes = []*randomRoute{
 		{listener: "main", path: paths[anyPath]},
 		{listener: "main", path: paths[number%pathsWithEscapes], protection: byToken},
 		{listener: "main", host: "c.test", path: paths[anyPath], protection: pick(r, byAllowList, byDenyList)},
+		{listener: "main", path: paths[anyPath+2], condition: pick(r, "", onCanary), protection: pick(r, byServer, byFilter)},
 	}
 	for range 6 {
 		route := &randomRoute{
@@ -146,7 +179,7 @@ func newRound(random *rand.Rand, number int) *round {
 			host:       pick(r, "", "*.shop.test", "*.shop.test", "a.shop.test", "a.shop.test", "b.shop.test"),
 			path:       pick(r, paths...),
 			condition:  pick(r, "", "", "", onCanary, onAction, onGET),
-			protection: pick(r, byNothing, byNothing, byNothing, byToken, byKey, byAllowList, byDenyList),
+			protection: pick(r, byNothing, byNothing, byNothing, byNothing, byToken, byKey, byAllowList, byDenyList, byServer, byFilter),
 		}
 		if route.listener == "narrow" {
 			route.host = ""
@@ -168,19 +201,30 @@ func (r *round) routeNamed(name string) *randomRoute {
 }
 
 func (r *round) objects(e *exposed) (objects string) {
+	var ofGateway []string
 	if r.balancer != "" {
-		objects = policy("edge", "loadBalancer: {"+r.balancer+"}")
+		ofGateway = append(ofGateway, "loadBalancer: {"+r.balancer+"}")
+	}
+	if r.preserve != "" {
+		ofGateway = append(ofGateway, "preserve: {"+r.preserve+"}")
+	}
+	if len(ofGateway) > 0 {
+		objects = policy("edge", strings.Join(ofGateway, ", "))
 	}
 	for _, one := range r.routes {
 		filters := "{type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: x-route, value: " + one.name + "}]}}"
 		if one.rewrites {
 			filters += ", {type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /}}}"
 		}
+		if one.protection == byFilter {
+			filters += ", {type: ExternalAuth, " + asksForSession + "}"
+		}
 		rule := fmt.Sprintf("matches: [{path: {%s}%s}], filters: [%s], %s", one.path.match, one.condition, filters, toReaders)
 		objects += strings.Replace(route(one.name, one.host, rule), "name: edge", "name: edge, sectionName: "+one.listener, 1)
 		if settings := map[protection]string{
 			byToken:     e.jwt("forwardClaims: [{claim: sub, header: x-verified-user}, {claim: id, header: x-verified-id}]"),
 			byKey:       fmt.Sprintf("apiKeys: {sources: [{digests: {acme: '%x'}}]}", sha256.Sum256([]byte(apiKey))),
+			byServer:    asksForSession,
 			byAllowList: "clientAddresses: {allow: ['" + strings.Join(allowed, "', '") + "']}",
 			byDenyList:  "clientAddresses: {deny: ['" + strings.Join(denied, "', '") + "']}",
 		}[one.protection]; settings != "" {
@@ -214,7 +258,7 @@ type request struct {
 	headers              []string
 	client               clientForm
 	// token is the valid token that is somewhere in the request, with the claims user and id.
-	token, user, id             string
+	token, user, id, session    string
 	hasKey, canary, invalidHost bool
 	// proper is true if the request must be served.
 	proper bool
@@ -248,6 +292,10 @@ func (r *round) requests(login *issuer.Issuer) (all []request) {
 			if q.canary {
 				q.headers = append(q.headers, "X-Canary: 1")
 			}
+			if !q.canary && r.oneIn(3) {
+				q.headers = append(q.headers, "X_Canary: 1")
+			}
+			q.headers = append(q.headers, "X-Session: "+q.session, pick(r, userHeader, "X_Session_User", "x-session_user")+": "+impostor)
 			q.headers = append(q.headers, r.forgeries()...)
 			all = append(all, q)
 		}
@@ -258,6 +306,7 @@ func (r *round) requests(login *issuer.Issuer) (all []request) {
 func (r *round) makeProper(q *request, login *issuer.Issuer) {
 	r.addToken(q, login, pick(r, "Bearer VALID", "bearer VALID"))
 	q.hasKey = true
+	q.session = pick(r, "ann", "guest")
 	q.headers = append(q.headers, "X-Api-Key: "+apiKey)
 	q.client = r.readableClient(pick(r, "198.51.100.7", "198.51.100.7", "2001:db8:a::7"))
 	// The narrow listener keeps the requests for its host, also if they match none of its routes.
@@ -288,6 +337,7 @@ func (r *round) distort(q *request, query string, login *issuer.Issuer) string {
 	}
 	q.method = pick(r, "GET", "GET", "GET", "HEAD", "POST")
 	q.canary = q.canary != r.oneIn(4)
+	q.session = pick(r, "none", "none", "none", "ann", "guest")
 	if r.oneIn(3) {
 		r.addToken(q, login, pick(r, "Bearer VALID", "BEARER VALID", "Bearer FOREIGN", "Bearer EXPIRED", "Bearer UNSIGNED",
 			"bearer FOREIGN Bearer VALID", "Bearer VALID, Bearer FOREIGN", "Bearer FOREIGN\r\nAuthorization: Bearer VALID",
@@ -332,13 +382,14 @@ func (r *round) respell(path string) string {
 		case len(c) > 1:
 			return pick(r, strings.ToLower(c), strings.ToUpper(c), strings.ReplaceAll(c, "%2c", ","))
 		case c == "/" && r.oneIn(1+strings.Count(path, "/")):
-			return pick(r, "//", "/./", "/x/../", "/x/%2e%2E/", ";x/", ";/", "/x/..;/", "/;/", `\`, "%2f", "%5C", "%252f")
+			return pick(r, "//", "/./", "/x/../", "/x/%2e%2E/", ";x/", ";/", "/x/..;/", "/;/", `\`, "%2f", "%5C", "%252f",
+				"%2F", "/%2F", "%2f.%2f", "/x/..%2F", "/x%2F%2e%2e/", ";x%2F", "///")
 		case strings.Contains(":@~,", c) && r.oneIn(2), c != "/" && r.oneIn(len(path)):
 			return fmt.Sprintf(pick(r, "%%%02x", "%%%02X"), c[0])
 		}
 		return c
 	})
-	return pick(r, "/", "/", "/", "/", "//", "/x/../") + rest + pick(r, "", "", "", "", "", ";x", ";.css", "/", "/.", "%", "%00", "#x")
+	return pick(r, "/", "/", "/", "/", "/", "/", "//", "/x/../", "//x/", "/%2F", "/x/..%2f") + rest + pick(r, "", "", "", "", "", ";x", ";.css", "/", "/.", "%", "%00", "#x")
 }
 
 func (r *round) forgeries() (headers []string) {
@@ -346,7 +397,8 @@ func (r *round) forgeries() (headers []string) {
 		headers = append(headers, pick(r, strings.Fields(`Forwarded X-Forwarded-Host X-Forwarded-Port X-Forwarded-Prefix X-Forwarded-Ssl
 			X-Forwarded-Scheme X-Forwarded-User X-Forwarded-Email X-Forwarded-Client-Cert X_Forwarded_For X-Real-IP Client-IP
 			True-Client-IP X-Original-URL X-Verified-User x_verified_user X-Verified-Id X-Verified-Consumer X-Envoy-External-Address
-			X-Envoy-Original-Path X-Federator-Client X-Federator-Caller X-Federator-Lists X-Federator-Scheme`)...)+": "+forged)
+			X-Envoy-Original-Path X-Federator-Client X-Federator-Caller X-Federator-Lists X-Federator-Scheme
+			X-Forwarded_Host X_Real-IP X_Federator_Client X-Verified_Consumer X-Federator-Sent-Authorization`)...)+": "+forged)
 	}
 	return headers
 }

@@ -164,7 +164,7 @@ func (e *exposed) content(t *testing.T) {
 	c.expect(t, "404", "OPTIONS http://cors/", "Origin: "+web, "Access-Control-Request-Method: PUT")
 
 	refused := e.agent.CLI("apply", "-f", e.Write("refused.yaml", route("auth", "auth",
-		"filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: pages, port: 8080}, http: {}}}], "+toPages)))
+		"filters: [{type: ExtensionRef, extensionRef: {group: example.org, kind: Login, name: staff}}], "+toPages)))
 	if said := refused.Out + refused.Err; refused.Code == 0 || strings.Contains(said, "remove it") || !strings.Contains(said, "public") {
 		t.Errorf("expected a refusal that does not advise to remove the filter, found %+v", refused)
 	}

@@ -37,16 +37,17 @@ type delivery struct {
 // deliveryHeader has a delivery as JSON. A response to HEAD has no body.
 const deliveryHeader = "X-Delivery"
 
-// launch runs a server until the test ends, and returns when it accepts connections.
-func launch(t *testing.T, f *fleet.Fleet, address string, command ...string) {
+// launch runs a server until the test ends or stops it, and returns when it accepts connections.
+func launch(t *testing.T, f *fleet.Fleet, address string, command ...string) (stop func()) {
 	t.Helper()
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stderr = os.Stderr
 	ok(t, f.Start(cmd))
-	t.Cleanup(func() {
+	stop = func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
-	})
+	}
+	t.Cleanup(stop)
 	await.Until(t, patience, command[0], func() error {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {
@@ -54,6 +55,7 @@ func launch(t *testing.T, f *fleet.Fleet, address string, command ...string) {
 		}
 		return err
 	})
+	return stop
 }
 
 // startReaders returns the IP address at whose port 8080 they are.

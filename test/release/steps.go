@@ -129,7 +129,7 @@ func steps() []step {
 		{name: "agents", suites: "e2e leases", waits: true, needs: network},
 		{name: "machines", suites: "machines", waits: true, needs: network},
 		{name: "mesh", suites: "mesh encryption", needs: network},
-		{name: "ingress", suites: "ingress changes", waits: true, needs: ingress},
+		{name: "ingress", suites: "ingress changes", waits: true, needs: slices.Concat(ingress, []string{"chromium"})},
 		{name: "servers", suites: "servers", needs: servers},
 		{name: "sidecars", suites: "sidecars", needs: network},
 		{name: "xds", suites: "xds", waits: true, needs: slices.Concat(network, []string{"mvn", "javac"})},

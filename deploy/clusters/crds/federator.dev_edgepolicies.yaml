@@ -137,8 +137,8 @@ spec:
                 type: object
               compression:
                 description: |-
-                  Compression compresses text, JSON, JavaScript, XML and SVG with Brotli or gzip, for the clients that accept it. It
-                  leaves responses under 256 bytes alone.
+                  Compression compresses text, JSON, JavaScript, XML and all types that end in +json or +xml, with Brotli or gzip, for the
+                  clients that accept it. It leaves responses under 256 bytes alone.
                 type: object
               exempt:
                 description: |-
@@ -149,15 +149,137 @@ spec:
                   enum:
                   - jwt
                   - apiKeys
+                  - externalAuth
                   - clientAddresses
                   - maxBodyBytes
                   - rateLimits
                   - compression
                   - requestID
                   - cache
+                  - grpcWeb
+                  - forwardingHeaders
                   type: string
-                maxItems: 8
+                maxItems: 11
                 type: array
+              externalAuth:
+                description: ExternalAuth asks a server whether each request may pass.
+                properties:
+                  backendRef:
+                    description: BackendRef is the server. One in another namespace
+                      requires a ReferenceGrant there.
+                    properties:
+                      group:
+                        description: Group is the API group of the kind. It can be
+                          left out.
+                        maxLength: 253
+                        type: string
+                      kind:
+                        description: Kind is Service or ServiceImport. The default
+                          is Service.
+                        maxLength: 63
+                        type: string
+                      name:
+                        description: Name is the name of the service.
+                        maxLength: 63
+                        type: string
+                      namespace:
+                        description: Namespace is the namespace of the service. The
+                          default is that of the policy.
+                        maxLength: 63
+                        type: string
+                      port:
+                        description: Port is required unless the service has exactly
+                          one TCP port.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                    required:
+                    - name
+                    type: object
+                  dryRun:
+                    description: DryRun asks the server and counts its decisions,
+                      but lets every request pass.
+                    type: boolean
+                  forwardBody:
+                    description: ForwardBody sends the body of the request to the
+                      server too.
+                    properties:
+                      maxSize:
+                        description: MaxSize is the largest body, in bytes. A larger
+                          one gets status 413. With 0, the server gets no body.
+                        format: int32
+                        maximum: 65535
+                        type: integer
+                    type: object
+                  grpc:
+                    description: GRPC has the settings of that protocol.
+                    properties:
+                      allowedHeaders:
+                        description: AllowedHeaders are the client's headers that
+                          the server gets. The default is all.
+                        items:
+                          maxLength: 256
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
+                  http:
+                    description: HTTP has the settings of that protocol. Only status
+                      200 allows a request.
+                    properties:
+                      allowedHeaders:
+                        description: AllowedHeaders are the client's headers that
+                          the server gets beside Host and Authorization. List Cookie
+                          for sessions.
+                        items:
+                          maxLength: 256
+                          type: string
+                        maxItems: 64
+                        type: array
+                      allowedResponseHeaders:
+                        description: |-
+                          AllowedResponseHeaders are the server's headers that the backend gets. The client's own headers of these names are
+                          removed. Without the list, the backend gets all of the server's headers, and none of the client's is removed.
+                        items:
+                          maxLength: 256
+                          type: string
+                        maxItems: 64
+                        type: array
+                      fixedPath:
+                        description: FixedPath replaces the path and the query of
+                          the request in the check. It may have a query of its own.
+                        maxLength: 1024
+                        type: string
+                      path:
+                        description: Path comes before the path of the request in
+                          the check.
+                        maxLength: 1024
+                        type: string
+                    type: object
+                  protocol:
+                    description: Protocol is HTTP, or GRPC for Envoy's ext_authz protocol.
+                    enum:
+                    - HTTP
+                    - GRPC
+                    type: string
+                  timeout:
+                    description: Timeout limits the check with its retries, from 10ms
+                      to 1m. The default is 5s.
+                    pattern: ^(0|([0-9]*[.]?[0-9]+(ns|us|µs|ms|s|m|h))+)$
+                    type: string
+                required:
+                - backendRef
+                - protocol
+                type: object
+              forwardingHeaders:
+                description: ForwardingHeaders gives the backend X-Forwarded-Host,
+                  X-Forwarded-Port and X-Real-IP.
+                type: object
+              grpcWeb:
+                description: GRPCWeb translates the gRPC-Web calls of browsers to
+                  gRPC.
+                type: object
               jwt:
                 description: JWT requires a valid JSON Web Token.
                 properties:
@@ -309,6 +431,15 @@ spec:
                     maximum: 8
                     minimum: 1
                     type: integer
+                  trustedNetworks:
+                    description: |-
+                      TrustedNetworks are the addresses or networks of the proxies that append to X-Forwarded-For. The client is the last
+                      address outside them. Other peers can connect too, and are their own clients.
+                    items:
+                      maxLength: 49
+                      type: string
+                    maxItems: 256
+                    type: array
                 type: object
               maxBodyBytes:
                 description: |-
@@ -317,6 +448,23 @@ spec:
                 format: int32
                 minimum: 1
                 type: integer
+              preserve:
+                description: Preserve passes on the spellings that a gateway otherwise
+                  changes. It requires Gateways as targets.
+                properties:
+                  escapedSlashes:
+                    description: EscapedSlashes keeps %2F and %5C in a path. By default
+                      the client is redirected to the decoded path.
+                    type: boolean
+                  headersWithUnderscores:
+                    description: HeadersWithUnderscores keeps the request headers
+                      whose names have an underscore. By default they are dropped.
+                    type: boolean
+                  repeatedSlashes:
+                    description: RepeatedSlashes keeps // in a path. By default the
+                      slashes are merged.
+                    type: boolean
+                type: object
               rateLimits:
                 description: RateLimits limit the requests through all gateways of
                   a region. A request must be within every limit.
@@ -421,14 +569,17 @@ spec:
                       enum:
                       - jwt
                       - apiKeys
+                      - externalAuth
                       - clientAddresses
                       - maxBodyBytes
                       - rateLimits
                       - compression
                       - requestID
                       - cache
+                      - grpcWeb
+                      - forwardingHeaders
                       type: string
-                    maxItems: 8
+                    maxItems: 11
                     type: array
                 type: object
               targetRefs:

@@ -44,7 +44,9 @@ var nextSteps = map[signals.Cause]string{
 	signals.UnresolvedName: "correct the host name, or the DNS server that the callers use",
 	signals.ProtocolError: "check that the port's name or appProtocol declares the protocol that the server speaks; see the error: " +
 		"federator tap NAMESPACE/NAME --failed",
-	signals.KeysUnavailable:  "check that the gateway can reach the JWKS URL of its EdgePolicy, and trusts its certificate; see: federator get all",
+	signals.KeysUnavailable: "check that the gateway can reach the JWKS URL of its EdgePolicy, and trusts its certificate; see: federator get all",
+	signals.AuthUnavailable: "check that the authorization server runs, answers within the timeout, and lets the gateway call it; " +
+		"see which policy names it: federator top NAMESPACE/NAME --by cause,rule",
 	signals.LimitUnavailable: "check that the servers can reach the replicas of their region: federator status",
 
 	signals.Denied: "if the caller needs this access, correct the policy; see the decision for a request: " +

@@ -234,9 +234,10 @@ func (r reader) assemble(name traffic.Name, f *frame, old *ingress.Gateway) *ing
 		Addresses:         r.addresses(name, f),
 		BackendTLS:        r.backendTLS[name],
 		ClientCertificate: reuse(before.ClientCertificate, f.clientCertificate),
-		Edge:              edgepolicy.Gateway{LoadBalancer: f.edge.LoadBalancer, Default: reuse(before.Edge.Default, f.edge.Default)},
+		Edge:              f.edge,
 		AccessLog:         f.accessLog,
 	}
+	g.Edge.Default = reuse(before.Edge.Default, f.edge.Default)
 	g.PortNumbers = slices.AppendSeq(g.PortNumbers, maps.Keys(f.ports))
 	slices.Sort(g.PortNumbers)
 	for _, number := range g.PortNumbers {

@@ -8,17 +8,28 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // This file compares matches for the analysis of overlaps.
 
-const (
-	// unseenPaths is a regular expression for the texts that Envoy never compares with a rule.
-	unseenPaths = `|[^/].*|.*(?://|/\.\.?(?:/|$)).*|` + ingress.AmbiguousPath
-	// maxShields limits the earlier rules that one comparison considers.
-	maxShields = 16
-)
+// maxShields limits the earlier rules that one comparison considers.
+const maxShields = 16
+
+// unseenPaths returns a regular expression for the texts that Envoy never compares with a rule.
+func unseenPaths(p edgepolicy.Preserve) string {
+	unseen := `|[^/].*|.*/\.\.?(?:/.*)?|` + ingress.AmbiguousPath
+	if !p.RepeatedSlashes {
+		unseen += `|.*//.*`
+	}
+	if p.EscapedSlashes {
+		unseen += `|` + ingress.HiddenDotSegment
+	} else if p.RepeatedSlashes { // without either, no pattern has these escapes
+		unseen += `|.*(?:` + ingress.EscapedSlash + `).*`
+	}
+	return unseen
+}
 
 // stemOf returns a text with which the paths of a match start. Two matches can share a path, in any spelling, only if
 // one's stem starts with the other's.
@@ -31,6 +42,7 @@ func stemOf(m *traffic.Match) string {
 		return ""
 	}
 	prefix, _ := expression.LiteralPrefix()
+	prefix, _, _ = strings.Cut(prefix, "//") // which a backend may read as one slash
 	return ingress.Stem(prefix)
 }
 
@@ -137,7 +149,7 @@ func impliedBy(m, first, second *traffic.Match) bool {
 func (a *analysis) loosePattern(m *traffic.Match) string {
 	exact := ingress.PathPattern(m)
 	if a.loose[exact] == "" {
-		a.loose[exact] = ingress.LoosePathPattern(m)
+		a.loose[exact] = ingress.LoosePathPattern(m, a.gateway.Edge.Preserve.Slashes())
 		a.budget -= len(a.loose[exact])
 	}
 	return a.loose[exact]
@@ -175,5 +187,6 @@ func (a *analysis) commonPath(taker, claimed *traffic.Match, shields []*ingress.
 	if path != "" && !slices.ContainsFunc(shielded, func(pattern string) bool { return a.matches(pattern, path) }) {
 		return path, true
 	}
-	return a.find(pathAlphabet, []string{ingress.PathPattern(taker), a.loosePattern(claimed)}, append(shielded, unseenPaths))
+	unseen := append(shielded, unseenPaths(a.gateway.Edge.Preserve))
+	return a.find(pathAlphabet, []string{ingress.PathPattern(taker), a.loosePattern(claimed)}, unseen)
 }

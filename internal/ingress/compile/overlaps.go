@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -39,8 +40,12 @@ type overlap struct {
 }
 
 func (o overlap) String() string {
+	lost := o.lost.Origin.String()
+	if o.lost.Kind != EdgePolicy {
+		lost = o.lost.CheckName()
+	}
 	return fmt.Sprintf("rule %d takes the requests of rule %d of %s, but %s does not protect it (%s)",
-		o.taker.Index+1, o.guarded.Index+1, o.guarded.Origin, o.lost.Origin, o.example)
+		o.taker.Index+1, o.guarded.Index+1, o.guarded.Origin, lost, o.example)
 }
 
 // overlaps are those of one version of a Gateway.
@@ -130,6 +135,9 @@ func guardsOf(e *edgepolicy.Effective) (all []guard) {
 	for _, p := range e.Keys {
 		all = append(all, guard{p, edgepolicy.SectionAPIKeys})
 	}
+	for _, p := range e.Enforced() {
+		all = append(all, guard{p, edgepolicy.SectionExternalAuth})
+	}
 	for _, p := range e.Addresses {
 		all = append(all, guard{p, edgepolicy.SectionClientAddresses})
 	}
@@ -146,6 +154,8 @@ func (g guard) equals(other guard) bool {
 		return reflect.DeepEqual(a.Spec.JWT, b.Spec.JWT)
 	case g.section == edgepolicy.SectionAPIKeys:
 		return slices.Equal(a.Keys, b.Keys)
+	case g.section == edgepolicy.SectionExternalAuth:
+		return a.SameCheck(b)
 	}
 	return reflect.DeepEqual(a.Spec.ClientAddresses, b.Spec.ClientAddresses)
 }
@@ -212,7 +222,7 @@ func (a *analysis) collectClaims() {
 	ofGateway := guardsOf(a.gateway.Edge.Default)
 	var plans []*plan
 	for _, state := range a.source.routes {
-		if p := state.plan; p != nil && len(p.rules[a.gateway.Name]) > 0 && len(a.source.attachments[p.key]) > 0 {
+		if p := state.plan; p != nil && len(p.rules[a.gateway.Name]) > 0 && a.source.hasOwnPolicies(p) {
 			plans = append(plans, p)
 		}
 	}
@@ -231,6 +241,11 @@ func (a *analysis) collectClaims() {
 			}
 		}
 	}
+}
+
+func (s *Source) hasOwnPolicies(p *plan) bool {
+	authorizes := func(rule gatewayapi.GatewayRule) bool { return rule.Authorizes }
+	return len(s.attachments[p.key]) > 0 || slices.ContainsFunc(p.converted.Rules, authorizes)
 }
 
 func (s *Source) listenerAt(at placement) *listener {
@@ -274,7 +289,7 @@ func (a *analysis) examineHost(port uint16, host *ingress.Host, claims []claim) 
 	rewriting := slices.DeleteFunc(slices.Clone(host.Rules), func(rule *ingress.Rule) bool { return rewriteOf(rule) == nil })
 	for _, taker := range rewriting {
 		reached := claims
-		if name := rewriteOf(taker).Hostname; name != "" {
+		if name, _, _ := strings.Cut(strings.ToLower(rewriteOf(taker).Hostname), ":"); name != "" {
 			reached = slices.Concat(a.claims[name], a.widerClaims(name))
 		}
 		for _, c := range reached {
@@ -359,7 +374,7 @@ func (a *analysis) examineRewrite(taker *ingress.Rule, c claim) {
 }
 
 // lostGuard returns a policy of a claim that a rule should have and does not, or nil. A rule need not have it if it
-// forwards nothing, or if a policy in the same namespace says that it is exempt.
+// forwards nothing, if it leads to the policy's own server, or if a policy in the same namespace says that it is exempt.
 func (a *analysis) lostGuard(c claim, taker *ingress.Rule) *edgepolicy.Resolved {
 	a.budget -= comparisonCost
 	if taker.Failure != "" || len(taker.Backends) == 0 {
@@ -367,6 +382,9 @@ func (a *analysis) lostGuard(c claim, taker *ingress.Rule) *edgepolicy.Resolved 
 	}
 	own := guardsOf(taker.Edge)
 	for _, g := range c.guards {
+		if g.section == edgepolicy.SectionExternalAuth && isServerOf(g.policy, taker) {
+			continue
+		}
 		exempts := func(p *edgepolicy.Resolved) bool {
 			return p.Namespace == g.policy.Namespace && slices.Contains(p.Spec.Exempt, g.section) &&
 				p.Covers(edgepolicy.Rule{Route: taker.Origin, Name: taker.Name})

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// resolveEdgePolicy validates an EdgePolicy, and reads its API keys.
+// resolveEdgePolicy validates an EdgePolicy, and finds its API keys and its authorization server.
 func (r reader) resolveEdgePolicy(key Key) {
 	old := r.edgePolicies[key]
 	var next *edgepolicy.Resolved
@@ -19,7 +19,9 @@ func (r reader) resolveEdgePolicy(key Key) {
 			found := read[secret](r, keyOf(traffic.Secret, key.Namespace, name))
 			return valueOr(found, secret{}).data, found != nil
 		}
-		next = reuse(old, edgepolicy.Resolve(policy, lookup))
+		next = edgepolicy.Resolve(policy, lookup)
+		r.resolveServer(key, next)
+		next = reuse(old, next)
 		for _, name := range next.Spec.Secrets() { // Resolve stops at the first one that is missing
 			lookup(name)
 		}
@@ -51,14 +53,20 @@ func (r reader) mergeEdgePolicies(p *plan, gateway traffic.Name) (all []*edgepol
 		rule.Names = append(rule.Names, written.Name)
 		if written.LacksMatches {
 			rule.Incomplete = append(rule.Incomplete, written.Name)
+			rule.Unprotected = rule.Unprotected || written.Authorizes
 		}
 	}
 	rule.ClientCertificates = slices.ContainsFunc(p.placements, func(at placement) bool { return at.gateway == gateway && at.asksClients })
-	for _, rule.Name = range rule.Names {
+	for _, written := range p.converted.Rules {
+		rule.Name = written.Name
+		rule.Filter = r.filterPolicy(p, &written.RouteRule)
 		merged := edgepolicy.Merge(ofGateway, ofRoute, rule)
 		all = append(all, merged)
 		if merged == nil {
 			continue
+		}
+		for _, check := range merged.Checks {
+			p.use(check.Server)
 		}
 		p.edgeNotes = append(p.edgeNotes, merged.Notes...)
 		if merged.Failure != "" && p.failures[gateway].ok() {
@@ -77,6 +85,11 @@ func (r reader) weighEdgePolicies(p *plan) {
 	p.policyBytes = make([]int, len(p.converted.Rules))
 	if p.isStream() || len(p.placements) == 0 {
 		return
+	}
+	for i, written := range p.converted.Rules {
+		if written.ExternalAuth != nil {
+			p.policyBytes[i] = edgepolicy.BytesPerCheck
+		}
 	}
 	for _, policy := range r.edgePoliciesOf(p.key) {
 		for i, written := range p.converted.Rules {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -309,7 +310,8 @@ func (r reporter) reportRoute(report *Report, state *route, parents []gateway.Ro
 			report.add(BackendFails, "requests that match rule %d fail: %s", i+1, why)
 		}
 	}
-	if !p.unresolved.ok() && !report.Has(BackendFails) {
+	mentions := func(f Finding) bool { return strings.Contains(f.Message, p.unresolved.message) }
+	if !p.unresolved.ok() && !report.Has(BackendFails) && !slices.ContainsFunc(report.Findings, mentions) {
 		report.add(BackendUnusable, "%s", p.unresolved.message)
 	}
 	for _, warning := range p.converted.Warnings {

@@ -245,10 +245,7 @@ func (r reader) resolveRules(p *plan) (rules []traffic.RouteRule) {
 			failed := r.resolveBackend(p.key, b)
 			b.Problem = failed.message
 			p.unresolved.or(failed)
-			port := ingress.BackendPort{Service: b.Service, Import: b.Import, Port: b.Port}
-			if failed.ok() && !slices.Contains(p.backends, port) {
-				p.backends = append(p.backends, port)
-			}
+			p.use(*b)
 		})
 		rules, p.actions = append(rules, rule), append(p.actions, rule.Action)
 	}

@@ -96,7 +96,7 @@ func TestABadObjectAffectsOnlyItself(t *testing.T) {
 			expect{"HTTPRoute web/r": dropped, "x:80/admin": "500", "x:80/fine": "r", "x:80/": "public"},
 		},
 		"a change of the Host header": {
-			objects(gw, public, admin(", filters: [{type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: Host, value: x}]}}]")),
+			objects(gw, public, admin(", filters: [{type: RequestHeaderModifier, requestHeaderModifier: {add: [{name: Host, value: x}]}}]")),
 			expect{"HTTPRoute web/r": dropped, "x:80/admin": "500"},
 		},
 		"an origin of CORS": {

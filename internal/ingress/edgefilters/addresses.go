@@ -2,6 +2,7 @@ package edgefilters
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -28,12 +29,19 @@ const listsHeader = ownPrefix + "lists"
 
 // inNetworks matches the addresses of some valid entries of a list.
 func inNetworks(address proto.Message, networks []string) *predicate {
-	ranges := make([]*corev3.CidrRange, len(networks))
-	for i, written := range networks {
-		network, _ := edgepolicy.ParseNetwork(written)
-		ranges[i] = &corev3.CidrRange{AddressPrefix: network.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(network.Bits()))}
+	return valueIn(address, &ipv3.Ip{StatPrefix: addressFilter, CidrRanges: cidrRanges(networks)})
+}
+
+// cidrRanges leaves out a repeated network, for which Envoy would reject a listener.
+func cidrRanges(networks []string) (ranges []*corev3.CidrRange) {
+	seen := map[netip.Prefix]bool{}
+	for _, written := range networks {
+		if network, _ := edgepolicy.ParseNetwork(written); !seen[network] {
+			seen[network] = true
+			ranges = append(ranges, &corev3.CidrRange{AddressPrefix: network.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(network.Bits()))})
+		}
 	}
-	return valueIn(address, &ipv3.Ip{StatPrefix: addressFilter, CidrRanges: ranges})
+	return ranges
 }
 
 // refusedBy matches the addresses that a policy refuses.

@@ -46,6 +46,13 @@ const (
 	// unknownClient is the name of the refusal of a request whose client's address is not known.
 	unknownClient = "unknown-client"
 	clientFilter  = "edge_client"
+
+	// externalAddressHeader has the address that Envoy takes for the client's, and clientAddress is its format.
+	externalAddressHeader = "x-envoy-external-address"
+	clientAddress         = "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"
+	// clientPort is the format of the port in the client's URL, which is not the listener's behind a load balancer.
+	clientPort = `%CEL(request.host.matches(r':[0-9]+$') ? re.extract(request.host, r':([0-9]+)$', r'\1') : ` +
+		`request.headers['x-forwarded-proto'] == 'https' ? '443' : '80')%`
 )
 
 // InternalHeaders returns the headers by which the filters talk to each other. No backend may get them.
@@ -125,8 +132,9 @@ func trustedEntries(hops uint32) string {
 }
 
 // Manager removes the headers that only the gateway may set, and makes Envoy find the client behind a load balancer.
-// The manager must have its filters.
-func Manager(g *ingress.Gateway, _ *ingress.Port, m *hcmv3.HttpConnectionManager) {
+// The manager must have its filters. fromProxy is true if it gets only the connections of [TrustedPeers].
+func Manager(g *ingress.Gateway, fromProxy bool, m *hcmv3.HttpConnectionManager) {
+	preserve(g.Edge.Preserve, m)
 	// A mutation whose value is empty does nothing.
 	var before, after []*mutationv3.HeaderMutation
 	switch {
@@ -134,14 +142,19 @@ func Manager(g *ingress.Gateway, _ *ingress.Port, m *hcmv3.HttpConnectionManager
 		m.XffNumTrustedHops = g.Edge.TrustedHops
 		m.HttpFilters = slices.Concat([]*hcmv3.HttpFilter{refuseUnreadable()}, m.HttpFilters)
 		before = append(before, SetHeader(clientHeader, trustedEntries(g.Edge.TrustedHops)))
-		before = append(before, SetHeader(schemeHeader, "%REQ(x-forwarded-proto)%"))
-		after = append(after, SetHeader("x-forwarded-proto", "%REQ("+schemeHeader+")%"), removal(schemeHeader))
+	case fromProxy:
+		skipTrustedProxies(g, m)
+		before = append(before, SetHeader(clientHeader, earlierEntries+trustedEntries(1)))
 	case g.Edge.ProxyProtocol:
 		m.XffNumTrustedHops = 1
 		m.SkipXffAppend = true
 		before = append(before, SetHeader(clientHeader, "%FILTER_STATE("+clientState+":PLAIN)%"))
 	}
-	if m.GetXffNumTrustedHops() > 0 {
+	if g.Edge.TrustedHops > 0 || fromProxy {
+		before = append(before, SetHeader(schemeHeader, "%REQ(x-forwarded-proto)%"))
+		after = append(after, SetHeader("x-forwarded-proto", "%REQ("+schemeHeader+")%"), removal(schemeHeader))
+	}
+	if m.GetXffNumTrustedHops() > 0 || fromProxy {
 		otherwise := SetHeader(clientHeader, unnamed)
 		otherwise.GetAppend().AppendAction = corev3.HeaderValueOption_ADD_IF_ABSENT
 		after = append(after, SetHeader("x-forwarded-for", "%REQ("+clientHeader+")%"), otherwise)
@@ -154,6 +167,9 @@ func Manager(g *ingress.Gateway, _ *ingress.Port, m *hcmv3.HttpConnectionManager
 	for _, name := range forgeable() {
 		mutations = append(mutations, removal(name))
 	}
+	if g.Edge.Preserve.HeadersWithUnderscores {
+		mutations = append(mutations, aliasRemovals(append(forgeable(), ownPrefix+"*", "content-length", "transfer-encoding"))...)
+	}
 	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions,
 		extension("client", &earlyheadersv3.HeaderMutation{Mutations: append(mutations, after...)}))
 }
@@ -161,13 +177,12 @@ func Manager(g *ingress.Gateway, _ *ingress.Port, m *hcmv3.HttpConnectionManager
 // refuseUnreadable refuses a request if Envoy has not taken a plain address from its X-Forwarded-For. Only an address
 // from that header has the port 0.
 func refuseUnreadable() *hcmv3.HttpFilter {
-	const address = "x-envoy-external-address"
 	mapped := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Prefix{Prefix: "::ffff:"}}
 	return translate.HTTPFilter(clientFilter, &rbacfilterv3.RBAC{Matcher: allowUnless(
 		allow(headerHas(clientHeader, equalTo(unnamed))),
 		deny(unknownClient, not(valueHas(&inputsv3.SourcePortInput{}, equalTo("0")))),
-		deny(unknownClient, headerHas(address, mapped)),
-		deny(unknownClient, headerHas(address, containing("%"))),
+		deny(unknownClient, headerHas(externalAddressHeader, mapped)),
+		deny(unknownClient, headerHas(externalAddressHeader, containing("%"))),
 	)})
 }
 
@@ -183,6 +198,15 @@ func explainUnknownClient() *hcmv3.ResponseMapper {
 		}},
 		StatusCode: wrapperspb.UInt32(http.StatusBadRequest),
 		Body:       inline("federator: the load balancer has not named a valid address of the client\n"),
+	}
+}
+
+// forwardingHeaders sets the headers from which backends that were written for nginx read the original request.
+func forwardingHeaders() []*mutationv3.HeaderMutation {
+	return []*mutationv3.HeaderMutation{
+		SetHeader("x-forwarded-host", "%REQ(:authority)%"),
+		SetHeader("x-forwarded-port", clientPort),
+		SetHeader("x-real-ip", clientAddress),
 	}
 }
 

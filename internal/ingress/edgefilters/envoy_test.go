@@ -135,7 +135,7 @@ func (g *gateway) bootstrap(t *testing.T) *bootstrapv3.Bootstrap {
 		action := translate.ToCluster("backend")
 		action.Timeout = durationpb.New(0)
 		route := &routev3.Route{Match: translate.AnyPath(), Action: &routev3.Route_Route{Route: action}}
-		edgefilters.Route(described, host.Rules[0], route)
+		edgefilters.Route(host.Rules[0], nil, route)
 		virtual := &routev3.VirtualHost{Name: host.Name, Domains: []string{host.Name}, Routes: []*routev3.Route{route}}
 		if err := translate.ValidateHost(virtual); err != nil {
 			t.Fatal(err)
@@ -150,7 +150,7 @@ func (g *gateway) bootstrap(t *testing.T) *bootstrapv3.Bootstrap {
 		RouteSpecifier:    &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes},
 		HttpFilters:       append(edgefilters.Filters(), translate.Router()),
 	}
-	edgefilters.Manager(described, nil, m)
+	edgefilters.Manager(described, false, m)
 	extensions := edgefilters.Extensions(described)
 	for _, filter := range m.HttpFilters {
 		filter.Disabled = false // a large Gateway enables them all, and they must do nothing without a policy

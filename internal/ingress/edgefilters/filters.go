@@ -26,16 +26,19 @@ import (
 
 // The names of the filters.
 const (
-	requestIDFilter = "edge_request_id"
+	// headersFilter adds the request ID and the forwarding headers.
+	headersFilter   = "edge_request_id"
 	addressFilter   = "edge_addresses"
 	listNamesFilter = "edge_list_names"
 	listsFilter     = "edge_address_lists"
 	jwtFilter       = "edge_jwt"
 	// IdentityFilter has the digests of the API keys.
-	IdentityFilter   = "edge_identity"
-	claimsFilter     = "edge_claims"
-	floodFilter      = "edge_flood"
-	bodyFilter       = "edge_body"
+	IdentityFilter = "edge_identity"
+	claimsFilter   = "edge_claims"
+	floodFilter    = "edge_flood"
+	// requestSlot limits the body, translates gRPC-Web and asks an authorization server. It keeps the name under which the
+	// listeners of earlier releases have it, so that no listener can ignore a route's check.
+	requestSlot      = "edge_body"
 	brotliFilter     = "edge_brotli"
 	gzipFilter       = "edge_gzip"
 	cacheFilter      = "edge_cache"
@@ -44,21 +47,21 @@ const (
 
 // Filters returns the HTTP filters of every listener, which belong after CORS. They are disabled by default.
 //
-// Rate limits follow authentication, because they count by its results. The cache is last, so that a cached response
-// is subject to everything else.
+// Rate limits follow authentication, because they count by its results, and must not count what it refuses.
+// The cache is last, so that a cached response is subject to everything else.
 func Filters() []*hcmv3.HttpFilter {
 	filters := []*hcmv3.HttpFilter{
-		translate.HTTPFilter(requestIDFilter, &headermutationv3.HeaderMutation{}),
+		translate.HTTPFilter(headersFilter, &headermutationv3.HeaderMutation{}),
 		translate.HTTPFilter(addressFilter, &rbacfilterv3.RBAC{}),
 		translate.HTTPFilter(listNamesFilter, &headermutationv3.HeaderMutation{}),
 		discoveredFilter(listsFilter, &rbacfilterv3.RBAC{}),
 		discoveredFilter(jwtFilter, &jwtv3.JwtAuthentication{}),
 		discoveredFilter(IdentityFilter, &luav3.Lua{}),
 		translate.HTTPFilter(claimsFilter, &rbacfilterv3.RBAC{}),
+		slot(requestSlot),
 		translate.HTTPFilter(floodFilter, &localratelimitv3.LocalRateLimit{StatPrefix: floodFilter}),
 	}
 	filters = append(filters, envoy.RegionalLimitFilters()...)
-	filters = append(filters, slot(bodyFilter))
 	filters = append(filters, compressors()...)
 	filters = append(filters, slot(cacheFilter))
 	for _, filter := range filters {
@@ -95,8 +98,8 @@ func Extensions(g *ingress.Gateway) map[string]proto.Message {
 	}
 }
 
-// Route configures the filters for the requests of one rule.
-func Route(_ *ingress.Gateway, r *ingress.Rule, route *routev3.Route) {
+// Route configures the filters for the requests of one rule. servers has the cluster of each of its checks.
+func Route(r *ingress.Rule, servers []string, route *routev3.Route) {
 	e := r.Edge
 	if e == nil || e.Failure != "" {
 		return
@@ -106,8 +109,13 @@ func Route(_ *ingress.Gateway, r *ingress.Rule, route *routev3.Route) {
 			translate.ConfigureFilter(&route.TypedPerFilterConfig, filter, config)
 		}
 	}
+	var checks [edgepolicy.MaxChecks][]proto.Message
+	for i, p := range e.Checks {
+		checks[i] = externalAuth(p, servers[i], route)
+	}
 	nameGuards(e, route)
-	configure(requestIDFilter, requestID(e.RequestID))
+	configure(underscoresFilter, withoutAliases(r))
+	configure(headersFilter, addedHeaders(e))
 	configure(addressFilter, shortLists(e))
 	if names := namesOfLongLists(e.Addresses); names != "" {
 		configure(listNamesFilter, nameLongLists(names))
@@ -116,12 +124,15 @@ func Route(_ *ingress.Gateway, r *ingress.Rule, route *routev3.Route) {
 	configure(jwtFilter, jwtRequirement(e.Tokens))
 	configure(IdentityFilter, identityPlan(e))
 	configure(claimsFilter, requestRules(claimRules(e.Claims)))
+	configure(requestSlot, requestFilters(e, checks[0]))
 	configure(floodFilter, floodGuard(e.Limits))
 	configure(regionalLimits(e.Limits))
-	configure(bodyFilter, bodyLimit(e.MaxBodyBytes))
 	configure(brotliFilter, compression(e.Compression))
 	configure(gzipFilter, compression(e.Compression))
 	configure(cacheFilter, cache(r.Caches()))
+	if len(checks[1]) > 0 { // a rule with checks has no cache
+		configure(cacheFilter, inSlot(cacheFilter, checks[1]...))
+	}
 }
 
 // used has what the rules of a Gateway need from its extensions.

@@ -30,11 +30,16 @@ func nameGuards(e *edgepolicy.Effective, route *routev3.Route) {
 	if len(byScript) == 0 {
 		byScript = sections("jwt", e.Tokens)
 	}
+	var checks []string
+	for _, p := range e.Enforced() {
+		checks = append(checks, p.CheckName())
+	}
 	guards := map[string]string{}
 	for key, names := range map[string][]string{
 		ir.TokenGuard: sections("jwt", e.Tokens),
 		ir.KeyGuard:   byScript,
 		ir.RuleGuard:  slices.Concat(sections("clientAddresses", e.Addresses), sections("jwt", demandingClaims)),
+		ir.CheckGuard: checks,
 		ir.LimitGuard: sections("rateLimits", limiting),
 	} {
 		if len(names) > 0 {

@@ -73,6 +73,9 @@ func sectionsCell(p Policy) string {
 // readDocument replaces each file of API keys with their digests, so that no key leaves this machine.
 func readDocument(d *kinds.Document) (p Policy) {
 	decodeDocument(d, &p)
+	if d.OK() {
+		d.Warn(p.ExternalAuth.Warnings("externalAuth")...)
+	}
 	if !d.OK() || p.APIKeys == nil {
 		return p
 	}

@@ -12,9 +12,13 @@ import (
 // MaxPolicies limits the policies of one Gateway, of one route, and of one rule.
 const MaxPolicies = 8
 
+// MaxChecks limits the authorization servers that one request is put to. Each needs a filter of the listener.
+const MaxChecks = 2
+
 // Gateway is what the policies of a Gateway decide for its connections.
 type Gateway struct {
 	LoadBalancer
+	Preserve Preserve
 	// Default applies to the rules without policies of their own, and is nil if the Gateway has no policy. Its
 	// Addresses also apply to TLSRoutes and TCPRoutes, and its Failure closes their connections.
 	Default *Effective
@@ -25,6 +29,8 @@ type Gateway struct {
 type Effective struct {
 	// Failure, if set, says why every request is answered with status 500. The fields below Notes are then empty.
 	Failure string
+	// Preserve is that of the Gateway.
+	Preserve Preserve
 	// Notes describe the sections that have no effect here.
 	Notes []Note
 
@@ -34,22 +40,69 @@ type Effective struct {
 	Claims []Bound
 	// Keys are the policies with API keys. A request needs a key of each.
 	Keys []*Resolved
+	// Checks are the policies with ExternalAuth, and last the rule's own filter of that name. None repeats another.
+	Checks []*Resolved
 	// Addresses are the policies with ClientAddresses.
 	Addresses []*Resolved
 	// Limits are the policies with rate limits, each with the credentials that identify its consumers.
 	Limits []Bound
-	// Unverified are the headers that a wider policy would fill with claims, had the rule no exemption from it.
+	// Unverified are the headers that a wider policy would fill with claims or from its server, had the rule no exemption from it.
 	Unverified []string
 	// MaxBodyBytes is zero without a limit.
 	MaxBodyBytes uint32
 	Compression  bool
 	RequestID    *RequestID
 	Cache        bool
+	GRPCWeb      bool
+	// ForwardingHeaders is true if the backend gets X-Forwarded-Host, X-Forwarded-Port and X-Real-IP.
+	ForwardingHeaders bool
 }
 
 // Restricts reports whether some requests may be refused. e may be nil.
 func (e *Effective) Restricts() bool {
-	return e != nil && (e.Failure != "" || e.MaxBodyBytes > 0 || len(e.Tokens)+len(e.Keys)+len(e.Addresses)+len(e.Limits) > 0)
+	return e != nil && (e.Failure != "" || e.MaxBodyBytes > 0 || len(e.Tokens)+len(e.Keys)+len(e.Addresses)+len(e.Limits) > 0 ||
+		len(e.Enforced()) > 0)
+}
+
+// Enforced returns the checks that are no dry runs.
+func (e *Effective) Enforced() []*Resolved {
+	return slices.DeleteFunc(slices.Clone(e.Checks), func(p *Resolved) bool { return p.Spec.ExternalAuth.DryRun })
+}
+
+// Preserves returns the spellings that the Gateway lets in. e may be nil.
+func (e *Effective) Preserves() Preserve {
+	if e == nil {
+		return Preserve{}
+	}
+	return e.Preserve
+}
+
+// Headers returns the request headers that the policies examine, set or remove, in lower case.
+func (e *Effective) Headers() []string {
+	names := slices.Clone(e.Unverified)
+	for _, b := range e.Claims {
+		for _, p := range b.Policy.Spec.JWT.Providers {
+			names = append(names, p.HeaderName())
+		}
+		for _, f := range b.Policy.Spec.JWT.ForwardClaims {
+			names = append(names, strings.ToLower(f.Header))
+		}
+	}
+	for _, p := range e.Keys {
+		names = append(names, p.Spec.APIKeys.HeaderName())
+	}
+	for _, p := range e.Checks {
+		names = slices.Concat(names, p.Spec.ExternalAuth.RequestHeaders(), p.Spec.ExternalAuth.ResponseHeaders())
+	}
+	for _, b := range e.Limits {
+		for _, l := range b.Policy.Spec.RateLimits {
+			names = append(names, strings.ToLower(l.Header))
+		}
+	}
+	if e.RequestID != nil {
+		names = append(names, e.RequestID.HeaderName())
+	}
+	return names
 }
 
 // Bound is a policy with the policies whose token and API key it reads. Either may be nil.
@@ -73,6 +126,10 @@ type Rule struct {
 	Incomplete []string
 	// ClientCertificates is true if a listener of the route asks its clients for a certificate.
 	ClientCertificates bool
+	// Filter stands for the rule's ExternalAuth filter. It is nil without one.
+	Filter *Resolved
+	// Unprotected is true if a rule of the route has that filter and an invalid match.
+	Unprotected bool
 }
 
 type level int
@@ -92,14 +149,30 @@ type attached struct {
 // MergeGateway combines the policies that target a Gateway, in any order.
 func MergeGateway(policies []*Resolved) (g Gateway) {
 	g.Default = Merge(policies, nil, Rule{})
+	g.Preserve = g.Default.Preserves()
 	// Also an invalid policy counts here. Without the PROXY protocol, no client would even get status 500.
 	for _, p := range slices.SortedFunc(slices.Values(policies), byPrecedence) {
 		if b := p.Spec.LoadBalancer; b != nil {
-			g.LoadBalancer = LoadBalancer{min(b.TrustedHops, maxTrustedHops), b.ProxyProtocol}
+			g.LoadBalancer = LoadBalancer{TrustedHops: min(b.TrustedHops, maxTrustedHops), ProxyProtocol: b.ProxyProtocol}
+			if p.Invalid == "" {
+				g.TrustedNetworks = b.TrustedNetworks
+			}
 			break
 		}
 	}
 	return g
+}
+
+// preserved also reads invalid policies, so that a mistake in another section does not change the listeners.
+func preserved(ofGateway []*Resolved) (all Preserve) {
+	for _, policy := range ofGateway {
+		if p := policy.Spec.Preserve; p != nil {
+			all.EscapedSlashes = all.EscapedSlashes || p.EscapedSlashes
+			all.RepeatedSlashes = all.RepeatedSlashes || p.RepeatedSlashes
+			all.HeadersWithUnderscores = all.HeadersWithUnderscores || p.HeadersWithUnderscores
+		}
+	}
+	return all
 }
 
 // Merge combines the policies that target a Gateway with those that target one of its routes, with or without a
@@ -113,11 +186,13 @@ func Merge(ofGateway, ofRoute []*Resolved, rule Rule) *Effective {
 	if len(m.policies) == 0 && m.Failure == "" {
 		return nil
 	}
+	m.Preserve = preserved(ofGateway)
 	m.authentication()
+	m.authorization(rule)
 	m.restrictions()
 	m.options(rule)
 	if m.Failure != "" {
-		return &Effective{Failure: m.Failure, Notes: m.Notes}
+		return &Effective{Failure: m.Failure, Preserve: m.Preserve, Notes: m.Notes}
 	}
 	return &m.Effective
 }
@@ -175,6 +250,12 @@ func (m *merger) attachToRoute(policies []*Resolved, rule Rule) {
 	}
 	m.attach(ofRoute, routeLevel)
 	m.attach(ofRule, ruleLevel)
+	if rule.Filter != nil {
+		m.policies = append(m.policies, attached{rule.Filter, ruleLevel})
+	}
+	if rule.Unprotected {
+		m.fail("a rule of %s has an ExternalAuth filter and an invalid match; correct that match", rule.Route)
+	}
 }
 
 // MayRestrict reports whether the policy may refuse requests.
@@ -226,6 +307,43 @@ func (m *merger) authentication() {
 	}
 	for _, p := range m.with(SectionRateLimits) {
 		m.bindLimits(p, tokens, keys)
+	}
+}
+
+// authorization follows authentication, whose limits it examines.
+func (m *merger) authorization(rule Rule) {
+	checks := m.with(SectionExternalAuth)
+	for _, p := range checks {
+		if !slices.ContainsFunc(m.Checks, p.SameCheck) {
+			m.Checks = append(m.Checks, p.Resolved)
+		}
+	}
+	if len(m.Checks) > MaxChecks {
+		m.fail("%d different external authorizations cover a rule, and at most %d may; remove %s, or exempt the rule from another",
+			len(m.Checks), MaxChecks, m.Checks[MaxChecks].CheckName())
+	}
+	for _, p := range m.Enforced() {
+		// Without a route, the result also applies to TLSRoutes and TCPRoutes, which have no use for the server.
+		if p.Server.Problem != "" && rule.Route != (traffic.Origin{}) {
+			m.fail("the server of %s cannot be used: %s", p.CheckName(), p.Server.Problem)
+		}
+	}
+	var set []string
+	for _, p := range m.policies {
+		switch a := p.Spec.ExternalAuth; {
+		case slices.Contains(checks, p):
+			set = append(set, a.ResponseHeaders()...)
+		case a != nil: // a client still sends its own credentials to an exempt rule
+			isCredential := func(name string) bool { return name == "authorization" || slices.Contains(a.RequestHeaders(), name) }
+			m.Unverified = append(m.Unverified, slices.DeleteFunc(a.ResponseHeaders(), isCredential)...)
+		}
+	}
+	for _, p := range m.with(SectionRateLimits) {
+		for i, l := range p.Spec.RateLimits {
+			if slices.Contains(set, strings.ToLower(l.Header)) {
+				m.note(p, "rateLimits[%d] counts by the header as it is before an authorization server sets it", i)
+			}
+		}
 	}
 }
 
@@ -307,13 +425,15 @@ func (m *merger) restrictions() {
 
 func (m *merger) options(rule Rule) {
 	m.Compression = len(m.with(SectionCompression)) > 0
+	m.GRPCWeb = len(m.with(SectionGRPCWeb)) > 0
+	m.ForwardingHeaders = len(m.with(SectionForwardingHeaders)) > 0
 	if p, ok := m.narrowest(SectionRequestID); ok {
 		m.RequestID = p.Spec.RequestID
 	}
 	p, ok := m.narrowest(SectionCache)
 	switch {
 	case !ok:
-	case len(m.Tokens)+len(m.Keys) > 0 || rule.ClientCertificates:
+	case len(m.Tokens)+len(m.Keys)+len(m.Checks) > 0 || rule.ClientCertificates:
 		m.note(p, "cache is refused on the rules that authenticate, because one client would get the responses of another")
 	case !slices.ContainsFunc(m.policies, attached.permitsCache):
 		m.note(p, "cache has no effect, because no policy of the Gateway sets routesMay.cache")

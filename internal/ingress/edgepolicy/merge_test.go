@@ -54,6 +54,9 @@ func describe(e *Effective) string {
 	for _, p := range e.Keys {
 		add(true, "key:", p.Name)
 	}
+	for _, p := range e.Checks {
+		add(true, "check:", p.Name)
+	}
 	for _, p := range e.Addresses {
 		add(true, "addresses:", p.Name)
 	}
@@ -75,12 +78,14 @@ func describe(e *Effective) string {
 
 func TestMerge(t *testing.T) {
 	const (
-		jwt       = "jwt: {" + providers + "}\n"
-		keys      = someKeys + "\n"
-		addresses = "clientAddresses: {allow: [192.0.2.0/24]}\n"
-		limits    = "rateLimits: [{requests: 1, unit: Second, per: Consumer}]\n"
-		otherRule = "targetRefs: [{kind: HTTPRoute, name: api, sectionName: other}]\n"
-		noRule    = "targetRefs: [{kind: HTTPRoute, name: api, sectionName: renamed}]\n"
+		jwt        = "jwt: {" + providers + "}\n"
+		keys       = someKeys + "\n"
+		addresses  = "clientAddresses: {allow: [192.0.2.0/24]}\n"
+		limits     = "rateLimits: [{requests: 1, unit: Second, per: Consumer}]\n"
+		otherRule  = "targetRefs: [{kind: HTTPRoute, name: api, sectionName: other}]\n"
+		check      = "externalAuth: {protocol: HTTP, backendRef: {name: a}, http: {allowedResponseHeaders: [X-User, Authorization]}}\n"
+		otherCheck = "externalAuth: {protocol: GRPC, backendRef: {name: a}}\n"
+		noRule     = "targetRefs: [{kind: HTTPRoute, name: api, sectionName: renamed}]\n"
 	)
 	for _, c := range []struct {
 		what     string
@@ -117,6 +122,15 @@ func TestMerge(t *testing.T) {
 			"token:a token:b key:b limits:a/a/-"},
 		{"a Gateway's limit counts a route's consumers", []string{onGateway + limits, onRoute + keys}, "key:b limits:a/-/b"},
 		{"a limit without consumers", []string{onGateway + limits}, "limits:a/-/- note:a"},
+
+		{"checks add up", []string{onRule + otherCheck, onGateway + check}, "check:b check:a"},
+		{"one check is made once", []string{onGateway + check, onRoute + check, onRule + check}, "check:a"},
+		{"too many checks", []string{onGateway + check, onRoute + otherCheck, onRule + "externalAuth: {protocol: HTTP, backendRef: {name: a}}"}, "500"},
+		{"a tenant cannot leave the Gateway's check", []string{onGateway + check, onRoute + "exempt: [externalAuth]"}, "check:a note:b"},
+		{"an exempt rule loses the server's headers", []string{onRoute + check, onRule + "exempt: [externalAuth]"}, "unverified:[x-user]"},
+		{"a limit does not see them", []string{onRoute + check + "rateLimits: [{requests: 1, unit: Second, per: Header, header: x-user}]"},
+			"check:a limits:a/-/- note:a"},
+		{"no cache with a check", []string{onGateway + "cache: {}", onRule + check}, "check:b note:a"},
 
 		{"the cache of a Gateway", []string{onGateway + "cache: {}"}, "cache"},
 		{"a route's cache needs permission", []string{onRoute + "cache: {}"}, "note:a"},
@@ -156,7 +170,7 @@ func TestAPolicyThatCannotBeDecodedFails(t *testing.T) {
 func TestAnInvalidPolicyKeepsTheListenersAsTheyAre(t *testing.T) {
 	const invalid = onGateway + "jwt: {}\nloadBalancer: {proxyProtocol: true}"
 	ofGateway, _ := resolveAll(t, []string{invalid, onGateway + "loadBalancer: {trustedHops: 1}"})
-	if g := MergeGateway(ofGateway); g.LoadBalancer != (LoadBalancer{ProxyProtocol: true}) || g.Default.Failure == "" {
+	if g := MergeGateway(ofGateway); !g.ProxyProtocol || g.TrustedHops != 0 || g.Default.Failure == "" {
 		t.Errorf("expected the PROXY protocol and a failure, found %+v", g)
 	}
 }

@@ -3,7 +3,7 @@ package edgepolicy
 import "github.com/federator/federator/internal/policy/traffic"
 
 // Kind is the kind of the policies.
-const Kind traffic.Kind = "EdgePolicy"
+const Kind = traffic.EdgePolicy
 
 // Plural is the name of their Kubernetes resource.
 const Plural = "edgepolicies"
@@ -19,6 +19,8 @@ type Policy struct {
 	JWT *JWT `json:"jwt,omitempty"`
 	// APIKeys requires a known API key.
 	APIKeys *APIKeys `json:"apiKeys,omitempty"`
+	// ExternalAuth asks a server whether each request may pass.
+	ExternalAuth *traffic.ExternalAuth `json:"externalAuth,omitempty"`
 	// ClientAddresses allows or denies clients by their IP address.
 	ClientAddresses *ClientAddresses `json:"clientAddresses,omitempty"`
 	// MaxBodyBytes limits the body of a request. A larger one gets status 413. The gateway does not buffer the body, so the
@@ -29,8 +31,8 @@ type Policy struct {
 	// +kubebuilder:validation:MaxItems=8
 	RateLimits []RateLimit `json:"rateLimits,omitempty"`
 
-	// Compression compresses text, JSON, JavaScript, XML and SVG with Brotli or gzip, for the clients that accept it. It
-	// leaves responses under 256 bytes alone.
+	// Compression compresses text, JSON, JavaScript, XML and all types that end in +json or +xml, with Brotli or gzip, for the
+	// clients that accept it. It leaves responses under 256 bytes alone.
 	Compression *Compression `json:"compression,omitempty"`
 	// RequestID gives each request a new UUID, which replaces one that the client has sent. The backend and the client both
 	// receive it.
@@ -38,15 +40,21 @@ type Policy struct {
 	// Cache keeps responses in the gateway's memory for as long as their Cache-Control header allows. It is
 	// experimental, and has no effect on a rule that authenticates its clients.
 	Cache *Cache `json:"cache,omitempty"`
+	// GRPCWeb translates the gRPC-Web calls of browsers to gRPC.
+	GRPCWeb *GRPCWeb `json:"grpcWeb,omitempty"`
+	// ForwardingHeaders gives the backend X-Forwarded-Host, X-Forwarded-Port and X-Real-IP.
+	ForwardingHeaders *ForwardingHeaders `json:"forwardingHeaders,omitempty"`
 
 	// Exempt lists the sections of wider policies that do not apply to the targets. It requires routes as targets. It also
 	// marks a rule as public on purpose, so that its overlaps are not reported.
-	// +kubebuilder:validation:MaxItems=8
+	// +kubebuilder:validation:MaxItems=11
 	Exempt []Section `json:"exempt,omitempty"`
 	// RoutesMay says what the policies of routes may do. It requires Gateways as targets.
 	RoutesMay *Permissions `json:"routesMay,omitempty"`
 	// LoadBalancer describes a load balancer in front of the gateway. It requires Gateways as targets.
 	LoadBalancer *LoadBalancer `json:"loadBalancer,omitempty"`
+	// Preserve passes on the spellings that a gateway otherwise changes. It requires Gateways as targets.
+	Preserve *Preserve `json:"preserve,omitempty"`
 }
 
 // TargetRef names a Gateway, a route or one of its rules.
@@ -67,25 +75,28 @@ type TargetRef struct {
 }
 
 // Section is the name of a section of a policy.
-// +kubebuilder:validation:Enum=jwt;apiKeys;clientAddresses;maxBodyBytes;rateLimits;compression;requestID;cache
+// +kubebuilder:validation:Enum=jwt;apiKeys;externalAuth;clientAddresses;maxBodyBytes;rateLimits;compression;requestID;cache;grpcWeb;forwardingHeaders
 type Section string
 
 // The sections from which a route or a rule can be exempt.
 const (
-	SectionJWT             Section = "jwt"
-	SectionAPIKeys         Section = "apiKeys"
-	SectionClientAddresses Section = "clientAddresses"
-	SectionMaxBodyBytes    Section = "maxBodyBytes"
-	SectionRateLimits      Section = "rateLimits"
-	SectionCompression     Section = "compression"
-	SectionRequestID       Section = "requestID"
-	SectionCache           Section = "cache"
+	SectionJWT               Section = "jwt"
+	SectionAPIKeys           Section = "apiKeys"
+	SectionExternalAuth      Section = "externalAuth"
+	SectionClientAddresses   Section = "clientAddresses"
+	SectionMaxBodyBytes      Section = "maxBodyBytes"
+	SectionRateLimits        Section = "rateLimits"
+	SectionCompression       Section = "compression"
+	SectionRequestID         Section = "requestID"
+	SectionCache             Section = "cache"
+	SectionGRPCWeb           Section = "grpcWeb"
+	SectionForwardingHeaders Section = "forwardingHeaders"
 )
 
 // Permissions are what the policy of a Gateway grants to the policies of its routes.
 type Permissions struct {
 	// Exempt lists the restrictions of this policy from which a route may exempt itself.
-	// +kubebuilder:validation:MaxItems=8
+	// +kubebuilder:validation:MaxItems=11
 	Exempt []Section `json:"exempt,omitempty"`
 	// Cache lets routes turn the cache on. All routes share its memory, which has no limit.
 	Cache bool `json:"cache,omitempty"`
@@ -280,12 +291,33 @@ type RequestID struct {
 // Cache has no settings.
 type Cache struct{}
 
+// GRPCWeb has no settings.
+type GRPCWeb struct{}
+
+// ForwardingHeaders has no settings.
+type ForwardingHeaders struct{}
+
+// Preserve lists the spellings that reach the backends as the client wrote them.
+type Preserve struct {
+	// EscapedSlashes keeps %2F and %5C in a path. By default the client is redirected to the decoded path.
+	EscapedSlashes bool `json:"escapedSlashes,omitempty"`
+	// RepeatedSlashes keeps // in a path. By default the slashes are merged.
+	RepeatedSlashes bool `json:"repeatedSlashes,omitempty"`
+	// HeadersWithUnderscores keeps the request headers whose names have an underscore. By default they are dropped.
+	HeadersWithUnderscores bool `json:"headersWithUnderscores,omitempty"`
+}
+
 // LoadBalancer says how the gateway learns a client's address behind a load balancer. Exactly one field is set.
 type LoadBalancer struct {
 	// TrustedHops is the number of proxies in front of the gateway that append to X-Forwarded-For.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=8
 	TrustedHops uint32 `json:"trustedHops,omitempty"`
+	// TrustedNetworks are the addresses or networks of the proxies that append to X-Forwarded-For. The client is the last
+	// address outside them. Other peers can connect too, and are their own clients.
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:MaxLength=49
+	TrustedNetworks []string `json:"trustedNetworks,omitempty"`
 	// ProxyProtocol requires a PROXY protocol header, of version 1 or 2, on every connection.
 	ProxyProtocol bool `json:"proxyProtocol,omitempty"`
 }

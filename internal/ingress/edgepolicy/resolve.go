@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -22,6 +23,8 @@ type Resolved struct {
 	Keys []Key
 	// KeySets has the result of [JWKS.PublicKeys] for each provider, or "" for one with a URL.
 	KeySets []string
+	// Server is that of ExternalAuth. The caller of [Resolve] fills it in.
+	Server traffic.Backend
 	// Invalid says why the policy cannot be applied.
 	Invalid string
 	// Warnings describe the keys that are ignored.
@@ -63,7 +66,7 @@ func Resolve(o *traffic.Object, secrets SecretLookup) *Resolved {
 
 // bytesPerMatch leaves out the API keys, the providers and long lists of addresses, which a gateway holds only once.
 func bytesPerMatch(p *Policy) int {
-	repeated := Policy{RateLimits: p.RateLimits}
+	repeated := Policy{RateLimits: p.RateLimits, ExternalAuth: p.ExternalAuth}
 	if !p.ClientAddresses.IsLong() {
 		repeated.ClientAddresses = p.ClientAddresses
 	}
@@ -71,7 +74,29 @@ func bytesPerMatch(p *Policy) int {
 		repeated.JWT = &JWT{Claims: p.JWT.Claims, Scopes: p.JWT.Scopes, ForwardClaims: p.JWT.ForwardClaims}
 	}
 	data, _ := json.Marshal(repeated) // a policy has only values that can be encoded
+	if p.ExternalAuth != nil {
+		return len(data) + BytesPerCheck
+	}
 	return len(data)
+}
+
+// BytesPerCheck is about what a proxy needs for the filters that ask an authorization server, apart from their settings.
+const BytesPerCheck = 2 << 10
+
+// SameCheck reports whether two policies ask one server in the same way.
+func (r *Resolved) SameCheck(other *Resolved) bool {
+	a, b := *r.Spec.ExternalAuth, *other.Spec.ExternalAuth
+	a.BackendRef = b.BackendRef
+	a.Timeout = b.Timeout
+	return reflect.DeepEqual(a, b) && reflect.DeepEqual(r.Server, other.Server)
+}
+
+// CheckName names the section externalAuth of a policy, or that filter of a route.
+func (r *Resolved) CheckName() string {
+	if r.Kind == Kind {
+		return "externalAuth of " + r.Origin.String()
+	}
+	return "the ExternalAuth filter of " + r.Origin.String()
 }
 
 // Covers reports whether the policy targets a rule, or its whole route.

@@ -22,6 +22,9 @@ const (
 	maxNetworks    = 20_000
 	maxRateLimits  = 8
 	maxTrustedHops = 8
+	maxExemptions  = 11
+	// maxTrustedNetworks is enough for the networks of a CDN. Each listener repeats them.
+	maxTrustedNetworks = 256
 )
 
 var (
@@ -34,6 +37,9 @@ var (
 	consumerName = regexp.MustCompile(`^[-A-Za-z0-9_.@]{1,253}$`)
 	hexDigest    = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
+
+const sectionNames = "jwt, apiKeys, externalAuth, clientAddresses, maxBodyBytes, rateLimits, compression, requestID, cache, " +
+	"grpcWeb, forwardingHeaders"
 
 // checker collects the errors of a policy.
 type checker []error
@@ -65,12 +71,14 @@ func (p *Policy) Validate() []error {
 	var c checker
 	each(&c, "targetRefs", p.TargetRefs, 1, maxTargets, c.target)
 	if len(p.Sections()) == 0 {
-		c = append(c, errors.New("the policy has no settings; add jwt, apiKeys, clientAddresses, maxBodyBytes, rateLimits, "+
-			"compression, requestID, cache, exempt, routesMay or loadBalancer"))
+		c = append(c, errors.New("the policy has no settings; add "+sectionNames+", exempt, routesMay, loadBalancer or preserve"))
 	}
 	c.levels(p)
 	c.jwt(p.JWT)
 	c.apiKeys(p.APIKeys)
+	if p.ExternalAuth != nil {
+		c = append(c, p.ExternalAuth.Validate("externalAuth")...)
+	}
 	c.clientAddresses(p.ClientAddresses)
 	if p.MaxBodyBytes != nil {
 		c.positive("maxBodyBytes", *p.MaxBodyBytes)
@@ -79,18 +87,33 @@ func (p *Policy) Validate() []error {
 	if p.RequestID != nil {
 		c.writtenHeader("requestID.header", p.RequestID.HeaderName())
 	}
-	if p.Cache != nil && (p.JWT != nil || p.APIKeys != nil) {
-		c.add("cache", "cannot be combined with jwt or apiKeys, because one client would get the responses of another; "+
+	if p.Cache != nil && (p.JWT != nil || p.APIKeys != nil || p.ExternalAuth != nil) {
+		c.add("cache", "cannot be combined with jwt, apiKeys or externalAuth, because one client would get the responses of another; "+
 			"cache only public routes")
 	}
-	each(&c, "exempt", p.Exempt, 0, 8, c.section)
+	each(&c, "exempt", p.Exempt, 0, maxExemptions, c.section)
 	if p.RoutesMay != nil {
-		each(&c, "routesMay.exempt", p.RoutesMay.Exempt, 0, 8, c.section)
+		each(&c, "routesMay.exempt", p.RoutesMay.Exempt, 0, maxExemptions, c.section)
 	}
-	if b := p.LoadBalancer; b != nil && (b.ProxyProtocol == (b.TrustedHops > 0) || b.TrustedHops > maxTrustedHops) {
-		c.add("loadBalancer", "expected either trustedHops from 1 to %d, or proxyProtocol: true", maxTrustedHops)
-	}
+	c.loadBalancer(p.LoadBalancer)
 	return c
+}
+
+func (c *checker) loadBalancer(b *LoadBalancer) {
+	if b == nil {
+		return
+	}
+	chosen := slices.DeleteFunc([]bool{b.TrustedHops > 0, len(b.TrustedNetworks) > 0, b.ProxyProtocol}, func(set bool) bool { return !set })
+	if len(chosen) != 1 || b.TrustedHops > maxTrustedHops {
+		c.add("loadBalancer", "expected either trustedHops from 1 to %d, or trustedNetworks, or proxyProtocol: true", maxTrustedHops)
+	}
+	each(c, "loadBalancer.trustedNetworks", b.TrustedNetworks, 0, maxTrustedNetworks, c.network)
+}
+
+func (c *checker) network(at, written string) {
+	if _, ok := ParseNetwork(written); !ok {
+		c.add(at, "expected an IP address, or a network such as 203.0.113.0/24 whose host bits are zero, found %.60q", written)
+	}
 }
 
 func (c *checker) target(at string, t TargetRef) {
@@ -127,12 +150,15 @@ func (c *checker) levels(p *Policy) {
 		if p.LoadBalancer != nil {
 			c.add("loadBalancer", advice)
 		}
+		if p.Preserve != nil {
+			c.add("preserve", advice)
+		}
 	}
 }
 
 func (c *checker) section(at string, s Section) {
 	if !s.restricts() && !s.optional() {
-		c.add(at, "expected jwt, apiKeys, clientAddresses, maxBodyBytes, rateLimits, compression, requestID or cache, found %.100q", s)
+		c.add(at, "expected one of %s, found %.100q", sectionNames, s)
 	}
 }
 
@@ -283,18 +309,13 @@ func (c *checker) clientAddresses(a *ClientAddresses) {
 	if a == nil {
 		return
 	}
-	network := func(at, written string) {
-		if _, ok := ParseNetwork(written); !ok {
-			c.add(at, "expected an IP address, or a network such as 203.0.113.0/24 whose host bits are zero, found %.60q", written)
-		}
-	}
 	// A reader could take an empty allow list for "all" or for "none".
 	if a.Allow != nil {
-		each(c, "clientAddresses.allow", a.Allow, 1, maxNetworks, network)
+		each(c, "clientAddresses.allow", a.Allow, 1, maxNetworks, c.network)
 	} else if len(a.Deny) == 0 {
 		c.add("clientAddresses", "expected allow, deny or both")
 	}
-	each(c, "clientAddresses.deny", a.Deny, 0, maxNetworks, network)
+	each(c, "clientAddresses.deny", a.Deny, 0, maxNetworks, c.network)
 }
 
 func (c *checker) positive(field string, n uint32) {

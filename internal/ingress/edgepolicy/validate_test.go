@@ -36,6 +36,10 @@ func withJWKS(fields string) string {
 	return onRoute + "jwt: {providers: [{issuer: a, jwks: {" + fields + "}}]}"
 }
 
+func withCheck(fields string) string {
+	return onRoute + "externalAuth: {protocol: HTTP, backendRef: {name: a}, " + fields + "}"
+}
+
 func inlineKey(key string) string { return withJWKS(fmt.Sprintf("inline: %q", `{"keys": [`+key+`]}`)) }
 
 func edwardsKey(private bool, algorithm, use string) string {
@@ -56,7 +60,24 @@ func mistakes() [][2]string {
 		{onRoute + someKeys + "\nrateLimits: [{requests: 1, unit: Second, per: Consumer, tiers: [{name: gold, requests: 2}]}]", ""},
 		{inlineKey(edwardsKey(false, "EdDSA", "sig")), ""},
 		{withJWKS("url: 'https://keycloak.auth.svc:8443/realms/a/certs?x=%20'"), ""},
+		{withCheck("http: {fixedPath: '/auth?a=%20', allowedHeaders: [x_a], allowedResponseHeaders: [X-Forwarded-User]}, dryRun: true"), ""},
+		{onGateway + "preserve: {escapedSlashes: true}\ngrpcWeb: {}\nforwardingHeaders: {}\nloadBalancer: {trustedNetworks: [10.0.0.0/8]}", ""},
 
+		{withCheck("grpc: {}"), "externalAuth.grpc: requires protocol: GRPC"},
+		{withCheck("timeout: 2m"), "externalAuth.timeout: expected a duration from 10ms to 1m"},
+		{withCheck("forwardBody: {maxSize: 65536}"), "externalAuth.forwardBody.maxSize: expected a number"},
+		{withCheck("http: {path: auth}"), "externalAuth.http.path: expected a path"},
+		{withCheck("http: {path: /a, fixedPath: /b}"), "expected path or fixedPath"},
+		{withCheck("http: {fixedPath: '/a?b c'}"), "externalAuth.http.fixedPath: expected a query"},
+		{withCheck("http: {allowedHeaders: ['a)%']}"), "allowedHeaders[0]: expected the name of a header"},
+		{withCheck("http: {allowedResponseHeaders: [Content-Length]}"), "allowedResponseHeaders[0]: HTTP or the gateway itself uses"},
+		{withCheck("http: {allowedResponseHeaders: [X-Federator-Caller]}"), "allowedResponseHeaders[0]: HTTP or the gateway itself uses"},
+		{withCheck("") + "\ncache: {}", "cache: cannot be combined"},
+		{onRoute + "externalAuth: {protocol: HTTP, backendRef: {kind: Pod, name: a}}", "externalAuth.backendRef.kind: expected a Service"},
+		{onRoute + "externalAuth: {protocol: TCP, backendRef: {name: a}}", "externalAuth.protocol: expected HTTP or GRPC"},
+		{onRoute + "preserve: {repeatedSlashes: true}", "preserve: cannot be set for a route"},
+		{onGateway + "loadBalancer: {trustedHops: 1, trustedNetworks: [10.0.0.0/8]}", "loadBalancer: expected either"},
+		{onGateway + "loadBalancer: {trustedNetworks: [10.0.0.1/8]}", "trustedNetworks[0]: expected an IP address"},
 		{withJWKS("url: 'https://a.example', maxAge: 2s"), "maxAge: expected a duration from 3s to 24h"},
 		{withJWKS("inline: '{}', maxAge: 1m"), "maxAge: requires url"},
 		{"cache: {}", "targetRefs: expected 1 to 16 entries"},

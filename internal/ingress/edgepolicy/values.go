@@ -32,15 +32,19 @@ func (p *Policy) Sections() (sections []Section) {
 	}
 	add(SectionJWT, p.JWT != nil)
 	add(SectionAPIKeys, p.APIKeys != nil)
+	add(SectionExternalAuth, p.ExternalAuth != nil)
 	add(SectionClientAddresses, p.ClientAddresses != nil)
 	add(SectionMaxBodyBytes, p.MaxBodyBytes != nil)
 	add(SectionRateLimits, len(p.RateLimits) > 0)
 	add(SectionCompression, p.Compression != nil)
 	add(SectionRequestID, p.RequestID != nil)
 	add(SectionCache, p.Cache != nil)
+	add(SectionGRPCWeb, p.GRPCWeb != nil)
+	add(SectionForwardingHeaders, p.ForwardingHeaders != nil)
 	add("exempt", len(p.Exempt) > 0)
 	add("routesMay", p.RoutesMay != nil)
 	add("loadBalancer", p.LoadBalancer != nil)
+	add("preserve", p.Preserve != nil)
 	return sections
 }
 
@@ -48,12 +52,16 @@ func (p *Policy) Sections() (sections []Section) {
 func (p *Policy) Restricts() bool { return slices.ContainsFunc(p.Sections(), Section.restricts) }
 
 func (s Section) restricts() bool {
-	return slices.Contains([]Section{SectionJWT, SectionAPIKeys, SectionClientAddresses, SectionMaxBodyBytes, SectionRateLimits}, s)
+	restrictions := []Section{SectionJWT, SectionAPIKeys, SectionExternalAuth, SectionClientAddresses, SectionMaxBodyBytes, SectionRateLimits}
+	return slices.Contains(restrictions, s)
 }
 
 func (s Section) optional() bool {
-	return s == SectionCompression || s == SectionRequestID || s == SectionCache
+	return slices.Contains([]Section{SectionCompression, SectionRequestID, SectionCache, SectionGRPCWeb, SectionForwardingHeaders}, s)
 }
+
+// Slashes reports whether a path keeps either unusual spelling of a slash.
+func (p Preserve) Slashes() bool { return p.EscapedSlashes || p.RepeatedSlashes }
 
 // Secrets returns the names of the Secrets, in the policy's namespace, that have its API keys.
 func (p *Policy) Secrets() (names []string) {

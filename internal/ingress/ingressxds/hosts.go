@@ -165,7 +165,7 @@ func (b *build) dividedByPath(port *ingress.Port, host string, d *division) *par
 		if r.table == nil {
 			rules := join(r.parts)
 			rules.encoded = asVirtualHost(translate.Pack(&routev3.VirtualHost{Name: "*", Domains: []string{"*"}}).GetValue(), rules.encoded)
-			r.table = newTable(tableName(port, "paths", r, host, rules.filters), rules)
+			r.table = b.newTable(tableName(port, "paths", r, host, rules.filters), rules)
 		}
 		tables = append(tables, &r.table.part)
 	}

@@ -59,11 +59,11 @@ func (b *build) addPort(port *ingress.Port) {
 	var tables []string
 	var manager *anypb.Any
 	if slices.ContainsFunc(port.Listeners, speaksHTTP) {
-		tables, manager = []string{b.addRoutes(port)}, translate.Pack(b.httpManager(port))
+		tables, manager = []string{b.addRoutes(port)}, translate.Pack(b.httpManager(port, false))
 	}
 	switch first := port.Listeners[0]; first.Protocol {
 	case ingress.HTTP:
-		l.FilterChains = []*listenerv3.FilterChain{{Name: "http", Filters: httpFilters(manager)}}
+		l.FilterChains = plainChains(manager)
 	case ingress.TCP:
 		l.FilterChains = b.streamChains(port, first, nil)
 	default:
@@ -73,12 +73,42 @@ func (b *build) addPort(port *ingress.Port) {
 			l.FilterChains = append(l.FilterChains, b.tlsChains(port, one, manager)...)
 		}
 	}
+	if manager != nil {
+		l.FilterChains = append(l.FilterChains, b.proxyChains(port)...)
+	}
 	edgefilters.Listener(b.gateway, port, l)
 	r := translate.Encode(l.GetName(), l)
 	r.Tables = tables
 	// A ListenerSet may name a port that another program uses.
 	r.Alone = !slices.ContainsFunc(port.Listeners, func(l *ingress.Listener) bool { return !strings.Contains(l.Name, "/") })
 	b.add(item{translate.LDS, r})
+}
+
+func plainChains(manager *anypb.Any) []*listenerv3.FilterChain {
+	return []*listenerv3.FilterChain{{Name: "http", Filters: httpFilters(manager)}}
+}
+
+// proxyChains returns the HTTP filter chains for the connections from the networks of trusted proxies.
+func (b *build) proxyChains(port *ingress.Port) (chains []*listenerv3.FilterChain) {
+	peers := edgefilters.TrustedPeers(b.gateway)
+	if len(peers) == 0 {
+		return nil
+	}
+	manager := translate.Pack(b.httpManager(port, true))
+	for _, l := range port.Listeners {
+		switch l.Protocol {
+		case ingress.HTTP:
+			chains = plainChains(manager)
+		case ingress.HTTPS:
+			chains = append(chains, b.tlsChains(port, l, manager)...)
+		}
+	}
+	for _, chain := range chains {
+		chain.Name += " from proxies"
+		chain.FilterChainMatch = cmp.Or(chain.GetFilterChainMatch(), &listenerv3.FilterChainMatch{})
+		chain.FilterChainMatch.SourcePrefixRanges = peers
+	}
+	return chains
 }
 
 func (b *build) emptyListener(port *ingress.Port) *listenerv3.Listener {
@@ -131,8 +161,9 @@ func (b *build) tlsChains(port *ingress.Port, l *ingress.Listener, manager *anyp
 	return []*listenerv3.FilterChain{chain}
 }
 
-// httpManager is that of other clients, with limits, and without trust in the client's headers.
-func (b *build) httpManager(port *ingress.Port) *hcmv3.HttpConnectionManager {
+// httpManager is that of other clients, with limits, and without trust in the client's headers. fromProxy is
+// true for the connections from the networks of trusted proxies.
+func (b *build) httpManager(port *ingress.Port, fromProxy bool) *hcmv3.HttpConnectionManager {
 	m := envoy.ClientHTTPManager("")
 	m.StatPrefix, m.RouteSpecifier = portName(port), tablesBy(tableHeader)
 	m.HttpFilters = b.translator.filters
@@ -165,7 +196,7 @@ func (b *build) httpManager(port *ingress.Port) *hcmv3.HttpConnectionManager {
 		m.ForwardClientCertDetails = hcmv3.HttpConnectionManager_SANITIZE_SET
 		m.SetCurrentClientCertDetails = &hcmv3.HttpConnectionManager_SetCurrentClientCertDetails{Subject: wrapperspb.Bool(true), Uri: true, Dns: true}
 	}
-	edgefilters.Manager(b.gateway, port, m)
+	edgefilters.Manager(b.gateway, fromProxy, m)
 	b.observer.LogGatewayRequests(m, b.gateway.Name, b.gateway.AccessLog)
 	b.observer.CountGatewayRequests(m)
 

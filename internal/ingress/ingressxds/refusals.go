@@ -16,6 +16,8 @@ import (
 // This file has the routes that refuse what a backend could read differently from the gateway. Envoy compares headers
 // first and in order, so a test for one character spares most requests the regular expressions.
 
+const ambiguousSpelling = "the spelling of this URL is ambiguous"
+
 func contains(header, text string) *routev3.HeaderMatcher {
 	return translate.HasHeader(header, &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: text}})
 }
@@ -55,6 +57,12 @@ func ambiguousPaths() *routev3.Route {
 
 // refusal translates a step without a rule.
 func refusal(step ingress.Step) entry {
+	if step.HiddenDots {
+		return openEntry("", envoy.DirectResponse(&routev3.RouteMatch{
+			PathSpecifier: &routev3.RouteMatch_SafeRegex{SafeRegex: translate.RouteRegex(ingress.HiddenDotSegment)},
+			Headers:       []*routev3.HeaderMatcher{contains(ingress.TargetHeader, "%")},
+		}, http.StatusBadRequest, ambiguousSpelling))
+	}
 	if step.Misread == nil {
 		match := &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: step.Prefix}}
 		return openEntry(step.Prefix, refuseAsAmbiguous(match))
@@ -65,9 +73,9 @@ func refusal(step ingress.Step) entry {
 		if reading.Marker != "" {
 			match.Headers = append([]*routev3.HeaderMatcher{contains(ingress.TargetHeader, reading.Marker)}, match.Headers...)
 		}
-		routes = append(routes, envoy.DirectResponse(match, http.StatusBadRequest, "the spelling of this URL is ambiguous"))
+		routes = append(routes, envoy.DirectResponse(match, http.StatusBadRequest, ambiguousSpelling))
 	}
-	if step.Misread.Match.PathType == traffic.PathRegex {
+	if step.Misread.Match.PathType == traffic.PathRegex || step.Misread.SlashesMatter() {
 		return openEntry("", routes...)
 	}
 	// Parameters on the first segments lead to the refusal of a prefix, and those on later ones may not.

@@ -69,7 +69,7 @@ func (b *build) rule(key ruleKey) *part {
 		}
 	}
 	r.routes, r.filters = len(host.GetRoutes()), b.filtersOf(host.GetRoutes()...)
-	r.clusters = translate.ClustersOf(&routev3.RouteConfiguration{VirtualHosts: []*routev3.VirtualHost{host}})
+	r.clusters = append(r.clusters, translate.ClustersOf(&routev3.RouteConfiguration{VirtualHosts: []*routev3.VirtualHost{host}})...)
 	r.clusters = slices.DeleteFunc(r.clusters, func(name string) bool { return name == translate.MissingCluster })
 	r.encoded = translate.Pack(&routev3.VirtualHost{Routes: host.GetRoutes()}).GetValue()
 	b.rules[key] = r.part
@@ -89,7 +89,10 @@ func (r ruleBuild) envoyRoutes(key ruleKey) []*routev3.Route {
 			answer.Body = failing(nil).GetDirectResponse().GetBody()
 		}
 		r.extendIdleTimeout(route.GetRoute())
-		edgefilters.Route(r.gateway, r.from, route)
+	}
+	servers := r.authServers() // after the timeouts, on which these have no bearing
+	for _, route := range routes {
+		edgefilters.Route(r.from, servers, route)
 	}
 	return withCORS(routes, r.from)
 }

@@ -139,10 +139,10 @@ func (b *build) addRoutes(port *ingress.Port) string {
 		switch {
 		case r.table != nil:
 		case len(d.regions) == 1:
-			r.table = newTable(name, join(r.parts))
+			r.table = b.newTable(name, join(r.parts))
 		default:
 			hosts := join(r.parts)
-			r.table = newTable(tableName(port, "hosts", r, "", hosts.filters), hosts)
+			r.table = b.newTable(tableName(port, "hosts", r, "", hosts.filters), hosts)
 		}
 		b.addNeeds(&r.table.part)
 	}
@@ -167,17 +167,18 @@ func (b *build) dividedByHost(name string, regions []*region) *table {
 		})
 	}
 	directory.encoded = translate.Pack(config).GetValue()
-	return newTable(name, &directory)
+	return b.newTable(name, &directory)
 }
 
 // newTable returns the table that has some virtual hosts.
-func newTable(name string, hosts *part) *table {
-	head := translate.Pack(&routev3.RouteConfiguration{
+func (b *build) newTable(name string, hosts *part) *table {
+	head := &routev3.RouteConfiguration{
 		Name:                     name,
 		IgnorePortInHostMatching: true,
 		RequestHeadersToRemove:   append([]string{tableHeader, listenerHeader}, edgefilters.InternalHeaders()...),
-	})
-	routes := translate.EncodeBytes(translate.RDS, name, append(head.GetValue(), hosts.encoded...))
+	}
+	edgefilters.Table(b.gateway, head)
+	routes := translate.EncodeBytes(translate.RDS, name, append(translate.Pack(head).GetValue(), hosts.encoded...))
 	routes.Clusters, routes.Tables = sortedSet(hosts.clusters), sortedSet(hosts.tables)
 	// Envoy may keep its own copy of an incomplete table, which must not hold back a policy.
 	routes.Incomplete = hosts.incomplete && !hosts.restricted

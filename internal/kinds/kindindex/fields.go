@@ -2,6 +2,7 @@ package kindindex
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -19,6 +20,7 @@ const (
 	tokenOptionsProtocol = 16
 	gatewayLogProtocol   = 16
 	responsesProtocol    = 17
+	externalAuthProtocol = 17
 )
 
 // maxEarlierNetworks is the longest list of addresses that releases before tokenOptionsProtocol accept.
@@ -44,6 +46,9 @@ func PathParsing(_ string, spec []byte) int {
 
 // GatewayReferences is the gate of routes and grants that name Gateways or their objects.
 func GatewayReferences(storedAs string, spec []byte) int {
+	if traffic.UsesEdgeExtensions(spec) {
+		return externalAuthProtocol
+	}
 	return requiredIf(traffic.ConcernsGateways(storedAs, spec), traffic.IngressProtocol)
 }
 
@@ -83,7 +88,30 @@ func TokenOptions(_ string, spec []byte) int {
 	if hasField(spec, "responseHeaders") {
 		return responsesProtocol
 	}
+	if hasEdgeExtensions(spec) {
+		return externalAuthProtocol
+	}
 	return requiredIf(hasTokenOptions(spec), tokenOptionsProtocol)
+}
+
+// hasEdgeExtensions reports whether an edge policy has externalAuth or a section that came with it, or an exemption from one.
+func hasEdgeExtensions(spec []byte) bool {
+	sections := []string{"externalAuth", "grpcWeb", "forwardingHeaders", "preserve", "trustedNetworks"}
+	// The search spares most policies the decoding. A consumer or a claim may have such a name too.
+	if !slices.ContainsFunc(sections, func(name string) bool { return bytes.Contains(spec, []byte(name)) }) {
+		return false
+	}
+	var policy struct {
+		ExternalAuth, GRPCWeb, ForwardingHeaders, Preserve *struct{}
+
+		Exempt       []string
+		RoutesMay    struct{ Exempt []string }
+		LoadBalancer struct{ TrustedNetworks []string }
+	}
+	isNew := func(section string) bool { return slices.Contains(sections, section) }
+	return json.Unmarshal(spec, &policy) == nil &&
+		(cmp.Or(policy.ExternalAuth, policy.GRPCWeb, policy.ForwardingHeaders, policy.Preserve) != nil ||
+			len(policy.LoadBalancer.TrustedNetworks) > 0 || slices.ContainsFunc(slices.Concat(policy.Exempt, policy.RoutesMay.Exempt), isNew))
 }
 
 // hasTokenOptions reports whether an edge policy has requireExpiration, jwks.maxAge or a long list of addresses.

@@ -66,6 +66,9 @@ type converter struct {
 	forGateways bool
 }
 
+// onlyForGateways reports whether no client of a service gets the route. Its parents must have been converted.
+func (c *converter) onlyForGateways() bool { return c.forGateways && len(c.Route.Parents) == 0 }
+
 // valueOr returns the value of an optional field, or its default.
 func valueOr[T any](value *T, fallback T) T {
 	if value == nil {
@@ -143,6 +146,9 @@ func (c *converter) finish(kind traffic.Kind) Result {
 	if len(c.Errors) == 0 && len(c.Route.Parents)+len(c.Route.Gateways) > 0 {
 		c.Errors = c.Route.Validate(kind)
 		c.Warnings = append(c.Warnings, c.Route.Ignored()...)
+		for i, rule := range c.Route.Rules {
+			c.Warnings = append(c.Warnings, rule.ExternalAuth.Warnings(index("rules", i)+".filters.externalAuth")...)
+		}
 	}
 	return c.Result
 }
@@ -180,10 +186,13 @@ func (c *converter) backendObject(at string, ref gateway.BackendObjectReference)
 func (c *converter) backend(at string, ref gateway.BackendRef, filters []gateway.HTTPRouteFilter) traffic.Backend {
 	b := c.backendObject(at, ref.BackendObjectReference)
 	b.Weight = c.number(at+".weight", int(valueOr(ref.Weight, 1)), 0, traffic.MaxWeight)
-	var cors *traffic.CORS
-	b.Filters, cors = c.filters(at+".filters", filters)
-	if cors != nil {
+	converted := c.filters(at+".filters", filters)
+	b.Filters = converted.Filters
+	if converted.CORS != nil {
 		c.warn(at+".filters", "CORS is ignored for a backend; move the filter to its rule")
+	}
+	if converted.ExternalAuth != nil {
+		c.fail(at+".filters", "ExternalAuth cannot protect a single backend; move the filter to its rule")
 	}
 	return b
 }

@@ -66,10 +66,12 @@ func (c *converter) hasItsField(at string, f *gateway.HTTPRouteFilter) bool {
 	return len(c.Errors) == before
 }
 
-func (c *converter) filters(at string, written []gateway.HTTPRouteFilter) (out traffic.Filters, cors *traffic.CORS) {
+// filters returns a rule that has only filters.
+func (c *converter) filters(at string, written []gateway.HTTPRouteFilter) (rule traffic.RouteRule) {
+	out := &rule.Filters
 	if len(written) > maxFilters {
 		c.fail(at, "expected at most %d entries, found %d", maxFilters, len(written))
-		return out, nil
+		return rule
 	}
 	seen := map[gateway.HTTPRouteFilterType]bool{}
 	for i := range written {
@@ -83,7 +85,7 @@ func (c *converter) filters(at string, written []gateway.HTTPRouteFilter) (out t
 		}
 		switch seen[f.Type] = true; f.Type {
 		case gateway.HTTPRouteFilterRequestHeaderModifier:
-			out.RequestHeaders = c.headerChanges(at+".requestHeaderModifier", f.RequestHeaderModifier)
+			out.RequestHeaders = c.headerChanges(at+".requestHeaderModifier", c.withoutConnection(at, *f.RequestHeaderModifier))
 		case gateway.HTTPRouteFilterResponseHeaderModifier:
 			out.ResponseHeaders = c.headerChanges(at+".responseHeaderModifier", f.ResponseHeaderModifier)
 		case gateway.HTTPRouteFilterRequestMirror:
@@ -98,16 +100,33 @@ func (c *converter) filters(at string, written []gateway.HTTPRouteFilter) (out t
 			out.Rewrite = new(c.rewrite(at+".urlRewrite", f.URLRewrite.Hostname, f.URLRewrite.Path))
 		case gateway.HTTPRouteFilterCORS: // leaving it out allows nothing, and Flagger adds it for Gateways
 			if c.forGateways {
-				cors = convertCORS(f.CORS)
+				rule.CORS = convertCORS(f.CORS)
 			} else {
 				c.warn(at, "ignored, because only a Gateway answers CORS requests")
+			}
+		case gateway.HTTPRouteFilterExternalAuth:
+			if c.onlyForGateways() {
+				rule.SetExternalAuth(c.externalAuth(at+".externalAuth", f.ExternalAuth))
+			} else {
+				c.fail(at, "ExternalAuth requires that all parents are Gateways, and without this filter the rule may be public; "+
+					"protect the service with an AccessPolicy, and give the Gateways a route of their own")
 			}
 		default: // it may authorize requests, so it must not be skipped
 			c.fail(at, "filters of type %s are not supported, and without this one the rule may be public; first protect the rule "+
 				"with an EdgePolicy or an AccessPolicy, or send its requests to a proxy that checks them", f.Type)
 		}
 	}
-	return out, cors
+	return rule
+}
+
+// withoutConnection drops the header Connection, which ingress2gateway sets for WebSockets and keep-alive.
+func (c *converter) withoutConnection(at string, written gateway.HTTPHeaderFilter) *gateway.HTTPHeaderFilter {
+	isConnection := func(h gateway.HTTPHeader) bool { return strings.EqualFold(string(h.Name), "connection") }
+	if i := slices.IndexFunc(written.Set, isConnection); i >= 0 && c.onlyForGateways() {
+		c.warn(index(at+".requestHeaderModifier.set", i), "ignored, because a gateway keeps connections open and upgrades them by itself")
+		written.Set = slices.DeleteFunc(slices.Clone(written.Set), isConnection)
+	}
+	return &written
 }
 
 // headerChanges returns nil for a filter that changes nothing.

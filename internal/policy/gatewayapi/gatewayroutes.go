@@ -36,6 +36,8 @@ type GatewayRule struct {
 	Errors []error
 	// LacksMatches is true if some of its matches are invalid. Their requests go to other rules.
 	LacksMatches bool
+	// Authorizes is true if it was written with an ExternalAuth filter, also if it is invalid.
+	Authorizes bool
 	// BytesPerMatch is about what a proxy needs for each match, which repeats the rule's filters and backends.
 	BytesPerMatch int
 }
@@ -156,20 +158,23 @@ func (r *GatewayRoute) add(c *converter, kind traffic.Kind, rule traffic.RouteRu
 	}
 	r.Warnings = append(r.Warnings, c.Warnings...)
 	written := rule.Matches
+	authorizes := rule.ExternalAuth != nil
 	if len(c.Errors) > 0 {
 		rule = traffic.RouteRule{Name: rule.Name}
 		for j, match := range written {
-			var alone converter
+			alone := converter{forGateways: true}
 			convertMatch(&alone, j)
 			if len(alone.Errors) == 0 && match.IsValid(kind) {
 				rule.Matches = append(rule.Matches, match)
 			}
 		}
+	} else {
+		rule.Action = rule.WithHostRewrites()
 	}
 	if len(written) == 0 {
 		rule.Matches = []traffic.Match{{}}
 	}
-	r.Rules = append(r.Rules, GatewayRule{rule, c.Errors, len(rule.Matches) < len(written), bytesPerMatch(rule)})
+	r.Rules = append(r.Rules, GatewayRule{rule, c.Errors, len(rule.Matches) < len(written), authorizes, bytesPerMatch(rule)})
 }
 
 func bytesPerMatch(rule traffic.RouteRule) int {
@@ -222,8 +227,9 @@ func (p *Problems) count(at string, n, least, most int) bool {
 func GrantWithGateways(spec *gateway.ReferenceGrantSpec) (r GrantResult) {
 	for i, from := range spec.From {
 		kind := traffic.Kind(from.Kind)
-		if from.Group != gateway.GroupName || !kind.CanBeGranted() {
-			r.warn(index("from", i), "ignored, because it is not a route, a Gateway or a ListenerSet of group %s", gateway.GroupName)
+		if from.Group != groupOf(kind) || !kind.CanBeGranted() {
+			r.warn(index("from", i), "ignored, because it is not a route, a Gateway or a ListenerSet of group %s, "+
+				"or an EdgePolicy of group %s", gateway.GroupName, groupOf(traffic.EdgePolicy))
 			continue
 		}
 		r.Grant.From = append(r.Grant.From, traffic.GrantFrom{Kind: kind, Namespace: string(from.Namespace)})

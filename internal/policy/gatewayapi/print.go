@@ -54,6 +54,9 @@ func HTTPRouteSpec(namespace string, route *traffic.Route) gateway.HTTPRouteSpec
 			if r.CORS != nil {
 				rule.Filters = append(rule.Filters, printCORS(r.CORS))
 			}
+			if r.ExternalAuth != nil {
+				rule.Filters = append(rule.Filters, printExternalAuth(r.ExternalAuth))
+			}
 			if r.Retry != nil {
 				rule.Retry = printRetry(r.Retry)
 			}
@@ -83,13 +86,21 @@ func GRPCRouteSpec(namespace string, route *traffic.Route) gateway.GRPCRouteSpec
 func ReferenceGrantSpec(grant *traffic.Grant) gateway.ReferenceGrantSpec {
 	return gateway.ReferenceGrantSpec{
 		From: each(grant.From, func(f traffic.GrantFrom) gateway.ReferenceGrantFrom {
-			return gateway.ReferenceGrantFrom{Group: gateway.GroupName, Kind: gateway.Kind(f.Kind), Namespace: gateway.Namespace(f.Namespace)}
+			return gateway.ReferenceGrantFrom{Group: groupOf(f.Kind), Kind: gateway.Kind(f.Kind), Namespace: gateway.Namespace(f.Namespace)}
 		}),
 		To: each(grant.To, func(t traffic.GrantTo) gateway.ReferenceGrantTo {
 			group, kind := groupAndKind(t.Import)
 			return gateway.ReferenceGrantTo{Group: group, Kind: cmp.Or(gateway.Kind(t.Kind), kind), Name: optional(gateway.ObjectName(t.Name))}
 		}),
 	}
+}
+
+// groupOf returns the API group of a kind that a ReferenceGrant can admit.
+func groupOf(kind traffic.Kind) gateway.Group {
+	if kind == traffic.EdgePolicy {
+		return "federator.dev"
+	}
+	return gateway.GroupName
 }
 
 func groupAndKind(isImport bool) (gateway.Group, gateway.Kind) {
@@ -180,7 +191,10 @@ func printHTTPMatch(m traffic.Match) gateway.HTTPRouteMatch {
 		}),
 	}
 	if m.Path != "" || m.All() {
-		out.Path = &gateway.HTTPPathMatch{Type: new(cmp.Or(gateway.PathMatchType(m.PathType), gateway.PathMatchPathPrefix)), Value: new(cmp.Or(m.Path, "/"))}
+		out.Path = &gateway.HTTPPathMatch{
+			Type:  new(cmp.Or(gateway.PathMatchType(m.PathType), gateway.PathMatchPathPrefix)),
+			Value: new(cmp.Or(m.WrittenPath(), "/")),
+		}
 	}
 	return out
 }

@@ -83,8 +83,8 @@ func (c *converter) rule(at string, name *gateway.SectionName, filters []gateway
 	if session != nil {
 		c.warn(at+".sessionPersistence", "ignored; for sticky sessions, set loadBalancer.consistentHash in a TrafficPolicy")
 	}
-	rule := traffic.RouteRule{Name: string(valueOr(name, ""))}
-	rule.Filters, rule.CORS = c.filters(at+".filters", filters)
+	rule := c.filters(at+".filters", filters)
+	rule.Name = string(valueOr(name, ""))
 	return rule
 }
 
@@ -107,6 +107,10 @@ func (c *converter) httpMatch(at string, written gateway.HTTPRouteMatch) (m traf
 			m.Path = strings.TrimSuffix(m.Path, "/")
 		case kind == gateway.PathMatchExact || kind == gateway.PathMatchRegularExpression:
 			m.PathType = traffic.PathType(kind)
+			if expanded, anyCase := traffic.ExpandAnyCase(m.Path); anyCase && m.PathType == traffic.PathRegex && c.onlyForGateways() {
+				m.Written = m.Path
+				m.Path = expanded
+			}
 		default:
 			c.fail(at+".path.type", "expected Exact, PathPrefix or RegularExpression, found %.100q", kind)
 		}

@@ -51,7 +51,7 @@ func bySpecificity(a, b *Match) int {
 	rank := func(m *Match) int { return slices.Index([]PathType{PathExact, PathRegex, PathPrefix}, m.PathType) }
 	longer := func(x, y string) int { return cmp.Compare(len(y), len(x)) }
 	return cmp.Or(
-		cmp.Compare(rank(a), rank(b)), longer(a.Path, b.Path),
+		cmp.Compare(rank(a), rank(b)), longer(a.WrittenPath(), b.WrittenPath()),
 		longer(a.GRPCService, b.GRPCService), longer(a.GRPCMethod, b.GRPCMethod),
 		compareBool(a.Method == "", b.Method == ""),
 		cmp.Compare(len(b.Headers), len(a.Headers)), cmp.Compare(len(b.Query), len(a.Query)),
@@ -61,6 +61,7 @@ func bySpecificity(a, b *Match) int {
 // Key is equal for matches that have the same conditions, in any order.
 func (m *Match) Key() string {
 	sorted := *m
+	sorted.Written = ""
 	byName := func(a, b ValueMatch) int { return cmp.Compare(a.Name, b.Name) }
 	sorted.Headers = slices.SortedFunc(slices.Values(m.Headers), byName)
 	sorted.Query = slices.SortedFunc(slices.Values(m.Query), byName)

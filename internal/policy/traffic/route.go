@@ -1,5 +1,7 @@
 package traffic
 
+import "cmp"
+
 // Route is the stored form of an HTTPRoute or a GRPCRoute. Namespaces are always filled in.
 type Route struct {
 	Parents []Parent    `json:"parents"`
@@ -37,6 +39,9 @@ type RouteRule struct {
 	Action
 	// CORS applies only to Gateways.
 	CORS *CORS `json:"cors,omitempty"`
+	// ExternalAuth requires that all parents are Gateways. Set it with [RouteRule.SetExternalAuth].
+	ExternalAuth *ExternalAuth `json:"externalAuth,omitempty"`
+	Barrier      *Barrier      `json:"RETRY,omitempty"`
 }
 
 // Match is a set of conditions that must all hold. The zero Match applies to every request.
@@ -44,6 +49,8 @@ type Match struct {
 	// Path is empty in a GRPCRoute, and for the prefix "/".
 	Path     string   `json:"path,omitempty"`
 	PathType PathType `json:"pathType,omitempty"`
+	// Written is the regular expression with (?i) of which Path is the result of [ExpandAnyCase], or empty.
+	Written string `json:"written,omitempty"`
 	// Method is the HTTP method.
 	Method string `json:"method,omitempty"`
 	// GRPCService and GRPCMethod are set only in a GRPCRoute. An empty one matches anything.
@@ -72,6 +79,9 @@ type ValueMatch struct {
 	Value string `json:"value"`
 	Regex bool   `json:"regex,omitempty"`
 }
+
+// WrittenPath returns the path as the author of the route wrote it.
+func (m *Match) WrittenPath() string { return cmp.Or(m.Written, m.Path) }
 
 // All reports whether the match applies to every request.
 func (m *Match) All() bool {

@@ -4,7 +4,12 @@ import "slices"
 
 // filters checks the filters of a rule that has the given matches, or of one of its backends.
 func (c *routeChecker) filters(at string, f *Filters, matches []Match) {
-	c.headerChanges(at+".requestHeaderModifier", f.RequestHeaders)
+	request := f.RequestHeaders
+	if c.onlyForGateways && f.hostHeader() != "" {
+		c.hostHeaderValue(at+".requestHeaderModifier.set", f)
+		request = f.withHostRewrite().RequestHeaders
+	}
+	c.headerChanges(at+".requestHeaderModifier", request)
 	c.headerChanges(at+".responseHeaderModifier", f.ResponseHeaders)
 	if c.kind == GRPCRoute && (f.Rewrite != nil || f.Redirect != nil) {
 		c.add(at, "a GRPCRoute cannot rewrite or redirect")

@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -22,7 +23,12 @@ const (
 	maxCORSList = 64
 )
 
+// EdgePolicy is the kind of package edgepolicy. A ReferenceGrant lets such a policy use an authorization server.
+const EdgePolicy Kind = "EdgePolicy"
+
 var corsOrigin = regexp.MustCompile(`^(\*|https?://((\*\.)?([a-zA-Z0-9-]+\.)*[a-zA-Z0-9-]+|\*)(:[0-9]{1,5})?)$`)
+
+var hostAndPort = regexp.MustCompile(`^\w[-\w.]{0,252}(:[0-9]{1,5})?$`)
 
 // String returns a name such as "gateway/edge/public:https".
 func (p GatewayParent) String() string {
@@ -49,7 +55,7 @@ func IsLabel(name string) bool { return routeLabel.MatchString(name) }
 
 // CanBeGranted reports whether a ReferenceGrant can admit the objects of a kind.
 func (k Kind) CanBeGranted() bool {
-	return slices.Contains([]Kind{HTTPRoute, GRPCRoute, TLSRoute, TCPRoute, Gateway, ListenerSet}, k)
+	return slices.Contains([]Kind{HTTPRoute, GRPCRoute, TLSRoute, TCPRoute, Gateway, ListenerSet, EdgePolicy}, k)
 }
 
 // ConcernsGateways reports whether a replicated object is an operator's route or grant with a field that came with
@@ -67,14 +73,35 @@ func ConcernsGateways(storedAs string, spec []byte) bool {
 	return false
 }
 
+// UsesEdgeExtensions reports whether a replicated route or grant has ExternalAuth, (?i), a change of the header Host, or a
+// grant for edge policies.
+func UsesEdgeExtensions(spec []byte) bool {
+	// The search spares most objects the decoding, because the leader asks for every object.
+	mentions := func(text string) bool { return bytes.Contains(spec, []byte(text)) }
+	if !slices.ContainsFunc([]string{`"externalAuth"`, `"written"`, `"host"`, `"EdgePolicy"`}, mentions) {
+		return false
+	}
+	var stored struct {
+		Rules []RouteRule
+		From  []GrantFrom
+	}
+	setsHost := func(b Backend) bool { return b.Filters.hostHeader() != "" }
+	isExtended := func(r RouteRule) bool {
+		return r.ExternalAuth != nil || r.Filters.hostHeader() != "" || slices.ContainsFunc(r.Backends, setsHost) ||
+			slices.ContainsFunc(r.Matches, func(m Match) bool { return m.Written != "" })
+	}
+	return json.Unmarshal(spec, &stored) == nil && (slices.ContainsFunc(stored.Rules, isExtended) ||
+		slices.ContainsFunc(stored.From, func(from GrantFrom) bool { return from.Kind == EdgePolicy }))
+}
+
 func (g *Grant) concernsGateways() bool {
 	return slices.ContainsFunc(g.From, func(from GrantFrom) bool { return from.Kind != HTTPRoute && from.Kind != GRPCRoute }) ||
 		slices.ContainsFunc(g.To, func(to GrantTo) bool { return to.Kind != "" })
 }
 
-// ValidateRule returns everything that is wrong with one rule of a route, whose field is at.
+// ValidateRule returns everything that is wrong with one rule of a Gateway's route, whose field is at.
 func ValidateRule(kind Kind, at string, rule *RouteRule) []error {
-	c := &routeChecker{kind: kind}
+	c := &routeChecker{kind: kind, onlyForGateways: true}
 	c.rule(at, rule)
 	return c.policyErrors
 }
@@ -171,6 +198,55 @@ func (a Action) MapBackends(change func(*Backend)) Action {
 		change(b)
 	}
 	return a
+}
+
+// WithHostRewrites returns a copy of a valid action in which rewrites replace the filters that set the header Host.
+// Envoy can change it in no other way.
+func (a Action) WithHostRewrites() Action {
+	a.Filters = a.Filters.withHostRewrite()
+	a.Backends = slices.Clone(a.Backends)
+	for i := range a.Backends {
+		a.Backends[i].Filters = a.Backends[i].Filters.withHostRewrite()
+	}
+	return a
+}
+
+func isHost(h Header) bool { return h.Name == "host" }
+
+// hostHeader returns the value to which the filters set the header Host of a request, or "".
+func (f Filters) hostHeader() string {
+	if h := f.RequestHeaders; h != nil {
+		if i := slices.IndexFunc(h.Set, isHost); i >= 0 {
+			return h.Set[i].Value
+		}
+	}
+	return ""
+}
+
+func (f Filters) withHostRewrite() Filters {
+	host := f.hostHeader()
+	if host == "" {
+		return f
+	}
+	changes := *f.RequestHeaders
+	changes.Set = slices.DeleteFunc(slices.Clone(changes.Set), isHost)
+	f.RequestHeaders = &changes
+	if f.Redirect == nil {
+		rewrite := *cmp.Or(f.Rewrite, &Rewrite{})
+		rewrite.Hostname = host
+		f.Rewrite = &rewrite
+	}
+	return f
+}
+
+// hostHeaderValue checks the header Host that the filters of a Gateway's route set.
+func (c *routeChecker) hostHeaderValue(at string, f *Filters) {
+	if !hostAndPort.MatchString(f.hostHeader()) {
+		c.add(at, "expected a host name with an optional port for the header Host, found %.100q", f.hostHeader())
+	}
+	if f.Rewrite != nil && f.Rewrite.Hostname != "" {
+		c.add(at, "expected the header Host or the hostname of a URLRewrite filter, found both")
+	}
 }
 
 // RulePolicies applies traffic policies to the rules of a Gateway's route, with the precedence of [Merge]. It returns

@@ -75,6 +75,8 @@ func (m *Match) conditions(r *Request) (all []condition) {
 	case m.Path == "":
 	case m.PathType == PathPrefix:
 		all = append(all, condition{"path is under " + m.Path, strings.HasPrefix(path+"/", m.Path+"/")})
+	case m.Written != "":
+		all = append(all, condition{"path matches " + m.Written, ValueMatch{Value: m.Path, Regex: true}.accepts(path)})
 	default:
 		compare("path", m.Path, m.PathType == PathRegex, path, true)
 	}

@@ -45,12 +45,14 @@ func IsSubdomain(name string) bool { return len(name) <= 253 && routeSubdomain.M
 type routeChecker struct {
 	policyErrors
 	kind Kind
+	// onlyForGateways is true if no client of a service gets the route.
+	onlyForGateways bool
 }
 
 // Validate returns everything that is wrong with a route of a kind. Every reader calls it, so
 // that no client receives a route that it would reject.
 func (r *Route) Validate(kind Kind) []error {
-	c := &routeChecker{kind: kind}
+	c := &routeChecker{kind: kind, onlyForGateways: r.onlyForGateways()}
 	if data, err := json.Marshal(r); err != nil || len(data) > MaxRouteBytes {
 		c.add("rules", "the route has %d bytes as JSON, and the limit is %d; divide its rules among several routes", len(data), MaxRouteBytes)
 		return c.policyErrors
@@ -120,6 +122,7 @@ func (c *routeChecker) rule(at string, rule *RouteRule) {
 	}
 	c.filters(at+".filters", &rule.Filters, rule.Matches)
 	c.cors(at+".filters.cors", rule.CORS)
+	c.externalAuth(at+".filters.externalAuth", rule)
 	if rule.Filters.Redirect != nil && len(rule.Backends) > 0 {
 		c.add(at+".backendRefs", "a rule that redirects forwards nothing; remove its backendRefs or its RequestRedirect filter")
 	}
@@ -195,6 +198,13 @@ func HTTPMethods() []string {
 }
 
 func (c *routeChecker) pathMatch(at string, m *Match) {
+	if m.Written != "" && len(m.Path) > maxRegexBytes {
+		c.add(at+".value", "the regular expression %.100q is too long, because with (?i) each letter counts as four bytes", m.Written)
+		return
+	}
+	if expanded, _ := ExpandAnyCase(m.Written); m.Written != "" && (expanded != m.Path || m.PathType != PathRegex) {
+		c.add(at+".value", "the stored form of the regular expression is inconsistent; apply the route again")
+	}
 	switch m.PathType {
 	case PathRegex:
 		c.regex(at+".value", m.Path)
@@ -276,7 +286,7 @@ func (g *Grant) Validate() []error {
 	if c.count("from", len(g.From), 1, maxRouteList) {
 		for i, from := range g.From {
 			if !from.Kind.CanBeGranted() {
-				c.add(indexed("from", i)+".kind", "expected a kind of route, Gateway or ListenerSet, found %.100q", from.Kind)
+				c.add(indexed("from", i)+".kind", "expected a kind of route, Gateway, ListenerSet or EdgePolicy, found %.100q", from.Kind)
 			}
 			c.text(indexed("from", i)+".namespace", from.Namespace, routeLabel, "the name of a namespace")
 		}

@@ -74,6 +74,8 @@ func (e *Ending) Cause() signals.Cause {
 	switch {
 	case e.Class == "1":
 		return ""
+	case e.hasFlag("UAEX"):
+		return e.ofAuthServer()
 	case e.Class == "" && e.OwnAnswer:
 		return signals.CallerLeft
 	case e.Class == "":
@@ -120,6 +122,15 @@ func (e *Ending) withoutResponse() signals.Cause {
 		return signals.InjectedFault
 	}
 	return signals.ConnectTimeout
+}
+
+// ofAuthServer tells a denial from an outage. A denial can have any status, such as that of a redirect to a login. An answer
+// with a mark comes from the Envoy in front of the server, which has not let the gateway ask.
+func (e *Ending) ofAuthServer() signals.Cause {
+	if e.ofServersEnvoy() == "" && (e.Reason == "" || e.Reason == string(signals.EdgeAuthDenied)) {
+		return signals.EdgeAuthDenied
+	}
+	return signals.AuthUnavailable
 }
 
 // ofFixedResponse counts the answer of a policy as an error if that of a server would be one.
@@ -249,6 +260,8 @@ func (e *Ending) Guard(c signals.Cause) string {
 	switch {
 	case c == signals.EdgeRateLimited:
 		return ir.LimitGuard
+	case c == signals.EdgeAuthDenied, c == signals.AuthUnavailable:
+		return ir.CheckGuard
 	case c == signals.EdgeDenied:
 		return ir.RuleGuard
 	case c != signals.EdgeUnauthenticated:

@@ -93,7 +93,14 @@ func TestEachOutcomeHasOneClass(t *testing.T) {
 		"4||,jwt=a,apiKeys=b.WHY.script":    " [edge-unauthenticated b]: 4xx=3",
 		"4||,rules=c\x1b.WHY.rbac":          " [edge-denied c?]: 4xx=3",
 		"4||RL,rateLimits=d.WHY.other":      " [edge-rate-limited d]: 4xx=3",
-		"4||,jwt=a.WHY.jwks-unavailable":    " [jwks-unavailable]: 4xx=3 errors=3",
+		"3||UAEX":                           " [edge-auth-denied]: 3xx=3",
+		"2||UAEX":                           " [edge-auth-denied]: 2xx=3",
+		"4||UAEX,externalAuth=e.WHY.edge-auth-denied": " [edge-auth-denied e]: 4xx=3",
+		"2|16|UAEX.WHY.edge-auth-denied":              " [edge-auth-denied]: 4xx=3",
+		"5||UAEX,externalAuth=e.WHY.other":            " [auth-unavailable e]: 5xx=3 errors=3",
+		"2|14|UAEX.WHY.other":                         " [auth-unavailable]: 2xx=3 grpc=3 errors=3",
+		"4||UAEX,mark=denied.WHY.edge-auth-denied":    " [auth-unavailable]: 4xx=3 errors=3",
+		"4||,jwt=a.WHY.jwks-unavailable":              " [jwks-unavailable]: 4xx=3 errors=3",
 	} {
 		if found := describe(read(r, time.Now(), requests(inWest+outcome, 3))); found != from+" in west-1 encrypted"+want {
 			t.Errorf("%s: expected %s, found %s", outcome, want, found)

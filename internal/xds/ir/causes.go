@@ -86,6 +86,9 @@ var Reasons = append([]Reason{
 	{" upstream_reset_after", string(signals.BrokenResponse)},
 }, ConnectionReasons...)
 
+// GatewayReasons are the [Reasons] of an ingress gateway.
+var GatewayReasons = append([]Reason{{" ext_authz_denied", string(signals.EdgeAuthDenied)}}, Reasons...)
+
 // ConnectionReasons are those of the [Reasons] that a TCP proxy can have.
 var ConnectionReasons = []Reason{
 	{"certificate_has_expired", string(signals.TLSExpired)},
@@ -109,7 +112,7 @@ var SilenceReasons = []Reason{{"<0 UR ", ResetReason}, {"<0 - Normal >", SilentR
 
 // ReasonOf returns the word for a text in the [ReasonFormat].
 func ReasonOf(text string) string {
-	for _, r := range Reasons {
+	for _, r := range GatewayReasons {
 		if strings.Contains(text, r.Part) {
 			return r.Word
 		}

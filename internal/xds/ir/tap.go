@@ -52,7 +52,7 @@ const TapSeparator = "[ "
 const GuardsMetadataKey = "federator.guards"
 
 // The ways in which a gateway refuses a request.
-const TokenGuard, KeyGuard, RuleGuard, LimitGuard = "jwt", "apiKeys", "rules", "rateLimits"
+const TokenGuard, KeyGuard, RuleGuard, LimitGuard, CheckGuard = "jwt", "apiKeys", "rules", "rateLimits", "externalAuth"
 
 // PortOfCluster returns the number after the colon in the name of a service's cluster, or 0.
 func PortOfCluster(name string) uint16 {

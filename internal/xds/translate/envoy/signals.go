@@ -85,7 +85,11 @@ func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
 	// Only the responses that may be failures pay for finding their cause.
 	withCause := slices.Clone(fields)
 	withCause[len(fields)-1] += causeItems(s.atGateway)
-	explained := withReason(series(ir.AnsweredRequests, withCause), ir.ReasonFormat, ir.Reasons, ir.OtherReason)
+	reasons := ir.Reasons
+	if s.atGateway {
+		reasons = ir.GatewayReasons
+	}
+	explained := withReason(series(ir.AnsweredRequests, withCause), ir.ReasonFormat, reasons, ir.OtherReason)
 	responded := statusIs(accesslogv3.ComparisonFilter_GE, 200)
 	succeeded := both(statusIs(accesslogv3.ComparisonFilter_LE, 399), failedInHeaders(false))
 	failed := either(statusIs(accesslogv3.ComparisonFilter_GE, 400), failedInHeaders(true))

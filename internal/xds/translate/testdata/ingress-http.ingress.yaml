@@ -64,6 +64,13 @@ listeners:
                 - name: edge_claims
                   typed_config: {'@type': envoy.extensions.filters.http.rbac.v3.RBAC}
                   disabled: true
+                - name: edge_body
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    extension_config:
+                      name: edge_body
+                      typed_config: {'@type': envoy.extensions.filters.http.composite.v3.Composite}
+                  disabled: true
                 - name: edge_flood
                   typed_config:
                     '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
@@ -111,13 +118,6 @@ listeners:
                       transport_api_version: V3
                     status_on_error: {code: ServiceUnavailable}
                     enable_retry_after_header: true
-                  disabled: true
-                - name: edge_body
-                  typed_config:
-                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
-                    extension_config:
-                      name: edge_body
-                      typed_config: {'@type': envoy.extensions.filters.http.composite.v3.Composite}
                   disabled: true
                 - name: edge_brotli
                   typed_config:
@@ -414,6 +414,13 @@ listeners:
                 - name: edge_claims
                   typed_config: {'@type': envoy.extensions.filters.http.rbac.v3.RBAC}
                   disabled: true
+                - name: edge_body
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    extension_config:
+                      name: edge_body
+                      typed_config: {'@type': envoy.extensions.filters.http.composite.v3.Composite}
+                  disabled: true
                 - name: edge_flood
                   typed_config:
                     '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
@@ -461,13 +468,6 @@ listeners:
                       transport_api_version: V3
                     status_on_error: {code: ServiceUnavailable}
                     enable_retry_after_header: true
-                  disabled: true
-                - name: edge_body
-                  typed_config:
-                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
-                    extension_config:
-                      name: edge_body
-                      typed_config: {'@type': envoy.extensions.filters.http.composite.v3.Composite}
                   disabled: true
                 - name: edge_brotli
                   typed_config:

@@ -615,6 +615,13 @@ listeners:
                 - name: edge_claims
                   typed_config: {'@type': envoy.extensions.filters.http.rbac.v3.RBAC}
                   disabled: true
+                - name: edge_body
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    extension_config:
+                      name: edge_body
+                      typed_config: {'@type': envoy.extensions.filters.http.composite.v3.Composite}
+                  disabled: true
                 - name: edge_flood
                   typed_config:
                     '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
@@ -662,13 +669,6 @@ listeners:
                       transport_api_version: V3
                     status_on_error: {code: ServiceUnavailable}
                     enable_retry_after_header: true
-                  disabled: true
-                - name: edge_body
-                  typed_config:
-                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
-                    extension_config:
-                      name: edge_body
-                      typed_config: {'@type': envoy.extensions.filters.http.composite.v3.Composite}
                   disabled: true
                 - name: edge_brotli
                   typed_config:
@@ -894,12 +894,24 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%'
+                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%,externalAuth=%METADATA(ROUTE:federator.guards:externalAuth):120%'
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
                                 matcher_list:
                                   matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' ext_authz_denied'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: edge-auth-denied}
                                     - predicate:
                                         single_predicate:
                                           input:
@@ -1248,12 +1260,24 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%
+                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%,externalAuth=%METADATA(ROUTE:federator.guards:externalAuth):120%
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
                                 matcher_list:
                                   matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' ext_authz_denied'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: edge-auth-denied}
                                     - predicate:
                                         single_predicate:
                                           input:
