@@ -96,8 +96,8 @@ THEN_HEADLINES = status=$$?; go run ./test/performance/headlines && exit $$statu
 
 # The flags of make build replace the user's, which may turn off optimizations. BENCH_GOFLAGS= uses those of go env.
 BENCH_GOFLAGS = -trimpath
-bench-report: envoy ## the tables of docs/performance.md; needs nsd and dnsperf; ONLY=Edit: one measurement; SMALL=1: a trial run
-	CGO_ENABLED=0 GOFLAGS='$(BENCH_GOFLAGS)' go run ./test/performance/report -only '$(ONLY)' $(if $(SMALL),-small); \
+bench-report: envoy ## the tables of docs/performance.md; needs nsd and dnsperf; ONLY=Edit: one measurement; SMALL=1: a trial run; AGAINST=COMMIT: list regressions
+	CGO_ENABLED=0 GOFLAGS='$(BENCH_GOFLAGS)' go run ./test/performance/report -only '$(ONLY)' -against '$(AGAINST)' $(if $(SMALL),-small); \
 		$(THEN_HEADLINES)
 
 LAB_RESULTS = $(or $(FEDERATOR_LAB_RESULTS),$(CURDIR)/bin/$@)

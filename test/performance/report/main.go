@@ -28,8 +28,15 @@ const (
 func main() {
 	only := flag.String("only", "", "run only the measurements whose whole name matches this regular expression, such as 'Edit|Idle'")
 	small := flag.Bool("small", false, "run at a small size, and write a copy of the page into "+resultsDir)
+	against := flag.String("against", "", "compare the results with those of this commit, and leave the page as it is")
 	flag.Parse()
-	if err := run(*only, *small); err != nil {
+	var err error
+	if *against != "" {
+		err = compare(*against, *only, *small)
+	} else {
+		err = run(*only, *small)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -39,7 +46,7 @@ func main() {
 type measurement struct{ name, dir string }
 
 func run(only string, small bool) error {
-	measurements, err := findMeasurements(only)
+	measurements, err := findMeasurements(".", only)
 	if err != nil {
 		return err
 	}
@@ -51,13 +58,13 @@ func run(only string, small bool) error {
 	if small {
 		output = filepath.Join(resultsDir, filepath.Base(pagePath))
 	}
-	env, err := prepare(small)
+	current, err := prepare(small)
 	if err != nil {
 		return err
 	}
 	var failures []error
 	for _, m := range measurements {
-		updated, err := m.run(env, page)
+		updated, err := current.updatePage(m, page)
 		if err == nil {
 			page = updated
 			err = os.WriteFile(output, []byte(page), 0o644)
@@ -70,12 +77,12 @@ func run(only string, small bool) error {
 	return errors.Join(failures...)
 }
 
-func findMeasurements(only string) ([]measurement, error) {
+func findMeasurements(root, only string) ([]measurement, error) {
 	pattern, err := regexp.Compile("^(" + only + ")$")
 	if err != nil {
 		return nil, fmt.Errorf("-only: %w", err)
 	}
-	out, err := exec.Command("git", "grep", "--untracked", "-oE", "^func "+testPrefix+"[A-Za-z0-9_]+", "--", "*_test.go").Output()
+	out, err := exec.Command("git", "-C", root, "grep", "--untracked", "-oE", "^func "+testPrefix+"[A-Za-z0-9_]+", "--", "*_test.go").Output()
 	if err != nil {
 		return nil, fmt.Errorf("find the tests with git grep: %w; run make bench-report in a clone of the repository", err)
 	}
@@ -97,43 +104,63 @@ func findMeasurements(only string) ([]measurement, error) {
 	return found, nil
 }
 
-// prepare builds federator once for all tests, and returns their environment.
-func prepare(small bool) ([]string, error) {
+// tree is a checkout, with the environment of its measurements.
+type tree struct {
+	root, results string
+	env           []string
+}
+
+// prepare builds federator once for all tests.
+func prepare(small bool) (tree, error) {
 	dir, err := filepath.Abs(resultsDir)
 	if err != nil {
-		return nil, err
+		return tree{}, err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
+		return tree{}, err
 	}
 	binary, err := fleet.Binary(".", dir)
 	if err != nil {
-		return nil, err
+		return tree{}, err
+	}
+	return newTree(".", binary, small)
+}
+
+func newTree(root, binary string, small bool) (tree, error) {
+	results, err := filepath.Abs(filepath.Join(root, resultsDir))
+	if err != nil {
+		return tree{}, err
 	}
 	mode := "1"
 	if small {
 		mode = "small"
 	}
-	env := append(os.Environ(), result.ModeVariable+"="+mode, result.DirVariable+"="+dir, fleet.BinaryVariable+"="+binary)
-	return env, nil
+	env := append(os.Environ(), result.ModeVariable+"="+mode, result.DirVariable+"="+results, fleet.BinaryVariable+"="+binary)
+	return tree{root: root, results: results, env: env}, os.MkdirAll(results, 0o755)
 }
 
-// run runs the test, and returns the page with its results.
-func (m measurement) run(env []string, page string) (string, error) {
+// run runs a test, and returns its results.
+func (t tree) run(m measurement) ([]result.Entry, error) {
 	test := testPrefix + m.name
-	file := result.File(resultsDir, test)
+	file := result.File(t.results, test)
 	if err := os.RemoveAll(file); err != nil {
-		return "", err
+		return nil, err
 	}
-	cmd := exec.Command("go", "test", "-tags=e2e", "-count=1", "-v", "-timeout=20m", "-run=^"+test+"$", "./"+m.dir)
-	cmd.Env, cmd.Stdout, cmd.Stderr = env, os.Stdout, os.Stderr
+	cmd := exec.Command("go", "-C", t.root, "test", "-tags=e2e", "-count=1", "-v", "-timeout=20m", "-run=^"+test+"$", "./"+m.dir)
+	cmd.Env, cmd.Stdout, cmd.Stderr = t.env, os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("the test failed (%w)", err)
+		return nil, fmt.Errorf("the test failed (%w)", err)
 	}
 	entries, err := readEntries(file)
 	if errors.Is(err, os.ErrNotExist) {
-		return "", errors.New("the test was skipped, and its output above says what it needs")
+		return nil, errors.New("the test was skipped, and its output above says what it needs")
 	}
+	return entries, err
+}
+
+// updatePage runs a test, and returns the page with its results.
+func (t tree) updatePage(m measurement, page string) (string, error) {
+	entries, err := t.run(m)
 	if err != nil {
 		return "", err
 	}

@@ -73,6 +73,11 @@ type Row struct {
 	Max      float64 // the target for Value; 0 for none
 }
 
+// IsRate reports whether a higher value is better, because its unit ends in "/s" or its text counts something "a second".
+func (r Row) IsRate() bool {
+	return strings.HasSuffix(string(r.Unit), "/s") || r.Unit == Count && strings.Contains(r.What, " a second")
+}
+
 // Table is a whole table with columns of its own.
 type Table struct {
 	Name   string // the name in the page's marker

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"math"
+	"testing"
+
+	"github.com/federator/federator/test/performance/result"
+)
+
+func TestARowIsWorseOnlyIfItsMedianIs(t *testing.T) {
+	latency := result.Row{What: "A lookup, at 1,000 a second", Unit: result.Seconds}
+	requests := result.Row{What: "Requests a second"}
+	throughput := result.Row{What: "One flow", Unit: "MiB/s"}
+	for name, test := range map[string]struct {
+		row             result.Row
+		earlier, latest []float64
+		worse           bool
+	}{
+		"within the tolerance": {latency, []float64{100}, []float64{114}, false},
+		"faster":               {latency, []float64{100}, []float64{50}, false},
+		"slower":               {latency, []float64{100, 100, 100}, []float64{116, 120, 90}, true},
+		"one noisy run":        {latency, []float64{100, 100, 100}, []float64{200, 100, 100}, false},
+		"inconclusive":         {latency, []float64{-1}, []float64{5}, false},
+		"no longer zero":       {result.Row{What: "False alarms"}, []float64{0, 0, 0}, []float64{1, 1, 1}, true},
+		"still zero":           {result.Row{What: "False alarms"}, []float64{0}, []float64{0}, false},
+		"more requests":        {requests, []float64{100}, []float64{200}, false},
+		"fewer requests":       {requests, []float64{100, 100, 100}, []float64{80, 80, 80}, true},
+		"less throughput":      {throughput, []float64{575, 575, 575}, []float64{242, 242, 242}, true},
+		"a new row":            {latency, []float64{math.NaN()}, []float64{1}, false},
+	} {
+		runs := func(values *[]float64) func() ([]result.Entry, error) {
+			return func() ([]result.Entry, error) {
+				row := test.row
+				row.Value = (*values)[0]
+				if *values = (*values)[1:]; math.IsNaN(row.Value) {
+					return nil, nil
+				}
+				return []result.Entry{{Row: &row}, {Table: &result.Table{}}}, nil
+			}
+		}
+		rows, err := inTurns(runs(&test.earlier), runs(&test.latest))
+		if err != nil || len(rows) != 1 || rows[0].isWorse() != test.worse || len(test.latest) > 0 {
+			t.Errorf("%s: found %+v and %v, with %d runs left", name, rows, err, len(test.latest))
+		}
+	}
+}
