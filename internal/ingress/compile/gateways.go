@@ -249,6 +249,11 @@ func (r reader) assemble(name traffic.Name, f *frame, old *ingress.Gateway) *ing
 		if p := r.assemblePort(f.ports[number], previous); p != nil {
 			g.Ports = append(g.Ports, p)
 		}
+		for _, l := range f.ports[number].listeners {
+			if !l.unserved.ok() && l.hostname != "" {
+				g.AwaitedHosts = append(g.AwaitedHosts, l.hostname)
+			}
+		}
 	}
 	if !f.refusal.ok() {
 		return nil

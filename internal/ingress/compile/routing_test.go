@@ -206,6 +206,13 @@ func TestOnlyPermittedSecretsAreRequestedAlsoBeforeTheSourceIsReady(t *testing.T
 	}
 }
 
+func TestAListenerWithoutItsCertificateAwaitsItsHostName(t *testing.T) {
+	w := newWorld(gatewayWith(plainHTTP+", hostname: b.example", httpsWith("name: absent")+", hostname: a.example"))
+	if found := fmt.Sprint(w.gateway().AwaitedHosts); found != "[a.example]" {
+		t.Errorf("found %s", found)
+	}
+}
+
 func TestBackendTLSPoliciesApplyToPortsAndNeverFallBackToPlaintext(t *testing.T) {
 	w := newWorld(gatewayWith(plainHTTP, plainTCP),
 		httpRoute("r", "name: gw", "rules: [{backendRefs: [{name: a, port: 80}, {name: a, port: 443}]}]"),
