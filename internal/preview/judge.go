@@ -29,8 +29,12 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// window is how far the preview looks back.
-const window = strictmtls.DefaultWindow
+const (
+	// window is how far the preview looks back.
+	window = strictmtls.DefaultWindow
+	// siblingTimeout lets a replica answer in time although another one of its region is down.
+	siblingTimeout = 1500 * time.Millisecond
+)
 
 // Judge implements [kindspb.PreviewsServer]. The answer names callers, which only a trusted region may learn.
 func (p *Previewer) Judge(ctx context.Context, r *kindspb.JudgeRequest) (*kindspb.Preview, error) {
@@ -61,7 +65,11 @@ func (p *Previewer) judge(ctx context.Context, r *kindspb.JudgeRequest) (*kindsp
 	if err != nil {
 		return nil, err
 	}
-	running := sync.OnceValue(func() serverport.Running { return feature.KnownXDSServers(p.XDSClients(ctx)) })
+	running := sync.OnceValue(func() serverport.Running {
+		ctx, cancel := context.WithTimeout(ctx, siblingTimeout)
+		defer cancel()
+		return feature.KnownXDSServers(p.XDSClients(ctx))
+	})
 	j := &judge{self: s.Members.Self, directory: s.Directory(), out: &kindspb.Preview{}}
 	j.before = p.newState(s.Catalog, running)
 	j.after = p.newState(next, running)

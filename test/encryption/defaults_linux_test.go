@@ -30,8 +30,8 @@ type lockdown struct {
 
 type preview struct {
 	Calls []struct {
-		Caller, Region, Service, Condition string
-		PerSecond                          float64
+		Caller, Region, Service, Cluster, Condition string
+		PerSecond                                   float64
 	}
 	Problems   []string
 	NeedsForce bool
@@ -45,7 +45,7 @@ func TestAFederationBecomesStrictWithDefaultDenyOneRegionAtATime(t *testing.T) {
 	l.startLoads(regions)
 	w.Await("all calls to be reported", func() error {
 		if named := l.named(l.policy(regions)); len(named) != len(l.loads) {
-			return fmt.Errorf("found %q", named)
+			return fmt.Errorf("found %s", l.Admin("west", "apply", "--dry-run", "-f", l.policy(regions)))
 		}
 		return nil
 	})
@@ -78,6 +78,8 @@ func TestAFederationBecomesStrictWithDefaultDenyOneRegionAtATime(t *testing.T) {
 
 // startLoads gives each region a server of shop/web with three callers. Only south has shop/stock, which west calls.
 func (l *lockdown) startLoads(regions []string) {
+	// Without a ramp, callers use the server of their own region at once.
+	l.Apply(`{apiVersion: federator.dev/v1alpha1, kind: ResolutionPolicy, metadata: {name: default}, spec: {ramp: 0s}}`)
 	calls := map[string]load.Call{}
 	l.serve(l.Machine("south", "stock").As("shop/stock"), "shop/stock", []string{fmt.Sprint("http=", port)})
 	for _, region := range regions {
@@ -112,6 +114,11 @@ func (l *lockdown) named(file string) (calls []string) {
 	for _, c := range report.Preview.Calls {
 		if c.Condition != "" || c.PerSecond <= 0 || c.PerSecond > 20 || !report.Preview.NeedsForce {
 			l.Errorf("expected a certain refusal of up to 10 calls a second, found %+v in %+v", c, report.Preview)
+		}
+		if c.Service == service && !strings.HasPrefix(c.Cluster, c.Region) {
+			// A sidecar tries another region if a connection fails, as one does that a denial closes. That is no steady load.
+			l.Logf("the preview also names %+v", c)
+			continue
 		}
 		calls = append(calls, fmt.Sprintf("%s in %s to %s", c.Caller, c.Region, c.Service))
 	}

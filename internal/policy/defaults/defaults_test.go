@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"sigs.k8s.io/yaml"
 
@@ -162,6 +163,27 @@ func TestEachSectionOfTrafficAndTelemetryComesFromTheNarrowestPolicy(t *testing.
 		}
 		if config.Policy.HasOwnSection() != strings.HasPrefix(tt.want, "own") {
 			t.Errorf("%s: HasOwnSection is wrong for %v", tt.name, sources)
+		}
+	}
+}
+
+func TestNoRouteReplacesAFinalSection(t *testing.T) {
+	second := traffic.Duration(time.Second)
+	route := &traffic.Object{Origin: traffic.Origin{Kind: traffic.HTTPRoute, Namespace: "shop", Name: "r"}, Route: &traffic.Route{
+		Parents: []traffic.Parent{{Service: web}},
+		Rules:   []traffic.RouteRule{{Action: traffic.Action{Timeouts: &traffic.Timeouts{Request: &second}}}},
+	}}
+	ofGateway := traffic.Effective{Settings: traffic.Settings{Timeouts: &traffic.Timeouts{Request: &second}}}
+	for final, want := range map[bool]string{false: "1s 1s", true: "9s 9s"} {
+		set := setOf(t, fmt.Sprintf("federationpolicy all {final: %t, traffic: {timeouts: {request: 9s}}}", final))
+		config, _ := traffic.Merge(traffic.Input{
+			Name:     web,
+			Service:  &traffic.Service{Ports: []traffic.Port{{Number: 80}}},
+			Objects:  []*traffic.Object{route},
+			Defaults: set.Traffic("west", "shop"),
+		})
+		if found := fmt.Sprint(config.Rules[0].Policy.Timeouts.Request, ofGateway.Over(config.Policy).Timeouts.Request); found != want {
+			t.Errorf("with final %t: expected %s, found %s", final, want, found)
 		}
 	}
 }

@@ -66,6 +66,8 @@ type Effective struct {
 type Source struct {
 	Origin
 	WrittenAt time.Time
+	// Final is true for a default that not even the rule of a route may replace.
+	Final bool
 }
 
 // RulesFor returns the rules that a client in a cluster obeys on a port. The first that matches

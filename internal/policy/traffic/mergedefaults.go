@@ -18,11 +18,6 @@ func (m *merger) withDefaults(own []policyTarget) []policyTarget {
 	return all
 }
 
-// isFinal reports whether a section comes from a default that not even the rule of a route may replace.
-func (m *merger) isFinal(e *Effective, section string) bool {
-	return slices.ContainsFunc(m.Defaults, func(o *Object) bool { return o.Default.Final && o.Origin == e.Sources[section].Origin })
-}
-
 // HasOwnSection reports whether a section comes from a policy of the service, and not from a default of the federation.
 func (e Effective) HasOwnSection() bool {
 	for _, source := range e.Sources {

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/policy/precedence"
 )
 
 // policyTarget is one accepted reference of a policy.
@@ -65,12 +67,8 @@ func (m *merger) applyPolicies() {
 	for i := range m.config.Rules {
 		r := &m.config.Rules[i]
 		r.Policy = outcomes.combine(ranked, r)
-		if !m.isFinal(&r.Policy, "timeouts") {
-			r.Policy.Timeouts = override(&r.Policy, "timeouts", r.Policy.Timeouts, r.Timeouts, r.Origin)
-		}
-		if !m.isFinal(&r.Policy, "retry") {
-			r.Policy.Retry = override(&r.Policy, "retry", r.Policy.Retry, r.Retry, r.Origin)
-		}
+		r.Policy.Timeouts = override(&r.Policy, "timeouts", r.Policy.Timeouts, r.Timeouts, r.Origin)
+		r.Policy.Retry = override(&r.Policy, "retry", r.Policy.Retry, r.Retry, r.Origin)
 	}
 	for _, t := range targets {
 		outcomes.report(t)
@@ -154,7 +152,7 @@ func (outcomes sectionOutcomes) combine(targets []policyTarget, r *Rule) (e Effe
 			current := into.FieldByIndex(field.Index)
 			if current.IsZero() {
 				current.Set(section)
-				e.setSource(name, Source{t.Origin, t.WrittenAt})
+				e.setSource(name, Source{t.Origin, t.WrittenAt, t.Default.Level() == precedence.Final})
 			}
 			_, known := outcomes[t.status][name]
 			if reflect.DeepEqual(current.Interface(), section.Interface()) {
@@ -191,7 +189,7 @@ func (e *Effective) setSource(section string, s Source) {
 
 // override returns a section of a policy with the fields that a rule sets itself.
 func override[T any](e *Effective, name string, section, own *T, rule Origin) *T {
-	if own == nil {
+	if own == nil || e.Sources[name].Final {
 		return section
 	}
 	merged := new(T)

@@ -276,8 +276,8 @@ func RulePolicies(route Origin, rules []RouteRule, policies []*Object) ([]Effect
 func (e Effective) Over(backend Effective) Effective {
 	merged := Effective{Settings: backend.Settings, Sources: maps.Clone(backend.Sources)}
 	for field, section := range reflect.ValueOf(e.Settings).Fields() {
-		if !section.IsZero() {
-			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if !section.IsZero() && !backend.Sources[name].Final {
 			reflect.ValueOf(&merged.Settings).Elem().FieldByIndex(field.Index).Set(section)
 			merged.setSource(name, e.Sources[name])
 		}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/signals"
 )
 
@@ -49,7 +50,7 @@ const EgressPrefix = "egress/"
 func EgressTarget(namespace string, policies []string) string {
 	var origins []string
 	for _, name := range policies {
-		origins = append(origins, "egresspolicy/"+namespace+"/"+name)
+		origins = append(origins, sidecar.EgressPolicyRef(namespace, name))
 	}
 	return EgressPrefix + brief.Clip("no exception in "+strings.Join(origins, " or "), 256, "...")
 }
