@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/kinds/kindindex"
+	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -58,7 +59,9 @@ func TestAnEarlierReleaseFailsARuleWithExternalAuth(t *testing.T) {
 	if err := json.Unmarshal(l.Objects[0].Spec, &earlier); err != nil {
 		t.Fatal(err)
 	}
-	if len(traffic.ValidateRule(traffic.HTTPRoute, "", &traffic.RouteRule{Action: earlier.Rules[0].Action})) == 0 {
+	// Its gateways convert a stored route back to the Gateway API.
+	spec := gatewayapi.HTTPRouteSpec("shop", &traffic.Route{Rules: []traffic.RouteRule{{Action: earlier.Rules[0].Action}}})
+	if route := gatewayapi.HTTPRouteOfGateway("shop", &spec); len(route.Rules[0].Errors) == 0 {
 		t.Errorf("it would serve the rule without its filter: %s", l.Objects[0].Spec)
 	}
 }

@@ -51,6 +51,9 @@ func TestUpgrades(t *testing.T) {
 				t.Run("machines register beside a region of "+r.name, b.machines)
 			default:
 				t.Run("ingress objects and registered machines outlast the upgrade from "+r.name, b.keepsObjectsAndMachines)
+				if suite.Full.Selected() && r.name == "0.4.0" {
+					t.Run("checked routes fail closed after a downgrade to "+r.name, b.checkedRoutes)
+				}
 			}
 			t.Run("rotations complete together with a region of "+r.name, b.mixedRotation)
 			continue

@@ -93,6 +93,7 @@ const ReservedAuthHeaders = `host|connection|keep-alive|proxy-connection|te|trai
 
 const (
 	maxAuthHeaders = 64
+	invalidStatus  = 1
 	// defaultAuthTimeout leaves time for a failed connection, and for a second attempt in a distant region.
 	defaultAuthTimeout  = 5 * time.Second
 	shortestAuthTimeout = 10 * time.Millisecond
@@ -223,21 +224,23 @@ func (c *routeChecker) authHeaders(at string, names []string) {
 // SetExternalAuth gives the rule that filter, together with its [RouteRule.Barrier].
 func (r *RouteRule) SetExternalAuth(a *ExternalAuth) {
 	r.ExternalAuth = a
-	r.Barrier = &Barrier{Reasons: []string{"ExternalAuth requires a later release of federator"}}
+	r.Barrier = &Barrier{Codes: []uint32{invalidStatus}, Reasons: []string{"ExternalAuth requires a later release of federator"}}
 }
 
 // Barrier makes a stored rule invalid for release 0.4.0, whose gateways then answer its requests with status 500.
 //
 // That release skips the fields that it does not know, and would serve the rule without its filter. It also matches the
-// names of fields in any case, so it takes a barrier for the retry of a rule, which must not have gRPC codes.
+// names of fields in any case, so it takes a barrier for the retry of a rule.
 type Barrier struct {
+	// Codes make that retry invalid. Reasons appear in the route's status there, but its gateways do not read them.
+	Codes   []uint32 `json:"codes"`
 	Reasons []string `json:"grpcCodes"`
 }
 
 func (c *routeChecker) externalAuth(at string, rule *RouteRule) {
 	switch {
 	case rule.ExternalAuth == nil && rule.Barrier == nil:
-	case rule.ExternalAuth == nil || rule.Barrier == nil || len(rule.Barrier.Reasons) == 0:
+	case rule.ExternalAuth == nil || rule.Barrier == nil || !slices.Contains(rule.Barrier.Codes, invalidStatus):
 		c.add(at, "the stored form of the filter is incomplete; apply the route again")
 	case c.kind != HTTPRoute || !c.onlyForGateways:
 		c.add(at, "requires an HTTPRoute whose parents are all Gateways")
