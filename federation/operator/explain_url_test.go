@@ -76,6 +76,31 @@ func (w *world) listed(kind string) string {
 	return strings.Join(parts, "|")
 }
 
+func TestExplainingAURLWithACheckAndPreservedSlashes(t *testing.T) {
+	w := newWorld(t).withGateways()
+	warnings := w.applyDocuments(cartVersions+publicGateway+
+		shopObject("HTTPRoute", "shop", `{parentRefs: [{name: public}], rules: [{backendRefs: [{name: cart}]},
+  {matches: [{path: {type: RegularExpression, value: "(?i)/a/admin.*"}}], backendRefs: [{name: cart}],
+   filters: [{type: ExternalAuth, externalAuth: {protocol: GRPC, backendRef: {name: cart-v2}}}]}]}`)+
+		shopObject("EdgePolicy", "nginx", "{targetRefs: [{kind: Gateway, name: public}], preserve: {escapedSlashes: true, repeatedSlashes: true}}"),
+		false)
+	if warnings != "" {
+		t.Errorf("expected no warnings, found %s", warnings)
+	}
+	for path, want := range map[string]string{
+		"/A/Admin": "https|forward|the ExternalAuth filter of httproute/shop/shop asks shop/cart-v2:80 over GRPC; a denial counts as " +
+			"edge-auth-denied, and no decision within 5s gets status 503 as auth-unavailable|shop/cart=10000|10.1.0.1",
+		"/a%2Fadmin":  "https|ambiguous-path",
+		"/a//admin":   "https|ambiguous-path",
+		"/x/..%2Fy":   "https|ambiguous-path",
+		"/a%2Fb//cde": "https|forward|shop/cart=10000|10.1.0.1",
+	} {
+		if found := w.explainURL("https://shop.example.com" + path); found != want {
+			t.Errorf("%s:\nexpected %s\nfound    %s", path, want, found)
+		}
+	}
+}
+
 func TestExplainingAURL(t *testing.T) {
 	w := newWorld(t).withGateways()
 	warnings := w.applyDocuments(cartVersions+publicGateway+

@@ -60,6 +60,19 @@ var situations = []situation{
 		watch()
 		load.Start(s, callInterval/2, s.visit(s.edge, nil), s.visitor.Get(s.edge.URL(gatewayPort)+"/wp-login.php"))
 	}},
+	{name: "sent-to-login", play: func(s *scene, watch func()) {
+		s.static(s.name+"-auth", "http", "").answers(func(w http.ResponseWriter, r *http.Request) {
+			switch r.Header.Get("Authorization") {
+			case "":
+				w.WriteHeader(http.StatusFound)
+			case "wrong":
+				w.WriteHeader(http.StatusForbidden)
+			}
+		})()
+		s.healthyCalls(s.visitWithCheck())
+		watch()
+		load.Start(s, callInterval/2, s.visit(s.edge, nil), s.visit(s.edge, http.Header{"Authorization": {"wrong"}}))
+	}},
 	{name: "rolling-restart", sample: true, play: func(s *scene, watch func()) {
 		servers := []*world.Process{s.process(s.machine(), "http:/", "--mesh"), s.process(s.machine(), "http:/", "--mesh")}
 		for _, p := range servers {

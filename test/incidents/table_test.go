@@ -196,6 +196,31 @@ var incidents = []incident{
 			return func() { protect(inline) }
 		}
 	}},
+	{name: "checker-stopped", cause: `authorization server`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		v := s.static(s.name+"-auth", "http", "")
+		return s.visitWithCheck(), s.stops(v)
+	}},
+	{name: "checker-errors", cause: `authorization server`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		v := s.static(s.name+"-auth", "http", "")
+		return s.visitWithCheck(), v.answers(status(500))
+	}},
+	{name: "checker-hangs", cause: `authorization server`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		v := s.static(s.name+"-auth", "http", "")
+		return s.visitWithCheck(), v.answers(slow(time.Hour))
+	}},
+	{name: "checker-closed", cause: `authorization server`, build: func(s *scene) (load.Call, fault) {
+		s.meshedOn(s.machine(), s.service+"-auth", "http")
+		return s.visitWithCheck(), func() func() {
+			return s.apply("AccessPolicy", "{targetRefs: [{kind: Service, name: checker-closed-auth}], allow: [{callers: [shop/frontend]}]}")
+		}
+	}},
+	{name: "checker-deleted", cause: `checker-deleted-auth`, counted: atTheGateway, build: func(s *scene) (load.Call, fault) {
+		v := s.static(s.name+"-auth", "http", "")
+		return s.visitWithCheck(), func() func() {
+			s.Admin("west", "delete", "staticservice", s.service+"-auth")
+			return func() { s.list(s.name+"-auth", "http", v.machine, "") }
+		}
+	}},
 
 	// External services
 	{name: "partner-down", sample: true, cause: `connection was refused`, counted: requests, build: func(s *scene) (load.Call, fault) {
@@ -262,6 +287,15 @@ var acrossNetworks = []incident{
 		s.meshedOn(s.NewMachine("east"), s.service, "http")
 		return s.get("/"), kills(s.NewMachine("east").EastWestGateway(world.Gateway{Name: "only"}))
 	}},
+}
+
+// visitWithCheck publishes the row's service behind the authorization server NAME-auth.
+func (s *scene) visitWithCheck() load.Call {
+	s.static(s.name, "http", "")
+	const spec = "{targetRefs: [{kind: HTTPRoute, name: %s}], externalAuth: {protocol: HTTP, backendRef: {name: %[1]s-auth}, timeout: 3s}}"
+	s.publish("edge", s.name)
+	s.apply("EdgePolicy", fmt.Sprintf(spec, s.name))
+	return s.visit(s.edge, http.Header{"Authorization": {"Basic YW5uOnNlY3JldA=="}})
 }
 
 func misbehaving(handler http.HandlerFunc) func(*scene) (load.Call, fault) {

@@ -104,3 +104,22 @@ func TestOverlapsWithChecksAndPreservedSpellings(t *testing.T) {
 		}
 	}
 }
+
+func TestChecksCountTowardsTheLimitOfTheirNamespace(t *testing.T) {
+	w := newWorld(gatewayWith(openHTTP), wideRoute("web/r", numbered("h%d", 0, 16)...))
+	check := "externalAuth: {protocol: HTTP, backendRef: {name: b, port: 80}, http: {path: /" + strings.Repeat("a", 600) + "}}"
+	w.put(numbered("EdgePolicy web/p%d: targetRefs: [{kind: HTTPRoute, name: r}], "+check, 0, 8)...)
+	if found := w.status("HTTPRoute web/r"); found != "gw Accepted=False/LimitExceeded" {
+		t.Errorf("expected the route to exceed the limit, found %s", found)
+	}
+}
+
+func TestATenantsServerAffectsOnlyItsOwnRoutes(t *testing.T) {
+	w := newWorld(gatewayWith(openHTTP), httpRoute("own", "name: gw", "hostnames: [own], "+toA), httpRoute("web/r", toGateway, "hostnames: [tenant], "+toA))
+	before := ruleFor(w.gateway(), "own:80")
+	w.put("EdgePolicy web/p: targetRefs: [{kind: HTTPRoute, name: r}, {kind: HTTPRoute, name: own}], "+asking("name: a, namespace: infra"),
+		"EdgePolicy web/g: targetRefs: [{kind: Gateway, name: gw}], preserve: {escapedSlashes: true}, "+asking("name: a"))
+	if g := w.gateway(); w.answer("tenant:80") != "500" || ruleFor(g, "own:80") != before || g.Edge.Preserve.Slashes() {
+		t.Errorf("expected only the tenant's route to fail, found %s and %+v", w.answer("tenant:80"), g.Edge)
+	}
+}
