@@ -86,6 +86,11 @@ func (o Object) YAML() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return JSONAsYAML(data)
+}
+
+// JSONAsYAML returns a YAML document in block style, with the fields in their order.
+func JSONAsYAML(data []byte) ([]byte, error) {
 	var root yaml.Node
 	if err := yaml.Unmarshal(escapeForYAML(data), &root); err != nil {
 		return nil, err
@@ -93,7 +98,7 @@ func (o Object) YAML() ([]byte, error) {
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
-	err = errors.Join(useBlockStyle(&root), encoder.Encode(&root), encoder.Close())
+	err := errors.Join(useBlockStyle(&root), encoder.Encode(&root), encoder.Close())
 	return out.Bytes(), err
 }
 

@@ -120,7 +120,7 @@ func steps() []step {
 		conformance  = "^Test(IngressCluster|IPv4Federation)"
 		ownClusters  = "^Test(Expose|Helm|Networks)"
 		simulations  = "./federation/gossip/verdict ./federation/internal/ca/rotation ./internal/rollout"
-		fullPackages = "./cmd/federator ./federation/drill ./internal/rollout/errorfailover ./internal/spiffe/upstreamca"
+		fullPackages = "./cmd/federator ./federation/drill ./internal/rollout/errorfailover ./internal/spiffe/upstreamca ./internal/convert/istio"
 	)
 	return []step{
 		// CI runs the package tests under the race detector, which leaves some out and shortens others.
