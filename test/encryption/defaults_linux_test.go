@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
@@ -69,6 +68,7 @@ func TestAFederationBecomesStrictWithDefaultDenyOneRegionAtATime(t *testing.T) {
 	}
 	w.Step("the commands name the default", l.explain)
 	w.Step("a new service is strict from its first connection", l.addService)
+	w.Step("a default for egress reaches running sidecars", l.denyEgress)
 	w.Step("a region that does not answer is not one without calls", func() {
 		w.Replica("south").Kill()
 		file := l.policy(regions, "allow: [{callers: [shop/frontend, shop/new]}]")
@@ -85,19 +85,19 @@ func (l *lockdown) startLoads(regions []string) {
 	for _, region := range regions {
 		server := l.serve(l.Machine(region, "web").As(service), service, []string{fmt.Sprint("http=", port)})
 		stranger := l.Machine(region, "stranger")
-		calls[fmt.Sprintf("address %s in %s to %s:%d", stranger.Address(), region, service, port)] = get(stranger, server.address(port), "")
+		calls[fmt.Sprintf("address %s in %s to %s:%d", stranger.Address(), region, service, port)] = stranger.Get(server.Machine.URL(port))
 		for _, caller := range []string{"frontend", "batch"} {
 			program := l.Machine(region, caller).AsCaller("shop/" + caller).Program("--mesh")
 			for _, to := range []string{service, "shop/stock"} {
 				if to == service || region == "west" {
-					calls[fmt.Sprintf("shop/%s in %s to %s", caller, region, to)] = get(program, fmt.Sprint(fleet.ServiceName(to), ":", port), marker)
+					calls[fmt.Sprintf("shop/%s in %s to %s", caller, region, to)] = program.Get(world.URL(to, port))
 				}
 			}
 		}
 	}
 	for name, call := range calls {
-		l.AwaitAnswer(call, "served")
-		l.loads[name] = load.Start(l, 100*time.Millisecond, call)
+		l.AwaitAnswer(call, marker)
+		l.loads[name] = load.StartSerial(l, 100*time.Millisecond, call)
 	}
 }
 
@@ -164,17 +164,39 @@ func (l *lockdown) explain() {
 	}
 }
 
+func (l *lockdown) denyEgress() {
+	partner := l.Machine("west", "partner")
+	partner.ServeText(80, "partner")
+	call := l.Machine("west", "exporter").AsCaller("shop/exporter").Program("--mesh").Get(partner.URL(80))
+	l.AwaitAnswer(call, "partner")
+	l.Apply(`{apiVersion: federator.dev/v1alpha1, kind: FederationPolicy, metadata: {name: exit}, spec: {egress: {defaultDeny: true}}}`)
+	l.Await("top to name the default", func() error {
+		_, _ = call(l.Context()) // it is meant to fail
+		if out := l.Admin("west", "top"); !strings.Contains(out, "no exception in federationpolicy/exit") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	l.Apply(fmt.Sprintf(`{apiVersion: federator.dev/v1alpha1, kind: EgressPolicy, metadata: {name: partner, namespace: shop},
+  spec: {allow: [{networks: [%s]}]}}`, partner.Address()))
+	l.AwaitAnswer(call, "partner")
+}
+
 func (l *lockdown) addService() {
 	l.Apply(`{apiVersion: federator.dev/v1alpha1, kind: AccessPolicy, metadata: {name: open, namespace: later}, spec: {allow: [{ports: [8080]}]}}`)
 	l.stranger = l.Machine("west", "stranger")
 	l.caller = l.Machine("west", "visitor").AsCaller("later/visitor").Program("--mesh")
 	machine := l.Machine("west", "later")
+	capture := l.Capture(marker, machine)
 	plaintext := load.Start(l, 20*time.Millisecond, get(l.stranger, fmt.Sprint(machine.Address(), ":", port), ""))
 	server := l.serve(machine.As("later/web"), "later/web", []string{fmt.Sprint("http=", port)})
 	l.AwaitAnswer(get(l.caller, server.address(port), marker), "served")
 	plaintext.AwaitMore(enough)
 	if calls := plaintext.Stop(); len(calls.Failures()) < len(calls) {
 		l.Errorf("it has answered %d plaintext calls", len(calls)-len(calls.Failures()))
+	}
+	if flows := capture.Plaintext(); len(flows) > 0 {
+		l.Errorf("the marker was readable on %v", flows)
 	}
 	l.Apply(`{apiVersion: federator.dev/v1alpha1, kind: NamespacePolicy, metadata: {name: web, namespace: later},
   spec: {mtls: {exempt: [{service: web, ports: [8080]}]}}}`)
