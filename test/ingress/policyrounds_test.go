@@ -292,7 +292,7 @@ func (r *round) requests(login *issuer.Issuer) (all []request) {
 			if q.canary {
 				q.headers = append(q.headers, "X-Canary: 1")
 			}
-			if !q.canary && r.oneIn(3) {
+			if r.oneIn(3) && !q.canary && !q.proper {
 				q.headers = append(q.headers, "X_Canary: 1")
 			}
 			q.headers = append(q.headers, "X-Session: "+q.session, pick(r, userHeader, "X_Session_User", "x-session_user")+": "+impostor)
