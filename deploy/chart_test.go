@@ -19,6 +19,7 @@ import (
 
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/test/installed"
@@ -142,6 +143,10 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 		`{region: west, network: a, ephemeral: true, image: {tag: "2"}, sidecars: {enabled: true}, ingress: {enabled: true, envoyImage: "envoy:1"}}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Ephemeral: true, Image: "federator.dev/federator:2",
 			Sidecars: inject.Installation{Enabled: true}, Ingress: ingress.Installation{Enabled: true, EnvoyImage: "envoy:1"}},
+		`{region: west, egressGateway: {enabled: true}}`: {Region: "west", Cluster: "west", Namespace: "123", Egress: gateway.Installation{Enabled: true}},
+		`{region: west, ingress: {enabled: true}, egressGateway: {enabled: true, replicas: 3, nodeSelector: {pool: exit}, envoyImage: "envoy:1"}}`: {
+			Region: "west", Cluster: "west", Namespace: "123", Ingress: ingress.Installation{Enabled: true},
+			Egress: gateway.Installation{Enabled: true, Replicas: 3, NodeSelector: "pool=exit", EnvoyImage: "envoy:1"}},
 		`{region: west, ingress: {enabled: true}}`:      {Region: "west", Cluster: "west", Namespace: "123", Ingress: ingress.Installation{Enabled: true}},
 		`{region: west, sidecars: null, ingress: null}`: {Region: "west", Cluster: "west", Namespace: "fed"},
 		`{region: west, expose: shared-loadbalancer, replicas: 5}`: {

@@ -62,16 +62,20 @@ func (v Values) fillNetwork(objects []object) {
 	if !v.hasGateway() {
 		return
 	}
-	spec := at(find(objects, "Deployment", gatewayName), "spec")
-	if v.GatewayReplicas > 0 {
-		spec["replicas"] = int64(v.GatewayReplicas)
+	v.fillEnvoys(at(find(objects, "Deployment", gatewayName), "spec"), v.GatewayReplicas, v.GatewayImage)
+}
+
+// fillEnvoys sets the size and the images of a Deployment of gateways. A zero value keeps that of the manifest.
+func (v Values) fillEnvoys(spec object, replicas int, envoyImage string) {
+	if replicas > 0 {
+		spec["replicas"] = int64(replicas)
 	}
 	for _, list := range []string{"initContainers", "containers"} {
 		for _, c := range at(spec, "template", "spec")[list].([]any) {
 			if container := c.(object); container["name"] != "envoy" {
 				container["image"] = v.Image
-			} else if v.GatewayImage != "" {
-				container["image"] = v.GatewayImage
+			} else if envoyImage != "" {
+				container["image"] = envoyImage
 			}
 		}
 	}

@@ -189,6 +189,7 @@ func (v Values) fill(objects []object) ([]object, error) {
 	v.fillNetwork(objects)
 	v.fillSidecars(objects)
 	v.fillIngress(objects)
+	v.fillEgress(objects)
 	objects, err := v.services(objects)
 	if err != nil {
 		return nil, err

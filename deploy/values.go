@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/sidecar/inject"
 )
@@ -47,6 +48,8 @@ type Values struct {
 	Sidecars inject.Installation
 	// Ingress adds the controller that runs Gateways, with its permissions.
 	Ingress ingress.Installation
+	// Egress adds the Envoys of egress gateways.
+	Egress gateway.Installation
 }
 
 // The bounds of [Values.Replicas].
@@ -91,12 +94,15 @@ func (v Values) validate() error {
 	if (v.TrustDomain == "") != (v.RecoveryRecipient == "") {
 		errs = append(errs, errors.New("creating a trust domain requires both its name and a recovery recipient; create a recovery key with federator recovery-key FILE"))
 	}
-	return errors.Join(append(errs, v.validateNetwork(), v.Sidecars.Validate(), v.Ingress.Validate())...)
+	return errors.Join(append(errs, v.validateNetwork(), v.Sidecars.Validate(), v.Ingress.Validate(), v.Egress.Validate())...)
 }
 
 // components returns the kustomize components that the values require.
 func (v Values) components() []string {
 	var out []string
+	if v.Egress.Enabled {
+		out = append(out, "egress")
+	}
 	if v.Ingress.Enabled {
 		out = append(out, "ingress")
 	}

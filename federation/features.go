@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/internal/eastwest/lanes"
 	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/egress/grants"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/machine/hostendpoints"
@@ -42,16 +43,27 @@ func (r *Replica) listFeatures() []feature.Feature {
 	features = append(features, r.ingressFeatures()...)
 	return append(features,
 		r.plaintextSurveyor().Feature(),
+		r.previewer().Feature(),
 		r.publicZone.Feature(),
 		hostendpoints.Feature(appliedHosts, r.fileHosts),
 		r.leases.Feature(r.port.Listener(port.Lease)),
 		external.Feature(r.external),
+		r.egressGrants().Feature(),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
 		r.xds.Feature(),
 		feature.Feature{Snapshot: func() feature.Snapshot { return &r.probeFault.checks }},
 		xdsclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
 		feature.Feature{Run: []func(context.Context) error{examine}},
 	)
+}
+
+func (r *Replica) egressGrants() *grants.Publisher {
+	p := &grants.Publisher{Cluster: r.info.Replica.Cluster, Catalog: r.catalog, External: r.external, Raft: r.region, Log: r.log}
+	if r.kube != nil && r.cfg.Kubernetes.Sidecars.Enabled {
+		p.Pods = r.kube.Directory()
+		p.Leading = r.kube.Writer.Leading
+	}
+	return p
 }
 
 // openFeatures builds the parts of features that other components use, such as xDS and Kubernetes.

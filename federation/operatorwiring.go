@@ -40,6 +40,7 @@ func (r *Replica) operatorServer() *operator.Server {
 		Traffic:  r.traffic,
 		Rollouts: r.rollouts,
 		Sidecars: r.plaintextSurveyor(),
+		External: r.external,
 		Ingress:  &ingresscheck.Gateways{Follower: r.ingress, Local: r.kube.Directory(), Faults: r.xds.IngressFaults},
 
 		MarkLeft: r.departure.markLeft, Left: r.departure.left,

@@ -43,6 +43,16 @@ ingress:
   # The image of Envoy, as NAME:TAG or NAME@DIGEST. The default is the official image.
   envoyImage: ""
 
+# Runs the Envoys of egress gateways (docs/access.md).
+egressGateway:
+  enabled: false
+  replicas: 2
+  # The labels and the taints of the nodes that have the exit addresses.
+  nodeSelector: {}
+  tolerations: []
+  # The image of Envoy, as NAME:TAG or NAME@DIGEST. The default is the official image.
+  envoyImage: ""
+
 # Stops all replicas, and keeps their volumes and load balancers.
 paused: false
 

@@ -30,6 +30,8 @@ type Options struct {
 	// Network is the network in which a new replica joins. If it is set, the replica also publishes the
 	// root pins for the pods of the gateways.
 	Network string
+	// EgressGateway also makes it publish those pins.
+	EgressGateway bool
 	// Expose says how replicas outside the cluster reach this one. Addresses in Config.Advertise take
 	// precedence.
 	Expose pod.Exposure

@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/policy/policycheck"
@@ -76,6 +77,8 @@ type Config struct {
 	Rollouts *rolloutrun.Runner
 	// Sidecars finds the plaintext callers of sidecars, and knows the pods of the own cluster. It may be nil.
 	Sidecars *strictmtls.Surveyor
+	// External has the external services. It may be nil.
+	External *external.Directory
 	// Ingress has the Gateways. It may be nil.
 	Ingress *ingresscheck.Gateways
 	// Started is when the replica started.

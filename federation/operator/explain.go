@@ -17,6 +17,7 @@ func (s *Server) explainer() *explain.Explainer {
 		Known:       s.Known,
 		Now:         s.Now,
 		XDSClients:  s.xdsClients,
+		External:    s.External,
 		Ingress:     s.Ingress,
 		VIPs:        s.VIPs,
 		Ramp:        s.Ramp,

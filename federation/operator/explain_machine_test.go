@@ -10,7 +10,32 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/egress/gateway"
 )
+
+func TestACallThroughAnEgressGatewayIsExplained(t *testing.T) {
+	w, _ := newMeshedWorld(t)
+	w.server.External = external.NewDirectory(w.server.Catalog, "clusterset.local", nil, nil) // it does not run
+	w.applyDocuments(shopObject("ExternalService", "files", "{hosts: ['*.files.example'], ports: [{port: 443, protocol: TLS}], via: exit}"), false)
+	expect := func(want string) {
+		t.Helper()
+		request := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "a.files.example:443"}
+		r, err := w.server.RoutesServer().ExplainCall(w.as(), request)
+		w.must(err)
+		if r.GetTarget() != "shop/files" || !strings.Contains(r.GetExit(), want) {
+			t.Errorf("got %v, want the exit %q", r, want)
+		}
+	}
+	expect("the EgressGateway exit does not exist")
+	w.applyDocuments("{apiVersion: federator.dev/v1alpha1, kind: EgressGateway, metadata: {name: exit}, spec: {namespaces: [shop], "+
+		"service: shop/exit, regions: [{name: "+w.server.Self.Region+", exitAddresses: [203.0.113.7]}]}}", false)
+	expect("has no working Envoy")
+	envoys := set("west-1", "file", "exit", "10.1.7.1")
+	envoys.Ports = []catalog.Port{{Name: "tunnel", Number: gateway.TunnelPort, Protocol: catalog.TCP}}
+	w.do(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: []catalog.EndpointSet{envoys}})
+	expect("as 203.0.113.7")
+}
 
 func TestCallsFromAMachineAreExplained(t *testing.T) {
 	w, _ := newMeshedWorld(t)

@@ -33,8 +33,10 @@ type podCall struct {
 	from      sidecar.PodName
 	place     catalog.Locality
 	to        netip.AddrPort
-	request   traffic.Request
-	out       *routespb.ExplainCallResponse
+	// external is nil unless the call goes to an external service. If the caller has named its host, to has no address.
+	external *externalCall
+	request  traffic.Request
+	out      *routespb.ExplainCallResponse
 }
 
 // ExplainCall implements [routespb.RoutesServer].
@@ -46,7 +48,10 @@ func (s *Explainer) ExplainCall(ctx context.Context, request *routespb.ExplainCa
 	if err != nil {
 		return nil, err
 	}
-	destination := c.directory.Destination(c.to, c.from.Namespace)
+	var destination sidecar.Destination
+	if c.external == nil {
+		destination = c.directory.Destination(c.to, c.from.Namespace)
+	}
 	switch {
 	case destination.Kind == sidecar.Outside:
 		c.explainOutside(c.directory.Egress(c.from.Namespace))
@@ -144,6 +149,7 @@ func (c *podCall) explainOutside(egress sidecar.Egress) {
 	case !egress.DryRun.Allows(c.to) && c.hasSidecar():
 		d.DryRun = egressReason(egress.DryRun, c.from.Namespace, c.to)
 	}
+	c.addExternal(egress)
 }
 
 func egressReason(rules *sidecar.EgressRules, namespace string, to netip.AddrPort) string {

@@ -34,6 +34,9 @@ func (c *podCall) dialled(written string) (netip.AddrPort, error) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return netip.AddrPortFrom(ip.Unmap().WithZone(""), port), nil
 	}
+	if c.namesExternalHost(host, port) {
+		return netip.AddrPort{}, nil
+	}
 	name, clusterset, ok := serviceOfHost(host, c.from.Namespace, c.explainer.Zone)
 	if !ok {
 		return netip.AddrPort{}, apierror.Invalid("%.100q is not the DNS name of a Service; pass the IP address that it resolves to", host)

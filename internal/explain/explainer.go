@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/policy/serverport"
@@ -37,8 +38,9 @@ type Explainer struct {
 
 	// Cluster is nil unless the replica serves the sidecars of pods.
 	Cluster *strictmtls.Cluster
-	// Ingress may be nil.
-	Ingress *ingresscheck.Gateways
+	// External and Ingress may be nil.
+	External *external.Directory
+	Ingress  *ingresscheck.Gateways
 	// VIPs returns the clusterset IPs of a service. It is nil outside Kubernetes.
 	VIPs func(catalog.ServiceName) []netip.Addr
 	// Ramp returns the share of a service's recovering capacity that DNS currently uses. It may be nil.

@@ -64,6 +64,11 @@ func (s *Explainer) explainMachineCall(ctx context.Context, workload string, r *
 }
 
 func (c *machineCall) explainName(host string, port uint16) error {
+	if c.namesExternalHost(host, port) {
+		c.explainOutside(c.own.Egress(c.from.Namespace))
+		c.out.MtlsReason = "the host is outside the federation"
+		return nil
+	}
 	s := c.explainer
 	name, clusterset, ok := serviceOfHost(host, c.from.Namespace, s.Zone)
 	if !ok || !clusterset {

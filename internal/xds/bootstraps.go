@@ -6,6 +6,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
+	"github.com/federator/federator/internal/egress/egressxds"
 	"github.com/federator/federator/internal/xds/ir"
 )
 
@@ -20,9 +21,10 @@ type Bootstrap struct {
 }
 
 // notableBootstrap returns nil unless the client is an Envoy whose bootstrap is old, or tells of a kill. The gateways
-// between networks send no signals, and have no version.
+// between networks and those for egress send no signals, and have no version.
 func (c *client) notableBootstrap(node *corev3.Node) *Bootstrap {
-	if node.GetUserAgentName() != "envoy" || c.Identity == c.server.GatewayIdentity() {
+	isEgress := node.GetMetadata().GetFields()[egressxds.MetadataKey] != nil
+	if node.GetUserAgentName() != "envoy" || c.Identity == c.server.GatewayIdentity() || isEgress {
 		return nil
 	}
 	b := &Bootstrap{Identity: c.Identity, Node: c.node, Address: c.Address, NoSignals: !c.Signals}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
+	"github.com/federator/federator/internal/egress/egressxds"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/xds/ir"
@@ -46,6 +47,8 @@ func (c *client) chooseRole(node *corev3.Node) (role, translate.Translator, erro
 		return c.becomeGateway(metadata[eastwestxds.MetadataKey])
 	case metadata[ingress.MetadataKey] != nil:
 		return c.becomeIngress(metadata[ingress.MetadataKey])
+	case metadata[egressxds.MetadataKey] != nil:
+		return c.becomeEgress(metadata[egressxds.MetadataKey])
 	case metadata[sidecar.MetadataKey] != nil:
 		return c.becomeSidecar(metadata[sidecar.MetadataKey])
 	case metadata[ir.MetadataKey] == nil && node.GetUserAgentName() != "envoy":

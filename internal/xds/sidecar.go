@@ -71,10 +71,17 @@ func (*sidecarRole) stage(q *sequencer, k translate.Kind, name string, latest *t
 	switch {
 	case k == translate.CDS && latest != nil && ir.IsDestination(name):
 		return staged{q.beforeDialing(name, latest), latest, ackTimeout}
+	case k == translate.CDS && startsTunneling(q.subscriptions[k].held[name].resource, latest):
+		return staged{q.beforeDialing(name, latest), latest, ackTimeout}
 	case k == translate.LDS && latest == nil && ir.IsDestination(name):
 		return staged{q.beforeClosing(name), nil, ir.RemovalTimeout}
 	}
 	return q.makeBeforeBreak(k, name, latest)
+}
+
+// startsTunneling reports whether the cluster of an external host now leads to the listener of an egress gateway.
+func startsTunneling(held, latest *translate.Resource) bool {
+	return held != nil && latest != nil && ir.IsExternal(latest.Name) && latest.HasListener && !held.HasListener
 }
 
 func (c *sidecarRole) hasDialed(name string) bool { return c.destinations[name] }

@@ -82,7 +82,7 @@ func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 
 // audienceFor returns the audience that a token must have. The review verifies the claims afterwards.
 func (r *Reviewer) audienceFor(c Claims) string {
-	installed := c.ServiceAccount == catalog.GatewayAccount || c.ServiceAccount == "federator-ingress" // the ingress controller
+	installed := slices.Contains([]string{catalog.GatewayAccount, "federator-ingress", "federator-egress"}, c.ServiceAccount)
 	if installed && slices.Contains(c.Audiences, GatewayAudience) {
 		return GatewayAudience
 	}

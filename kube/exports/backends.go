@@ -106,9 +106,9 @@ func (s *Source) ExportsCurrent() bool {
 	return lacking == nil && s.objects.exportsListed() && !slices.ContainsFunc(s.needed, func(c cache.DoneChecker) bool { return !cache.IsDone(c) })
 }
 
-// deriveBackend returns the set of a Service without a ServiceExport, or nil if no route names it.
+// deriveBackend returns the set of a Service without a ServiceExport, or nil unless it is built in or a route names it.
 func (w *worker) deriveBackend(name catalog.ServiceName) *catalog.EndpointSet {
-	if _, named := w.backends.all()[name]; !named {
+	if _, named := w.backends.all()[name]; !named && name != w.builtin {
 		return nil
 	}
 	in := w.objectsOf(name, nil)
@@ -118,7 +118,8 @@ func (w *worker) deriveBackend(name catalog.ServiceName) *catalog.EndpointSet {
 	in.export = &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name, CreationTimestamp: in.service.CreationTimestamp}}
 	set, _ := derive(in)
 	if set != nil {
-		set.Unexported, set.Properties = true, nil // properties describe a ServiceImport
+		set.Unexported = name != w.builtin
+		set.Properties = nil // they describe a ServiceImport
 	}
 	return set
 }

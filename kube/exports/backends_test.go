@@ -49,6 +49,10 @@ func TestABackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
 	expect("while the exports are unreadable", "a unexported unhealthy")
 	s.SetBackends(nil)
 	expect("after the route is deleted", "")
+	s.objects.exportsListed = func() bool { return true }
+	s.builtin = catalog.ServiceName{Namespace: "shop", Name: "b"}
+	s.dirty.service(s.builtin)
+	expect("as a Service of federator itself", "b exported healthy")
 }
 
 func TestAMisspelledOptInIsReported(t *testing.T) {

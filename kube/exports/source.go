@@ -56,6 +56,8 @@ type Options struct {
 	// AwaitBackends delays the first update until [Source.SetBackends] is called, so that a
 	// restart does not withdraw the backends of routes.
 	AwaitBackends bool
+	// Builtin is a Service of federator itself, which is exported without a ServiceExport. It may be zero.
+	Builtin catalog.ServiceName
 	// Sidecars, if set, makes the source watch pods, and mark the endpoints that have a transparent sidecar.
 	Sidecars interface {
 		// Of reports whether a pod has one, and which ports that does not capture.
@@ -82,6 +84,7 @@ type Source struct {
 	verdicts *verdicts
 	metrics  *metrics
 	backends backendSet
+	builtin  catalog.ServiceName
 	sidecars *sidecars // nil unless they are enabled
 	// needed are the handlers of Services and EndpointSlices, others the rest.
 	needed, others []cache.DoneChecker
@@ -112,7 +115,7 @@ func (o objects) allNodes() []*corev1.Node {
 func New(o Options) (*Source, error) {
 	s := &Source{
 		name: o.Name, link: o.Link, log: o.Log.With("cluster", o.Name), dirty: newDirty(), verdicts: newVerdicts(),
-		lacking: o.Cluster.Lacking,
+		lacking: o.Cluster.Lacking, builtin: o.Builtin,
 	}
 	s.published = func(catalog.ServiceName) *catalog.EndpointSet { return nil }
 	if o.Published != nil {

@@ -11,14 +11,18 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-// optionalObjects returns the objects for sidecars and for ingress that exist, in the order in which to delete them.
+// optionalObjects returns the objects for sidecars, ingress and egress that exist, in the order in which to delete them.
 func optionalObjects(ctx context.Context, c *laptop.Cluster) ([]installed.Object, error) {
 	forSidecars, err := installed.SidecarObjects(ctx, c.Core, c.Namespace)
 	if err != nil {
 		return nil, err
 	}
 	forIngress, err := installed.IngressObjects(ctx, c.Core, c.Namespace)
-	return append(forSidecars, forIngress...), err
+	if err != nil {
+		return nil, err
+	}
+	forEgress, err := installed.EgressObjects(ctx, c.Core, c.Namespace)
+	return slices.Concat(forSidecars, forIngress, forEgress), err
 }
 
 // unwantedOptional returns those of them that [Install] once applied, and that are not among the wanted ones.
@@ -44,7 +48,7 @@ func deleteWebhook(ctx context.Context, objects []installed.Object, progress fun
 	return nil
 }
 
-// uninstallOptional deletes all objects for sidecars and for ingress, the webhook configuration first.
+// uninstallOptional deletes all objects for sidecars, ingress and egress, the webhook configuration first.
 func uninstallOptional(ctx context.Context, c *laptop.Cluster, progress func(string)) error {
 	objects, err := optionalObjects(ctx, c)
 	if err != nil {

@@ -128,6 +128,7 @@ func TestSidecarCluster(t *testing.T) {
 	runInTurn(t, f, c,
 		turn{"MeshConformance", meshConformance},
 		turn{"SidecarsKeepWhatPodFieldsMean", sidecarsKeepWhatPodFieldsMean},
+		turn{"PodsLeaveThroughAnEgressGateway", podsLeaveThroughAnEgressGateway},
 		turn{"SidecarSetupFromTheDaemonSetToRemoval", sidecarSetupFromTheDaemonSetToRemoval},
 	)
 }

@@ -45,6 +45,7 @@ func TestNothingSecretIsReadable(t *testing.T) {
 	s := &site{World: w, stranger: w.Machine("west", "stranger")}
 	s.caller = w.Machine("west", "caller").AsCaller("shop/frontend").Program("--mesh")
 	s.watch("requests to an external service", s.callExternalService)
+	s.Step("requests through an egress gateway", s.callThroughEgressGateway)
 	s.watch("names and numbers of ports", s.namePorts)
 	s.watch("events", s.playEvents)
 }

@@ -23,7 +23,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 		federation/inpod internal/signals/taprelay federation/internal/xdsserver internal/machine/mesh internal/ingress/ratelimit
 		internal/spiffe/workloadapi internal/xds internal/xds/bootstrap internal/xds/ir internal/signals/lrs
 		internal/sidecar/sidecarxds internal/xds/relay internal/signals/envoystats internal/signals/tap internal/xds/translate
-		internal/eastwest/eastwestxds internal/ingress/edgefilters internal/ingress/ingressxds
+		internal/eastwest/eastwestxds internal/ingress/edgefilters internal/ingress/ingressxds internal/egress/egressxds
 		internal/xds/translate/grpc internal/signals/cause test/internal/transparency
 	`},
 }

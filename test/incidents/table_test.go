@@ -227,6 +227,23 @@ var incidents = []incident{
 		v := s.plain()
 		return s.external(v, ""), s.stops(v)
 	}},
+	{name: "exit-power-cut", cause: `egressgateway/exit-power-cut`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		call, envoy, _ := s.throughEgressGateway()
+		return call, func() func() {
+			envoy.Machine.PowerOff()
+			return func() {
+				envoy.Machine.PowerOn()
+				envoy.Restart()
+			}
+		}
+	}},
+	{name: "exit-closed", cause: `does not list the namespace shop`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		call, _, admit := s.throughEgressGateway()
+		return call, func() func() {
+			admit("bank")
+			return func() { admit("shop") }
+		}
+	}},
 	{name: "partner-errors", cause: `5xx`, counted: requests, build: func(s *scene) (load.Call, fault) {
 		v := s.plain()
 		return s.external(v, ""), v.answers(status(503))

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/federator/federator/internal/sidecar/inject"
 )
 
 // object is a Kubernetes object decoded from JSON.
@@ -42,6 +44,12 @@ const networkPolicy = "(default dict $.Values.networkPolicy)"
 const (
 	ingressValues = "(default dict $.Values.ingress)"
 	controller    = "Deployment federator-ingress"
+)
+
+// egressValues may be missing too. egressEnvoys is the Deployment that it adds.
+const (
+	egressValues = "(default dict $.Values.egressGateway)"
+	egressEnvoys = "Deployment federator-egress"
 )
 
 // aggregated returns the labels that add a role for users to the built-in roles, if its value says so.
@@ -97,6 +105,17 @@ var fields = []field{
 	{controller, container + "image", scalar, `include "federator.image" $ | quote`},
 	{controller, container + "imagePullPolicy", scalar, "$.Values.image.pullPolicy | quote"},
 	{controller, container + "env name=FEDERATOR_INGRESS_ENVOY_IMAGE value", scalar, `dig "envoyImage" "" ` + ingressValues + " | quote"},
+	{egressEnvoys, "spec replicas", scalar, `int (dig "replicas" 2 ` + egressValues + ")"},
+	{egressEnvoys, "spec template metadata labels z1", entries, "$.Values.podLabels"},
+	{egressEnvoys, podSpec + "imagePullSecrets", optional, "$.Values.imagePullSecrets"},
+	{egressEnvoys, podSpec + "nodeSelector z1", entries, `dig "nodeSelector" dict ` + egressValues},
+	{egressEnvoys, podSpec + "priorityClassName", optional, "$.Values.priorityClassName"},
+	{egressEnvoys, podSpec + "tolerations", optional, `dig "tolerations" list ` + egressValues},
+	{egressEnvoys, container + "image", scalar, `dig "envoyImage" "" ` + egressValues + ` | default "` + inject.DefaultEnvoyImage + `" | quote`},
+	{egressEnvoys, podSpec + "containers 1 image", scalar, `include "federator.image" $ | quote`},
+	{egressEnvoys, podSpec + "containers 1 imagePullPolicy", scalar, "$.Values.image.pullPolicy | quote"},
+	{egressEnvoys, podSpec + "initContainers 0 image", scalar, `include "federator.image" $ | quote`},
+	{egressEnvoys, podSpec + "initContainers 0 imagePullPolicy", scalar, "$.Values.image.pullPolicy | quote"},
 	{"Service federator-gateway", "metadata annotations", optional, "$.Values.gateway.serviceAnnotations"},
 	{"Deployment federator-gateway", "spec replicas", scalar, "int $.Values.gateway.replicas"},
 	{"Deployment federator-gateway", "spec template metadata labels z1", entries, "$.Values.podLabels"},

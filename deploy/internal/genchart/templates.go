@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/deploy"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/sidecar/inject"
 )
@@ -30,6 +31,7 @@ var features = []feature{
 	{"$.Values.network", deploy.Values{Network: "example", NoGateway: true, Expose: "pod"}},
 	{hasSidecars, deploy.Values{Sidecars: inject.Installation{Enabled: true}}},
 	{`dig "enabled" false ` + ingressValues, deploy.Values{Ingress: ingress.Installation{Enabled: true}}},
+	{`dig "enabled" false ` + egressValues, deploy.Values{Egress: gateway.Installation{Enabled: true}}},
 }
 
 const (
@@ -122,8 +124,8 @@ func templates() (map[string][]byte, error) {
 	for id, template := range daemonSet {
 		add(id, template)
 	}
-	gateway, err := gatewayTemplates()
-	for id, template := range gateway {
+	gateways, err := gatewayTemplates()
+	for id, template := range gateways {
 		add(id, template)
 	}
 	return files, err

@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/kubesync"
 	"github.com/federator/federator/internal/ingress/secretreport"
@@ -133,6 +134,7 @@ func Open(c Config) (*Cluster, error) {
 	}
 	exports := kubeexports.Options{
 		Cluster: k.API, Link: k.API, Name: k.self.Cluster, Published: k, AwaitBackends: true, Log: log, Metrics: c.Metrics,
+		Builtin: catalog.ServiceName{Namespace: c.Namespace, Name: gateway.Account},
 	}
 	if c.Sidecars {
 		exports.Sidecars = localsource.Sidecars{}

@@ -3506,7 +3506,11 @@ type ExternalService struct {
 	Traffic *Traffic `protobuf:"bytes,4,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	Hosts   []string `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	// In words, such as "443 TLS" or "80 HTTP, sent as TLS to port 443".
-	Ports         []string `protobuf:"bytes,6,rep,name=ports,proto3" json:"ports,omitempty"`
+	Ports []string `protobuf:"bytes,6,rep,name=ports,proto3" json:"ports,omitempty"`
+	// The name of its egress gateway, or empty.
+	Via string `protobuf:"bytes,7,opt,name=via,proto3" json:"via,omitempty"`
+	// That gateway's regions in words, such as "us-west: 203.0.113.7 (2 working)".
+	Exits         []string `protobuf:"bytes,8,rep,name=exits,proto3" json:"exits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3579,6 +3583,20 @@ func (x *ExternalService) GetHosts() []string {
 func (x *ExternalService) GetPorts() []string {
 	if x != nil {
 		return x.Ports
+	}
+	return nil
+}
+
+func (x *ExternalService) GetVia() string {
+	if x != nil {
+		return x.Via
+	}
+	return ""
+}
+
+func (x *ExternalService) GetExits() []string {
+	if x != nil {
+		return x.Exits
 	}
 	return nil
 }
@@ -4090,14 +4108,16 @@ const file_federator_live_v1_live_proto_rawDesc = "" +
 	"\x0fExternalRequest\"h\n" +
 	"\x10ExternalServices\x12>\n" +
 	"\bservices\x18\x01 \x03(\v2\".federator.live.v1.ExternalServiceR\bservices\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\rR\x05total\"\xd4\x01\n" +
+	"\x05total\x18\x02 \x01(\rR\x05total\"\xfc\x01\n" +
 	"\x0fExternalService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x121\n" +
 	"\x06health\x18\x03 \x01(\v2\x19.federator.live.v1.HealthR\x06health\x124\n" +
 	"\atraffic\x18\x04 \x01(\v2\x1a.federator.live.v1.TrafficR\atraffic\x12\x14\n" +
 	"\x05hosts\x18\x05 \x03(\tR\x05hosts\x12\x14\n" +
-	"\x05ports\x18\x06 \x03(\tR\x05ports\"\x14\n" +
+	"\x05ports\x18\x06 \x03(\tR\x05ports\x12\x10\n" +
+	"\x03via\x18\a \x01(\tR\x03via\x12\x14\n" +
+	"\x05exits\x18\b \x03(\tR\x05exits\"\x14\n" +
 	"\x12MaintenanceRequest\"b\n" +
 	"\vMaintenance\x12=\n" +
 	"\aentries\x18\x01 \x03(\v2#.federator.live.v1.MaintenanceEntryR\aentries\x12\x14\n" +

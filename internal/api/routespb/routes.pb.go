@@ -782,7 +782,7 @@ type ExplainCallResponse struct {
 	// What the address is: "service", "clusterset", "pod", "cluster" (any other address in the
 	// cluster) or "outside".
 	Match string `protobuf:"bytes,4,opt,name=match,proto3" json:"match,omitempty"`
-	// NAMESPACE/NAME of the service or the pod that has the address.
+	// NAMESPACE/NAME of the service, the external service or the pod that has the address.
 	Target string `protobuf:"bytes,5,opt,name=target,proto3" json:"target,omitempty"`
 	// "http" if the caller's sidecar reads the requests, and otherwise "tcp".
 	Protocol       string `protobuf:"bytes,6,opt,name=protocol,proto3" json:"protocol,omitempty"`
@@ -793,8 +793,10 @@ type ExplainCallResponse struct {
 	// The decisions of the servers. For the outside, that of the egress policies.
 	Access []*Access `protobuf:"bytes,10,rep,name=access,proto3" json:"access,omitempty"`
 	// Set if the caller's sidecar chooses the endpoint. Its access and warnings are empty.
-	Routing       *ExplainResponse `protobuf:"bytes,11,opt,name=routing,proto3" json:"routing,omitempty"`
-	Warnings      []string         `protobuf:"bytes,12,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Routing  *ExplainResponse `protobuf:"bytes,11,opt,name=routing,proto3" json:"routing,omitempty"`
+	Warnings []string         `protobuf:"bytes,12,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Where a call to an external service leaves the federation, in words. It is empty unless the service has a gateway, or is refused.
+	Exit          string `protobuf:"bytes,13,opt,name=exit,proto3" json:"exit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -911,6 +913,13 @@ func (x *ExplainCallResponse) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *ExplainCallResponse) GetExit() string {
+	if x != nil {
+		return x.Exit
+	}
+	return ""
 }
 
 type ExplainURLRequest struct {
@@ -1349,7 +1358,7 @@ const file_federator_routes_v1_routes_proto_rawDesc = "" +
 	"\vdestination\x18\x02 \x01(\tR\vdestination\x12\x16\n" +
 	"\x06method\x18\x03 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x125\n" +
-	"\aheaders\x18\x05 \x03(\v2\x1b.federator.routes.v1.HeaderR\aheaders\"\x96\x03\n" +
+	"\aheaders\x18\x05 \x03(\v2\x1b.federator.routes.v1.HeaderR\aheaders\"\xaa\x03\n" +
 	"\x13ExplainCallResponse\x12\x10\n" +
 	"\x03pod\x18\x01 \x01(\tR\x03pod\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x18\n" +
@@ -1364,7 +1373,8 @@ const file_federator_routes_v1_routes_proto_rawDesc = "" +
 	"\x06access\x18\n" +
 	" \x03(\v2\x1b.federator.routes.v1.AccessR\x06access\x12>\n" +
 	"\arouting\x18\v \x01(\v2$.federator.routes.v1.ExplainResponseR\arouting\x12\x1a\n" +
-	"\bwarnings\x18\f \x03(\tR\bwarnings\"\xa2\x01\n" +
+	"\bwarnings\x18\f \x03(\tR\bwarnings\x12\x12\n" +
+	"\x04exit\x18\r \x01(\tR\x04exit\"\xa2\x01\n" +
 	"\x11ExplainURLRequest\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x12\n" +

@@ -61,8 +61,8 @@ func tunnelListener(g Host, trustDomain string) *listenerv3.Listener {
 	tls.GetCombinedValidationContext().DefaultValidationContext.MatchTypedSubjectAltNames = []*tlsv3.SubjectAltNameMatcher{{
 		SanType: tlsv3.SubjectAltNameMatcher_URI, Matcher: regexMatcher(`spiffe://\Q` + trustDomain + `\E/ns/[^/]+/sa/` + catalog.GatewayAccount),
 	}}
-	manager := connectManager(TunnelName, translate.HTTPFilter(translate.CallersFilter, denyAll), translate.HTTPFilter(slotKey, slotToMetadata))
-	l := connectListener(netip.AddrPortFrom(g.Address, catalog.GatewayTunnelPort), tls, manager)
+	manager := ConnectManager(TunnelName, translate.HTTPFilter(translate.CallersFilter, denyAll), translate.HTTPFilter(slotKey, slotToMetadata))
+	l := ConnectListener(netip.AddrPortFrom(g.Address, catalog.GatewayTunnelPort), tls, manager)
 	// The first filter chain is that of release 0.3.0. It stays, so that an upgrade closes no tunnel.
 	manager.Http2ProtocolOptions.ConnectionKeepalive = envoy.Pings(callerPingInterval, downloadPingTimeout)
 	manager.DelayedCloseTimeout = durationpb.New(0)
@@ -83,7 +83,7 @@ func regexMatcher(pattern string) *matcherv3.StringMatcher {
 // tunnelRoutes lead to the cluster that has the name of the authority. So they do not change when
 // services come and go, except for those with sidecars.
 func tunnelRoutes(peers ir.GatewayPeers, withSidecars []string, trustDomain string) *routev3.RouteConfiguration {
-	degraded := envoy.DirectResponse(whileDraining(getMatch(tunnel.ReadyPath)), http.StatusOK, "draining")
+	degraded := envoy.DirectResponse(WhileDraining(getMatch(tunnel.ReadyPath)), http.StatusOK, "draining")
 	degraded.ResponseHeadersToAdd = []*corev3.HeaderValueOption{{Header: &corev3.HeaderValue{Key: "x-envoy-degraded", Value: "true"}}}
 	routes := []*routev3.Route{degraded, envoy.DirectResponse(getMatch(tunnel.ReadyPath), http.StatusOK, "ready")}
 	for _, region := range peers.Local {
@@ -91,15 +91,15 @@ func tunnelRoutes(peers ir.GatewayPeers, withSidecars []string, trustDomain stri
 		routes = append(routes, &routev3.Route{Match: probe, Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{Status: http.StatusOK}}})
 	}
 	early := &routev3.HeaderMatcher{Name: tunnel.AttemptHeader, HeaderMatchSpecifier: &routev3.HeaderMatcher_RangeMatch{RangeMatch: &typev3.Int64Range{Start: 1, End: refusedAttempts + 1}}}
-	routes = append(routes, envoy.DirectResponse(whileDraining(connectMatch(early)), http.StatusServiceUnavailable, "this gateway is draining"))
+	routes = append(routes, envoy.DirectResponse(WhileDraining(connectMatch(early)), http.StatusServiceUnavailable, "this gateway is draining"))
 	hasSpoken := translate.HasHeader(tunnel.ReceivedHeader, regexMatcher(`[1-9][0-9]*`))
 	for _, authority := range withSidecars {
 		match := connectMatch(translate.HasHeader(":authority", translate.Matcher(authority)), hasSpoken)
-		routes = append(routes, terminatingTunnels(match, translate.ToCluster(authority+announcingSuffix)))
+		routes = append(routes, TerminatingTunnels(match, translate.ToCluster(authority+announcingSuffix)))
 	}
 	toExport := &routev3.RouteAction{ClusterSpecifier: &routev3.RouteAction_ClusterHeader{ClusterHeader: ":authority"}}
 	config := translate.ForAnyHost(TunnelName, append(routes,
-		terminatingTunnels(connectMatch(translate.HasHeader(":authority", regexMatcher(exportPattern))), toExport),
+		TerminatingTunnels(connectMatch(translate.HasHeader(":authority", regexMatcher(exportPattern))), toExport),
 		envoy.DirectResponse(connectMatch(), http.StatusNotFound, "this gateway leads only to the exported services of its own network"))...)
 
 	var identities []string
@@ -114,8 +114,8 @@ func tunnelRoutes(peers ir.GatewayPeers, withSidecars []string, trustDomain stri
 	return config
 }
 
-// terminatingTunnels returns a route that passes the data of a tunnel to a cluster.
-func terminatingTunnels(match *routev3.RouteMatch, to *routev3.RouteAction) *routev3.Route {
+// TerminatingTunnels returns a route that passes the data of a tunnel to a cluster.
+func TerminatingTunnels(match *routev3.RouteMatch, to *routev3.RouteAction) *routev3.Route {
 	to.ClusterNotFoundResponseCode = routev3.RouteAction_NOT_FOUND
 	to.Timeout = durationpb.New(0)
 	to.UpgradeConfigs = []*routev3.RouteAction_UpgradeConfig{{

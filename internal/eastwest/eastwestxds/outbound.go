@@ -38,10 +38,10 @@ const (
 
 	// tunnelsPerConnection applies to the gateways of release 0.3.0, and to the probes of replicas.
 	tunnelsPerConnection = 256
-	// uploadWindow and downloadWindow limit what a gateway buffers for one tunnel. When a server closes
+	// uploadWindow and DownloadWindow limit what a gateway buffers for one tunnel. When a server closes
 	// its connection, Envoy resets the tunnel and drops what does not fit into the window
-	// (envoyproxy/envoy#47378). So downloadWindow is well above what the socket buffers of a slow link hold.
-	uploadWindow, downloadWindow = 4 << 20, 32 << 20
+	// (envoyproxy/envoy#47378). So DownloadWindow is well above what the socket buffers of a slow link hold.
+	uploadWindow, DownloadWindow = 4 << 20, 32 << 20
 	// connectionWindow is so large that a few receivers that have stopped reading do not block the others.
 	connectionWindow = 1 << 30
 	// floodLimit replaces Envoy's limits on queued frames and on resets. They close the connection with all
@@ -145,9 +145,9 @@ func remoteCluster(name, region string, pool ir.RemotePool, secrets, trustDomain
 
 // configureForTunnels keeps the queue of each connection short, so that its pings also get through on a slow link.
 func configureForTunnels(c *clusterv3.Cluster) {
-	http2 := tunnelHTTP2(downloadWindow)
+	http2 := TunnelHTTP2(DownloadWindow)
 	http2.ConnectionKeepalive = envoy.Pings(tunnelPingInterval, envoy.DeadPeerTimeout)
-	options := connectionPerTunnel(http2)
+	options := ConnectionPerTunnel(http2)
 	options.CommonHttpProtocolOptions.IdleTimeout = durationpb.New(tunnelConnectionAge)
 	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(options)
 	c.PreconnectPolicy = &clusterv3.Cluster_PreconnectPolicy{PerUpstreamPreconnectRatio: wrapperspb.Double(spareConnections)}
@@ -158,15 +158,15 @@ func configureForTunnels(c *clusterv3.Cluster) {
 // configureForProbes makes all probes share a connection. On a congested link a handshake often takes longer
 // than a probe may, and the path would count as down.
 func configureForProbes(c *clusterv3.Cluster) {
-	http2 := tunnelHTTP2(downloadWindow)
+	http2 := TunnelHTTP2(DownloadWindow)
 	http2.ConnectionKeepalive = envoy.Pings(probePingInterval, probePingTimeout)
 	common := &corev3.HttpProtocolOptions{MaxConnectionDuration: durationpb.New(tunnelConnectionAge)}
 	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(onlyHTTP2(common, http2))
 }
 
-// connectionPerTunnel gives each tunnel a connection of its own. On a shared one, its data would wait behind
+// ConnectionPerTunnel gives each tunnel a connection of its own. On a shared one, its data would wait behind
 // the megabytes that a download has queued, even after that download was aborted.
-func connectionPerTunnel(http2 *corev3.Http2ProtocolOptions) *httpv3.HttpProtocolOptions {
+func ConnectionPerTunnel(http2 *corev3.Http2ProtocolOptions) *httpv3.HttpProtocolOptions {
 	return onlyHTTP2(&corev3.HttpProtocolOptions{MaxRequestsPerConnection: wrapperspb.UInt32(1)}, http2)
 }
 
@@ -179,8 +179,8 @@ func onlyHTTP2(common *corev3.HttpProtocolOptions, http2 *corev3.Http2ProtocolOp
 	}
 }
 
-// tunnelHTTP2 returns the settings for one end of a connection that carries tunnels.
-func tunnelHTTP2(window uint32) *corev3.Http2ProtocolOptions {
+// TunnelHTTP2 returns the settings for one end of a connection that carries tunnels.
+func TunnelHTTP2(window uint32) *corev3.Http2ProtocolOptions {
 	return &corev3.Http2ProtocolOptions{
 		MaxConcurrentStreams:    wrapperspb.UInt32(tunnelsPerConnection),
 		InitialStreamWindowSize: wrapperspb.UInt32(window), InitialConnectionWindowSize: wrapperspb.UInt32(connectionWindow),

@@ -30,9 +30,9 @@ const (
 	callerPingInterval = 10 * time.Second
 )
 
-// connectManager accepts CONNECT requests. Its routes have the same name.
-func connectManager(name string, filters ...*hcmv3.HttpFilter) *hcmv3.HttpConnectionManager {
-	http2 := tunnelHTTP2(uploadWindow)
+// ConnectManager accepts CONNECT requests. Its routes have the same name.
+func ConnectManager(name string, filters ...*hcmv3.HttpFilter) *hcmv3.HttpConnectionManager {
+	http2 := TunnelHTTP2(uploadWindow)
 	http2.ConnectionKeepalive = envoy.Pings(callerPingInterval, envoy.DeadPeerTimeout)
 	http2.MaxConcurrentStreams.Value *= 2 // a caller may open a stream before this end has closed an old one
 	return &hcmv3.HttpConnectionManager{
@@ -42,8 +42,8 @@ func connectManager(name string, filters ...*hcmv3.HttpFilter) *hcmv3.HttpConnec
 	}
 }
 
-// connectListener passes connections over mTLS to a [connectManager], and has the same name.
-func connectListener(at netip.AddrPort, tls *tlsv3.CommonTlsContext, manager *hcmv3.HttpConnectionManager) *listenerv3.Listener {
+// ConnectListener passes connections over mTLS to a [ConnectManager], and has the same name.
+func ConnectListener(at netip.AddrPort, tls *tlsv3.CommonTlsContext, manager *hcmv3.HttpConnectionManager) *listenerv3.Listener {
 	name := manager.GetStatPrefix()
 	tls.AlpnProtocols = []string{"h2", "http/1.1"}
 	l := envoy.SocketListener(name, at, translate.Chain(manager, translate.OverTLS(&tlsv3.DownstreamTlsContext{
@@ -58,7 +58,7 @@ func connectListener(at netip.AddrPort, tls *tlsv3.CommonTlsContext, manager *hc
 
 func probeListener(g Host, trustDomain string) *listenerv3.Listener {
 	replicas := envoy.CommonTLS(g.Secrets, []string{"spiffe://" + trustDomain + "/federator/*"})
-	return connectListener(netip.AddrPortFrom(g.Address, catalog.GatewayProbePort), replicas, connectManager(ProbeName))
+	return ConnectListener(netip.AddrPortFrom(g.Address, catalog.GatewayProbePort), replicas, ConnectManager(ProbeName))
 }
 
 // probeRoutes pass the CONNECT requests of a replica on to the gateways of a region.
@@ -75,11 +75,12 @@ func probeRoutes(peers ir.GatewayPeers) *routev3.RouteConfiguration {
 	return translate.ForAnyHost(ProbeName, append(routes, envoy.DirectResponse(connectMatch(), http.StatusNotFound, "expected a region of another network in the header "+tunnel.RegionHeader))...)
 }
 
-func statusListener(address netip.Addr) *listenerv3.Listener {
+// StatusListener serves readiness and metrics.
+func StatusListener(at netip.AddrPort) *listenerv3.Listener {
 	routes := translate.ForAnyHost(StatusName, append(readyRoutes(),
 		&routev3.Route{Match: getMatch(envoy.MetricsPath), Action: &routev3.Route_Route{Route: translate.ToCluster(AdminCluster)}},
 		envoy.DirectResponse(translate.AnyPath(), http.StatusNotFound, "this port serves only GET "+tunnel.ReadyPath+" and GET "+envoy.MetricsPath))...)
-	l := envoy.SocketListener(StatusName, netip.AddrPortFrom(address, catalog.GatewayStatusPort), translate.Chain(&hcmv3.HttpConnectionManager{
+	l := envoy.SocketListener(StatusName, at, translate.Chain(&hcmv3.HttpConnectionManager{
 		StatPrefix: StatusName, RouteSpecifier: &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes}, HttpFilters: []*hcmv3.HttpFilter{translate.Router()},
 		RequestHeadersTimeout:     durationpb.New(envoy.RequestHeadersTimeout),
 		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(envoy.MetricsIdleTimeout)},
@@ -93,13 +94,13 @@ func statusListener(address netip.Addr) *listenerv3.Listener {
 
 func readyRoutes() []*routev3.Route {
 	return []*routev3.Route{
-		envoy.DirectResponse(whileDraining(getMatch(tunnel.ReadyPath)), http.StatusServiceUnavailable, "draining"),
+		envoy.DirectResponse(WhileDraining(getMatch(tunnel.ReadyPath)), http.StatusServiceUnavailable, "draining"),
 		envoy.DirectResponse(getMatch(tunnel.ReadyPath), http.StatusOK, "ready"),
 	}
 }
 
-// whileDraining limits a match to the time after [tunnel.Drain].
-func whileDraining(m *routev3.RouteMatch) *routev3.RouteMatch {
+// WhileDraining limits a match to the time after [tunnel.Drain].
+func WhileDraining(m *routev3.RouteMatch) *routev3.RouteMatch {
 	m.RuntimeFraction = &corev3.RuntimeFractionalPercent{DefaultValue: &typev3.FractionalPercent{}, RuntimeKey: tunnel.DrainingKey}
 	return m
 }

@@ -33,7 +33,7 @@ import (
 // an ordinary code. So it takes two relays until both kinds of failure reach the client.
 const relayPrefix, relayStats = "relay/", "relay"
 
-// relayWindow is well above what the buffers between two relays hold; see [downloadWindow].
+// relayWindow is well above what the buffers between two relays hold; see [DownloadWindow].
 const relayWindow = 8 << 20
 
 // relay is one of those listeners.
@@ -47,7 +47,7 @@ type relay struct {
 func relaysTo(region string) []relay {
 	between := TunnelClusterPrefix + region + "/relay"
 	return []relay{
-		{name: relayPrefix + region + "/1", from: TunnelClusterPrefix + region, to: between, window: downloadWindow},
+		{name: relayPrefix + region + "/1", from: TunnelClusterPrefix + region, to: between, window: DownloadWindow},
 		{name: relayPrefix + region + "/2", from: between, to: gatewaysClusterName(region), window: relayWindow},
 	}
 }
@@ -62,7 +62,7 @@ func (r relay) address(gateway netip.Addr) *corev3.Address {
 func (r relay) cluster(gateway netip.Addr) *clusterv3.Cluster {
 	c := envoy.ListenerCluster(r.from, &endpointv3.Endpoint{Address: r.address(gateway)})
 	c.AltStatName = relayStats
-	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(connectionPerTunnel(tunnelHTTP2(r.window)))
+	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(ConnectionPerTunnel(TunnelHTTP2(r.window)))
 	return c
 }
 
@@ -95,7 +95,7 @@ func (r relay) listener(gateway netip.Addr) *listenerv3.Listener {
 		CodecType:            hcmv3.HttpConnectionManager_HTTP2,
 		RouteSpecifier:       &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes},
 		HttpFilters:          []*hcmv3.HttpFilter{translate.Router()},
-		Http2ProtocolOptions: tunnelHTTP2(tunnelQueue),
+		Http2ProtocolOptions: TunnelHTTP2(tunnelQueue),
 		StreamIdleTimeout:    durationpb.New(0),
 		DelayedCloseTimeout:  durationpb.New(0),
 		GenerateRequestId:    wrapperspb.Bool(false),

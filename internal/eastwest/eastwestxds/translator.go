@@ -8,6 +8,7 @@ import (
 
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -133,7 +134,7 @@ func (b listenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Reso
 	out := append(relayListeners(b.host.Address, listening), ofLanes...)
 	out = append(out, translate.Encode(TunnelName, tunnelListener(b.host, v.TrustDomain)), translate.Encode(ProbeName, probeListener(b.host, v.TrustDomain)))
 	if b.configured {
-		out = append(out, translate.Encode(StatusName, statusListener(b.host.Address)))
+		out = append(out, translate.Encode(StatusName, StatusListener(netip.AddrPortFrom(b.host.Address, catalog.GatewayStatusPort))))
 	}
 	return out
 }

@@ -64,16 +64,20 @@ func attachGateways(services []*Service, statuses []Status, gateways map[string]
 	}
 }
 
-// readGateways takes the gateways from the federation's objects, and reports whether they have changed.
+// readGateways takes the gateways from the federation's objects, and reports whether they or their grants have changed.
 func (d *Directory) readGateways(all []*catalog.Object) (changed bool) {
-	stored := slices.DeleteFunc(slices.Clone(all), func(o *catalog.Object) bool { return o.Kind != gateway.StoredAs || o.Deleted })
+	stored := slices.DeleteFunc(slices.Clone(all), func(o *catalog.Object) bool {
+		return o.Kind != gateway.StoredAs && o.Kind != gateway.GrantsKind || o.Deleted
+	})
 	if slices.Equal(stored, d.storedGateways) {
 		return false
 	}
 	d.storedGateways = slices.Clone(stored)
 	d.gateways = map[string]*gateway.Gateway{}
 	for _, o := range stored {
-		d.gateways[o.Name] = gateway.Decode(o.Name, o.Spec)
+		if o.Kind == gateway.StoredAs {
+			d.gateways[o.Name] = gateway.Decode(o.Name, o.Spec)
+		}
 	}
 	for _, n := range d.namespaces {
 		n.outdated = slices.ContainsFunc(n.objects, func(o *Object) bool { return o.spec.Via != "" })
@@ -91,6 +95,20 @@ func (d *Directory) Gateways() map[string]*gateway.Gateway {
 	defer d.mu.Unlock()
 	d.readCatalog()
 	return d.gateways
+}
+
+// Peek returns what [Directory.Services] does, but does not count as a sidecar's use of the namespace.
+func (d *Directory) Peek(name string) []*Service {
+	if d == nil {
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.readCatalog()
+	if n := d.namespaces[name]; n != nil {
+		return n.services
+	}
+	return nil
 }
 
 // ThroughGateways returns the accepted services of all namespaces that have a gateway, in order.

@@ -12,6 +12,8 @@ const (
 	// Kind is the kind in files, and StoredAs that of the replicated objects.
 	Kind                        = "EgressGateway"
 	StoredAs catalog.ObjectKind = "egressgateway"
+	// GrantsKind is that of the records of package grants.
+	GrantsKind catalog.ObjectKind = "egressgrants"
 	// Protocol is the Raft protocol that came with egress gateways.
 	Protocol = 17
 )

@@ -70,3 +70,11 @@ func Outermost(networks []netip.Prefix) (outer []netip.Prefix) {
 	}
 	return outer
 }
+
+// Written returns a network as a spec has it: a single address has no length.
+func Written(network netip.Prefix) string {
+	if network.IsSingleIP() {
+		return network.Addr().String()
+	}
+	return network.String()
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -168,4 +169,20 @@ func (g *Gateway) Usable(s *catalog.Service, from string) *catalog.Service {
 		}
 	}
 	return usable
+}
+
+// Working counts the Envoys that can carry calls, in the regions that have some. s is the gateway's service, or nil.
+func (g *Gateway) Working(s *catalog.Service) map[string]int {
+	working := map[string]int{}
+	if s == nil || !slices.ContainsFunc(s.Ports, func(p catalog.Port) bool { return p.Number == TunnelPort }) {
+		return working
+	}
+	for _, b := range s.Backends {
+		for _, health := range b.Health {
+			if g.Exits[b.Region] != nil && feature.IsAvailable(health) {
+				working[b.Region]++
+			}
+		}
+	}
+	return working
 }

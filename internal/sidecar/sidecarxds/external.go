@@ -66,8 +66,8 @@ func (c caller) externals(v *ir.View) externals {
 		for _, port := range s.Ports {
 			t := target{Service: s, port: port}
 			t.denied, t.dryRun = !c.mayCall(egress.Enforced, t), !c.mayCall(egress.DryRun, t)
-			// The rules for addresses decide about a denied service, unless that would send its requests in plaintext.
-			if !t.denied || port.TLS != nil {
+			// The rules for addresses decide about a denied service, unless that would send its calls in plaintext or directly.
+			if !t.denied || port.TLS != nil || s.Via != "" {
 				x.ports[port.Number()] = append(x.ports[port.Number()], t)
 			}
 		}
@@ -94,6 +94,8 @@ func (x externals) targets(port uint16, protocols ...external.Protocol) []target
 // refusal returns the response of a host to which no request is forwarded, or a zero status.
 func (x externals) refusal(t target) (status uint32, message string) {
 	switch {
+	case t.Refusal != "" && t.Via != "":
+		return http.StatusServiceUnavailable, fmt.Sprintf("%s is not accepted, and its requests are not sent directly: %s", t.Origin, t.Refusal)
 	case t.Refusal != "":
 		return http.StatusServiceUnavailable, fmt.Sprintf("%s is not accepted, and its requests are not sent without TLS: %s", t.Origin, t.Refusal)
 	case t.denied:

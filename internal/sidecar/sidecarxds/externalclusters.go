@@ -11,7 +11,6 @@ import (
 	dnsclusterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/dns/v3"
 	dfpclusterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/dynamic_forward_proxy/v3"
 	dfpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/dynamic_forward_proxy/v3"
-	caresv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/network/dns_resolver/cares/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
@@ -67,21 +66,26 @@ func (t target) dialedCluster() string {
 }
 
 func (x externals) serviceClusters(t target) (all []*translate.Resource) {
-	if status, _ := x.refusal(t); status != 0 {
-		return nil
+	if status, _ := x.refusal(t); status != 0 && t.port.Protocol != external.TCP {
+		return t.closedClusters()
 	}
 	limits := traffic.Effective{Settings: traffic.Settings{CircuitBreaker: t.CircuitBreaker, Retry: t.Retry}}
 	if t.port.Protocol == external.TCP {
 		counted := envoy.CallersCluster(ir.ExternalCluster(t.Service, t.port, ""))
 		envoy.ApplyClusterPolicy(counted, limits)
+		if t.Via != "" {
+			return []*translate.Resource{leadingToListener(counted, false)}
+		}
 		return []*translate.Resource{leadingToListener(counted, false), translate.Encode(t.dialedCluster(), t.cluster(t.dialedCluster()))}
 	}
 	for _, host := range t.Hosts {
-		c := t.cluster(ir.ExternalCluster(t.Service, t.port, host))
-		x.resolving(c, host, t.port.Target())
+		c := x.hostCluster(t, host)
 		policy := limits
 		if t.port.Protocol == external.HTTP {
 			c.TypedExtensionProtocolOptions = envoy.ExternalHTTPOptions()
+			if t.Via != "" {
+				envoy.LimitTunnelAge(c)
+			}
 			policy.OutlierDetection = t.OutlierDetection
 			x.observer.GaugeBreaker(c, t.CircuitBreaker)
 		}
@@ -96,9 +100,25 @@ func (x externals) serviceClusters(t target) (all []*translate.Resource) {
 		}
 		r := translate.Encode(c.GetName(), c)
 		r.Alone = t.port.TLS != nil // Envoy rejects it if the system's file is missing
+		if t.Via != "" {
+			r.HasListener = true
+			r.Clusters = []string{t.tunnels().Name()}
+		}
 		all = append(all, r)
 	}
 	return all
+}
+
+// hostCluster returns one that connects to a host, or to the listener that opens a tunnel to it.
+func (x externals) hostCluster(t target, host string) *clusterv3.Cluster {
+	c := t.cluster(ir.ExternalCluster(t.Service, t.port, host))
+	if t.Via == "" {
+		x.resolving(c, host, t.port.Target())
+		return c
+	}
+	tunneled := envoy.InternalCluster(c.GetName())
+	tunneled.ConnectTimeout = c.GetConnectTimeout()
+	return tunneled
 }
 
 // cluster returns one that connects to the dialed address.
@@ -126,7 +146,7 @@ func (x externals) resolving(c *clusterv3.Cluster, host string, port uint16) {
 		AllAddressesInSingleEndpoint: true,
 		RespectDnsTtl:                true,
 		DnsLookupFamily:              commondnsv3.DnsLookupFamily(family),
-		TypedDnsResolverConfig:       withoutSearchDomains(),
+		TypedDnsResolverConfig:       envoy.WithoutSearchDomains(),
 		DnsFailureRefreshRate:        &dnsclusterv3.DnsCluster_RefreshRate{BaseInterval: durationpb.New(time.Second)},
 	})
 	c.LbPolicy = clusterv3.Cluster_ROUND_ROBIN
@@ -146,13 +166,7 @@ func (f families) lookup() clusterv3.Cluster_DnsLookupFamily {
 
 // dnsCache is shared by all wildcards. Envoy refuses another configuration under the same name.
 func (x externals) dnsCache() *dfpv3.DnsCacheConfig {
-	return &dfpv3.DnsCacheConfig{Name: "external", DnsLookupFamily: x.families.lookup(), TypedDnsResolverConfig: withoutSearchDomains()}
-}
-
-// withoutSearchDomains keeps a Service or a pod from answering for a public name.
-func withoutSearchDomains() *corev3.TypedExtensionConfig {
-	config := &caresv3.CaresDnsResolverConfig{DnsResolverOptions: &corev3.DnsResolverOptions{NoDefaultSearchDomain: true}}
-	return &corev3.TypedExtensionConfig{Name: "envoy.network.dns_resolver.cares", TypedConfig: translate.Pack(config)}
+	return &dfpv3.DnsCacheConfig{Name: "external", DnsLookupFamily: x.families.lookup(), TypedDnsResolverConfig: envoy.WithoutSearchDomains()}
 }
 
 // verifying returns TLS that requires a certificate for a host, and presents none.

@@ -85,7 +85,7 @@ func (x externals) chooseInspection(port uint16) *choice {
 	anywhere := false
 	for _, t := range x.targets(port, external.HTTP, external.TLS) {
 		known = append(known, t.Addresses()...)
-		anywhere = anywhere || len(t.Within) == 0
+		anywhere = anywhere || len(t.Within) == 0 || t.Via != ""
 	}
 	in := func(c *choice, networks []netip.Prefix, otherwise *choice) *choice {
 		if len(networks) == 0 {
@@ -150,14 +150,23 @@ func (x externals) serviceChains(t target, host, destination string, first ...*l
 		x.observer.CountConnections(logging, name, true)
 	}
 	return []*listenerv3.FilterChain{
-		{Name: name, Filters: slices.Concat(first, envoy.NetworkFilters(plain))},
-		{Name: name + " dry run", Filters: slices.Concat(first, envoy.NetworkFilters(logging))},
+		{Name: t.chainName(host), Filters: slices.Concat(first, envoy.NetworkFilters(plain))},
+		{Name: t.chainName(host) + " dry run", Filters: slices.Concat(first, envoy.NetworkFilters(logging))},
 	}
+}
+
+// chainName has the gateway, so that naming one closes the direct connections.
+func (t target) chainName(host string) string {
+	name := ir.ExternalCluster(t.Service, t.port, host)
+	if t.Via != "" {
+		name += " via gateway"
+	}
+	return name
 }
 
 // chain selects one of [externals.serviceChains].
 func (t target) chain(host string) *choice {
-	name := ir.ExternalCluster(t.Service, t.port, host)
+	name := t.chainName(host)
 	if t.dryRun {
 		name += " dry run"
 	}
@@ -178,18 +187,31 @@ func (x externals) listeners() []*translate.Resource {
 		if len(x.targets(port, external.HTTP, external.TLS)) > 0 {
 			all = append(all, x.inspectionListener(port, false), x.inspectionListener(port, true))
 		}
-		for _, t := range x.targets(port, external.TCP) {
-			proxy := outsideProxy()
-			proxy.StatPrefix, proxy.ClusterSpecifier = "external_hop", &tcpv3.TcpProxy_Cluster{Cluster: t.dialedCluster()}
-			proxy.MaxConnectAttempts = x.observer.ExternalProxy(t.Service, "").GetMaxConnectAttempts()
-			x.observer.CountConnections(proxy, ir.ExternalCluster(t.Service, t.port, ""), false)
-			chain := &listenerv3.FilterChain{Name: outsideName, Filters: envoy.NetworkFilters(proxy)}
-			l := restoringListener(ir.ExternalCluster(t.Service, t.port, ""), envoy.UseChain(outsideName), []*listenerv3.FilterChain{chain})
-			l.Clusters = []string{t.dialedCluster()}
-			all = append(all, l)
+		for _, t := range x.ports[port] {
+			switch {
+			case x.isTunneled(t):
+				all = append(all, x.tunnelListeners(t)...)
+			case t.port.Protocol != external.TCP:
+			case t.Via != "":
+				all = append(all, x.closedListener(t))
+			default:
+				all = append(all, x.dialingListener(t))
+			}
 		}
 	}
 	return all
+}
+
+// dialingListener connects a TCP port to the dialed address.
+func (x externals) dialingListener(t target) *translate.Resource {
+	proxy := outsideProxy()
+	proxy.StatPrefix, proxy.ClusterSpecifier = "external_hop", &tcpv3.TcpProxy_Cluster{Cluster: t.dialedCluster()}
+	proxy.MaxConnectAttempts = x.observer.ExternalProxy(t.Service, "").GetMaxConnectAttempts()
+	x.observer.CountConnections(proxy, ir.ExternalCluster(t.Service, t.port, ""), false)
+	chain := &listenerv3.FilterChain{Name: outsideName, Filters: envoy.NetworkFilters(proxy)}
+	l := restoringListener(ir.ExternalCluster(t.Service, t.port, ""), envoy.UseChain(outsideName), []*listenerv3.FilterChain{chain})
+	l.Clusters = []string{t.dialedCluster()}
+	return l
 }
 
 // restoringListener returns an internal listener that knows the dialed address.
@@ -234,8 +256,12 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 		l.ListenerFiltersTimeout = durationpb.New(0)
 	}
 
-	plaintext := envoy.UseChain(others)
+	undeclared := x.unlessAtGatewayHost(port, envoy.UseChain(others))
+	plaintext := undeclared
 	afterSilence := envoy.UseChain(others)
+	if len(x.withGateway(port)) > 0 {
+		afterSilence = envoy.UseChain(silent)
+	}
 	if len(x.targets(port, external.HTTP)) > 0 {
 		l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{
 			Name: http, Filters: envoy.NetworkFilters(x.observer.ExternalHTTPManager(name)),
@@ -250,7 +276,7 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 	names, chains, clusters := x.serverNames(port)
 	l.FilterChains = append(l.FilterChains, chains...)
 	isTLS := matches("transport", &inputsv3.TransportProtocolInput{}, exactly("tls"))
-	spoken := firstOf([]*option{{Predicate: isTLS, OnMatch: firstOf(names, envoy.UseChain(others))}}, plaintext)
+	spoken := firstOf([]*option{{Predicate: isTLS, OnMatch: firstOf(names, undeclared)}}, plaintext)
 	l.FilterChainMatcher = byPort(map[uint16]*choice{port: spoken}, afterSilence)
 
 	r := translate.Encode(name, l)
@@ -259,7 +285,7 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 }
 
 // requireGreeting closes a connection whose program sends data before it has received any. After a silence, that may
-// be a request for a host that must get it over TLS.
+// be a request for a host that must get it over TLS, or through a gateway.
 func requireGreeting() *listenerv3.Filter {
 	response := &exprv1.Expr{Id: 1, ExprKind: &exprv1.Expr_IdentExpr{IdentExpr: &exprv1.Expr_Ident{Name: "response"}}}
 	received := &exprv1.Expr{Id: 2, ExprKind: &exprv1.Expr_SelectExpr{SelectExpr: &exprv1.Expr_Select{Operand: response, Field: "size"}}}
@@ -294,11 +320,14 @@ func (x externals) serverNames(port uint16) (names []*option, chains []*listener
 	})
 	for _, h := range hosts {
 		var resolve []*listenerv3.Filter
-		if external.IsWildcard(h.host) {
+		if external.IsWildcard(h.host) && h.Via == "" {
 			config := &snidfpv3.FilterConfig{DnsCacheConfig: x.dnsCache(), PortSpecifier: &snidfpv3.FilterConfig_PortValue{PortValue: uint32(port)}}
 			resolve = append(resolve, networkFilter("resolve", config))
 		}
 		names = append(names, &option{Predicate: hasServerName(h.host), OnMatch: h.chain(h.host)})
+		if h.Via != "" {
+			names = append(names, h.otherSpellings(h.host)...)
+		}
 		chains = append(chains, x.serviceChains(h.target, h.host, fmt.Sprint("%REQUESTED_SERVER_NAME%:", port), resolve...)...)
 		clusters = append(clusters, ir.ExternalCluster(h.Service, h.port, h.host))
 	}

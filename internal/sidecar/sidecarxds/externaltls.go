@@ -16,21 +16,25 @@ import (
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 
-// A request that matches no declared host goes on in plaintext. This file refuses those that may be meant for a host with tls.
+// A request that matches no declared host goes on in plaintext. This file refuses those that may be meant for a host with tls or via.
 // They are not sent to that host instead, because they may just as well carry the credentials of another server.
 
-// encrypted returns the targets of a port for which the sidecar starts TLS.
+// encrypted returns the targets of an HTTP port whose requests must not go on as they are, because of tls or via.
 func (x externals) encrypted(port uint16) []target {
-	return slices.DeleteFunc(x.targets(port, external.HTTP), func(t target) bool { return t.port.TLS == nil })
+	return slices.DeleteFunc(x.targets(port, external.HTTP), func(t target) bool { return t.port.TLS == nil && t.Via == "" })
 }
 
-// encryptedAddresses returns, in order, the known addresses of those targets. A declared network also has other servers.
-func (x externals) encryptedAddresses(port uint16) (all []netip.Prefix) {
-	for _, t := range x.encrypted(port) {
-		all = append(all, slices.DeleteFunc(t.Addresses(), func(p netip.Prefix) bool { return !p.IsSingleIP() })...)
+// encryptedAddresses returns, in order, the known addresses of those targets, and of all others with a gateway.
+func (x externals) encryptedAddresses(port uint16) []netip.Prefix {
+	return singleAddresses(append(x.encrypted(port), x.withGateway(port)...))
+}
+
+// guard says what the services of a port have that forbids to pass a request on, for messages.
+func (x externals) guard(port uint16) string {
+	if len(x.withGateway(port)) > 0 {
+		return "via or tls, so the request is not sent directly; "
 	}
-	slices.SortFunc(all, netip.Prefix.Compare)
-	return slices.Compact(all)
+	return "tls, so the request is not sent in plaintext; "
 }
 
 // refusedAddresses returns the routes that refuse undeclared hosts at these addresses, such as an alias or the address itself.
@@ -44,7 +48,7 @@ func (x externals) refusedAddresses(port uint16) []*routev3.Route {
 		Key:     dialedKey,
 		Matcher: &matcherv3.FilterStateMatcher_AddressMatch{AddressMatch: &matcherv3.AddressMatcher{Ranges: ranges}},
 	}}
-	const message = "the dialed address belongs to an ExternalService with tls, so the request is not sent in plaintext; " +
+	message := "the dialed address belongs to an ExternalService with " + x.guard(port) +
 		"call a host of that service, or declare this host in an ExternalService"
 	var routes []*routev3.Route
 	for _, match := range []*routev3.RouteMatch{envoy.AnyTunnel(), translate.AnyPath()} {
@@ -82,7 +86,7 @@ func (x externals) ambiguousHosts(port uint16) []*routev3.VirtualHost {
 	if len(domains) == 0 {
 		return nil
 	}
-	const message = "this host may stand for one of an ExternalService with tls, so the request is not sent in plaintext; " +
+	message := "this host may stand for one of an ExternalService with " + x.guard(port) +
 		"write the full name of the server, in one Host header"
 	return []*routev3.VirtualHost{{
 		Name:    fmt.Sprint(inspectionName(port, false), "/ambiguous"),

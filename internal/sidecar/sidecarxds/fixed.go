@@ -77,7 +77,8 @@ func (b fixedClustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.
 	for _, port := range b.server.ports(v, m) {
 		collectors = append(collectors, envoy.SidecarCollector(v, m, envoy.ObservedService(port.services), b.zone, b.secrets))
 	}
-	return append(slices.Concat(slices.Concat(collectors...), b.caller.externals(v).clusters()),
+	x := b.caller.externals(v)
+	return append(slices.Concat(slices.Concat(collectors...), x.tunnelClusters(b.secrets, v.TrustDomain), x.clusters()),
 		translate.Encode(outsideName, withSmallBuffers(passThrough(outsideName, outsideName))),
 		translate.Encode(programName, programCluster()),
 		translate.Encode(callersName, envoy.WithSmallBuffer(envoy.CallersCluster(callersName))))

@@ -14,7 +14,6 @@ import (
 	logdatav3 "github.com/envoyproxy/go-control-plane/envoy/data/accesslog/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/xds/ir"
@@ -141,16 +140,9 @@ func logDryRun(proxy *tcpv3.TcpProxy, fields map[string]string) {
 }
 
 // passThrough returns a cluster that forwards connections unchanged. All clusters with the same stats name share their statistics.
-//
-// The program's own keepalive probes end at the sidecar. These keep the connection alive in NAT gateways instead, and give up
-// after about as long as Linux retransmits data.
 func passThrough(name, statsName string) *clusterv3.Cluster {
 	c := originalDestination(name, outsideConnectTimeout)
 	c.AltStatName = statsName
-	c.UpstreamConnectionOptions = &clusterv3.UpstreamConnectionOptions{TcpKeepalive: &corev3.TcpKeepalive{
-		KeepaliveTime:     wrapperspb.UInt32(45), // Linux tracks a half-closed connection for a minute
-		KeepaliveInterval: wrapperspb.UInt32(45),
-		KeepaliveProbes:   wrapperspb.UInt32(19),
-	}}
+	c.UpstreamConnectionOptions = &clusterv3.UpstreamConnectionOptions{TcpKeepalive: envoy.OutsideKeepalive()}
 	return c
 }

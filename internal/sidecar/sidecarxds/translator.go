@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/federator/federator/internal/egress/egressxds"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -110,6 +111,8 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 	dialed := destination{source: t.source, name: name, namespace: t.pod.Namespace, families: t.families}
 	caller := server.caller(t.families, t.systemRoots)
 	switch {
+	case k == translate.EDS && ir.IsEgressTunnel(name):
+		return egressxds.EndpointsFor(c, name)
 	case k == translate.EDS:
 		return translate.EndpointsFor(c, name, translate.EndpointsOptions{ReportsLoad: true, Sidecar: true})
 	case k == translate.CDS && name == ir.Wildcard:

@@ -120,3 +120,9 @@ func (d destination) clone() destination {
 	}
 	return d
 }
+
+// hasEgressGateway reports whether the destination is an external service that names a gateway.
+func (d destination) hasEgressGateway(v *ir.View) bool {
+	isIt := func(s *external.Service) bool { return s.Name == d.service.Name && s.Via != "" }
+	return d.kind == signals.External && slices.ContainsFunc(v.External.Peek(d.service.Namespace), isIt)
+}

@@ -67,6 +67,9 @@ func (r *recentDenials) orRecent(call cause.Call, current denial, now time.Time)
 
 // verdictOf completes the cause of a series with what the policies say.
 func (m *reading) verdictOf(s *series, e *cause.Ending, c signals.Cause) verdict {
+	if c == signals.UnresolvedName && s.destination().hasEgressGateway(m.destinations.view) { // the sidecar resolves nothing
+		return verdict{cause: signals.NoEndpoint}
+	}
 	if guard := e.Guard(c); guard != "" {
 		return verdict{c, cause.Printable(s.item(guard))}
 	}

@@ -236,6 +236,9 @@ func (s *Server) readLoads(clusters []*endpointv3.ClusterStats, report *Report, 
 		}
 		for _, stats := range cluster.GetUpstreamLocalityStats() {
 			load, possible := loadOf(stats)
+			if ir.IsEgressTunnel(cluster.GetClusterName()) { // Envoy counts a tunnel as a request that never has an outcome
+				load.Requests = max(load.Errors, min(stats.GetTotalIssuedRequests(), maxReportedRequests))
+			}
 			load.Mirrored = ir.IsMirrorCluster(cluster.GetClusterName())
 			waiting := min(stats.GetTotalRequestsInProgress(), maxReportedRequests)
 			isWaiting := waiting > 0 && !load.Mirrored && !local && len(report.Waiting) < maxRememberedCalls && s.view.Catalog.RollingOut(service)

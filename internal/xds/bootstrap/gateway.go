@@ -15,16 +15,22 @@ import (
 // Gateway returns the bootstrap of an east-west gateway. secrets is the absolute path of the directory
 // with the files of [Config.EnvoySecrets]. admin must be on loopback.
 func (b *Config) Gateway(g eastwestxds.Gateway, secrets string, admin netip.AddrPort) Document {
+	metadata := Document{eastwestxds.MetadataKey: eastwestxds.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port()}}
+	return b.tunnelGateway(g.Name, metadata, secrets, admin, gatewayStats())
+}
+
+// tunnelGateway returns what the gateways between networks and those for egress share. It adds to the metadata.
+func (b *Config) tunnelGateway(id string, metadata Document, secrets string, admin netip.AddrPort, stats []Document) Document {
+	// Older replicas read only this key. They quote the invalid path and end the stream, so the
+	// gateway keeps its configuration and tries another replica.
+	metadata[ir.MetadataKey] = Document{"secrets": "this replica is too old to serve a gateway"}
+	// Envoy closes a connection on which many streams are reset early, which would cut all its tunnels.
+	runtime := Document{"overload.premature_reset_total_stream_count": 1_000_000_000}
 	replicas := b.replicasCluster(secrets)
 	// Envoy would otherwise start without its configuration after 15 seconds.
 	source := &corev3.ConfigSource{ResourceApiVersion: corev3.ApiVersion_V3, ConfigSourceSpecifier: translate.OverADS().GetConfigSourceSpecifier(), InitialFetchTimeout: durationpb.New(0)}
 	return Document{
-		"node": Document{"id": g.Name, "cluster": b.TrustDomain, "metadata": Document{
-			eastwestxds.MetadataKey: eastwestxds.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port()},
-			// Older replicas read only this key. They quote the invalid path and end the stream, so the
-			// gateway keeps its configuration and tries another replica.
-			ir.MetadataKey: Document{"secrets": "this replica is too old to serve a gateway"},
-		}},
+		"node": Document{"id": id, "cluster": b.TrustDomain, "metadata": metadata},
 		"dynamic_resources": Document{
 			"ads_config": adsConfig(),
 			"cds_config": translate.EnvoyJSON(source), "lds_config": translate.EnvoyJSON(source),
@@ -33,11 +39,10 @@ func (b *Config) Gateway(g eastwestxds.Gateway, secrets string, admin netip.Addr
 		"cluster_manager":  Document{"enable_deferred_cluster_creation": true},
 		"admin":            Document{"address": translate.EnvoyJSON(ir.SocketAt(admin))},
 		"layered_runtime": Document{"layers": []Document{
-			// Envoy closes a connection on which many streams are reset early, which would cut all its tunnels.
-			{"name": "federator", "static_layer": Document{"overload.premature_reset_total_stream_count": 1_000_000_000}},
+			{"name": "federator", "static_layer": runtime},
 			{"name": "admin", "admin_layer": Document{}}, // for tunnel.Drain
 		}},
-		"stats_config":         Document{"stats_matcher": Document{"inclusion_list": Document{"patterns": gatewayStats()}}},
+		"stats_config":         Document{"stats_matcher": Document{"inclusion_list": Document{"patterns": stats}}},
 		"stats_flush_on_admin": true,
 	}
 }

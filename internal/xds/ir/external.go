@@ -31,10 +31,21 @@ func ParseExternalCluster(cluster string) (service catalog.ServiceName, protocol
 	return catalog.ServiceName{Namespace: parts[1], Name: parts[2]}, external.Protocol(parts[3]), true
 }
 
+// EgressTunnelInfix follows the gateway's service and port in the name of a sidecar's cluster for an egress gateway.
+const EgressTunnelInfix = "/via/"
+
+// IsEgressTunnel reports whether a cluster leads to an egress gateway.
+func IsEgressTunnel(cluster string) bool {
+	return !IsExternal(cluster) && strings.Contains(cluster, EgressTunnelInfix)
+}
+
+// AnyEgressTopic changes with the external services of any namespace, with the egress gateways, and with their grants.
+func AnyEgressTopic() Topic { return EgressTopic("") }
+
 // TakeExternal returns the topics that the latest changes of the external services affect. They share that of the
 // egress rules, which every sidecar applies together with them.
 func (v *View) TakeExternal() map[Topic]bool {
-	changed := map[Topic]bool{}
+	changed := map[Topic]bool{AnyEgressTopic(): true}
 	for _, namespace := range v.External.Take() {
 		changed[EgressTopic(namespace)] = true
 	}

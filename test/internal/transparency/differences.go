@@ -21,6 +21,9 @@ const (
 	FacesInternet
 	// BetweenSidecars is true if both ends have a sidecar. Their TLS carries a half-close through gateways.
 	BetweenSidecars
+
+	// ThroughEgressGateway are the traits of a TCP port of an external service with via.
+	ThroughEgressGateway = CrossesGateways | TerminatesTLS
 )
 
 // difference is one way in which a path may differ from a direct connection.

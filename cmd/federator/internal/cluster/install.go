@@ -178,6 +178,7 @@ func (i *installFlags) validate() error {
 	v.Network = cmp.Or(v.Network, "installed") // the gateway's flags may rely on the installed network
 	v.Sidecars.Enabled = true                  // and those of sidecars on the installed settings
 	v.Ingress.Enabled = true
+	v.Egress.Enabled = true
 	v.Sidecars.Capture = cmp.Or(v.Sidecars.Capture, inject.CaptureCNI)
 	if i.keyFile != "" {
 		v.RecoveryRecipient = pendingRecipient

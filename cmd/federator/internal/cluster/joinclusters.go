@@ -126,6 +126,9 @@ func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task
 		if v.Ingress, err = unchangedIngress(ctx, task.Cluster, v.Ingress, given); err != nil {
 			return err
 		}
+		if v.Egress, err = unchangedEgress(ctx, task.Cluster, v.Egress, given); err != nil {
+			return err
+		}
 	} else if like.Installed {
 		member, err := installed.Sidecars(ctx, task.To.Core, task.To.Namespace)
 		if err != nil {

@@ -56,7 +56,7 @@ func sidecarPurposes(wanted, installed inject.Installation) (purposes []link.Pur
 	return purposes
 }
 
-// lookBeforeInstalling returns the facts of a cluster, and completes the settings of sidecars and ingress from the installed ones.
+// lookBeforeInstalling returns the facts of a cluster, and completes the settings of the optional parts from the installed ones.
 func lookBeforeInstalling(ctx context.Context, c *laptop.Cluster, i *installFlags, given func(flag string) bool) (link.Facts, error) {
 	current, err := installed.Sidecars(ctx, c.Core, c.Namespace)
 	i.values.Sidecars = withInstalledSidecars(i.values.Sidecars, current, given)
@@ -64,7 +64,12 @@ func lookBeforeInstalling(ctx context.Context, c *laptop.Cluster, i *installFlag
 	ingress, ingressErr := installed.Ingress(ctx, c.Core, c.Namespace)
 	i.values.Ingress = withInstalledIngress(i.values.Ingress, ingress, given)
 	purposes = append(purposes, ingressPurposes(i.values.Ingress, ingress)...)
-	return link.Look(ctx, c, purposes...), cmp.Or(err, ingressErr)
+	egress, egressErr := installed.Egress(ctx, c.Core, c.Namespace)
+	i.values.Egress = withInstalledEgress(i.values.Egress, egress, given)
+	if i.values.Egress.Enabled {
+		purposes = append(purposes, link.ToInstallGateway)
+	}
+	return link.Look(ctx, c, purposes...), cmp.Or(err, ingressErr, egressErr)
 }
 
 // unchangedSidecars returns the installed settings, or an error if the flags of join differ from them.

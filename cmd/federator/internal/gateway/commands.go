@@ -1,4 +1,4 @@
-// Package gateway implements the commands that configure and drain east-west and ingress gateways.
+// Package gateway implements the commands that configure and drain east-west, ingress and egress gateways.
 package gateway
 
 import (
@@ -21,7 +21,7 @@ func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
 	cmd := usage.Parent("gateway", "Configure and drain the gateways between networks")
 	cmd.AddCommand(a.bootstrapCmd(), a.drainCmd(), a.podCmd())
-	return []*cobra.Command{cmd, a.ingressCmd()}
+	return []*cobra.Command{cmd, a.ingressCmd(), a.egressCmd()}
 }
 
 // parseAdmin parses the value of --admin, which is [IP:]PORT.

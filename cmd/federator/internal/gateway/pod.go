@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/eastwest/tunnel"
+	"github.com/federator/federator/internal/egress/egressxds"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/bootstrap"
@@ -29,11 +30,11 @@ const (
 	podBootstrap, podSVID = "envoy.json", "svid"
 )
 
-// podCmd runs next to Envoy in the pods of deploy/clusters/components/gateway.
+// podCmd runs next to Envoy in the pods of deploy/clusters/components/gateway and egress.
 func (a *app) podCmd() *cobra.Command {
 	var pod identity.GatewayPod
 	var dir string
-	var initialize bool
+	var initialize, forEgress bool
 	cmd := &cobra.Command{
 		Use: "pod", Short: "Prepare and drain a gateway in a Kubernetes pod (used by the manifests)", Hidden: true, Args: usage.Args(cobra.NoArgs),
 		Long: `Renew the gateway's certificate, and start draining the gateway on SIGTERM.
@@ -44,7 +45,7 @@ If HOST_IP is set, it advertises that address instead of its load balancer's.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			log := a.Logger(cli.Log{Level: "info", Format: "json"})
 			if initialize {
-				return a.initializePod(cmd.Context(), log, &pod, dir)
+				return a.initializePod(cmd.Context(), log, &pod, dir, forEgress)
 			}
 			drain := func(ctx context.Context) error {
 				return tunnel.Drain(ctx, netip.MustParseAddrPort(tunnel.DefaultAdmin))
@@ -55,15 +56,20 @@ If HOST_IP is set, it advertises that address instead of its load balancer's.`,
 	pod.Flags(cmd.Flags(), a.Env)
 	cmd.Flags().StringVar(&dir, "dir", "/run/gateway", "the directory that Envoy reads")
 	cmd.Flags().BoolVar(&initialize, "init", false, "write the bootstrap and the first certificate, and exit")
+	cmd.Flags().BoolVar(&forEgress, "egress", false, "with --init, write the bootstrap of an egress gateway")
 	return usage.RunsLocally(cmd)
 }
 
-func (a *app) initializePod(ctx context.Context, log *slog.Logger, pod *identity.GatewayPod, dir string) error {
+func (a *app) initializePod(ctx context.Context, log *slog.Logger, pod *identity.GatewayPod, dir string, forEgress bool) error {
 	keeper, err := pod.Keeper(a.App, log, filepath.Join(dir, podSVID))
 	if err != nil {
 		return err
 	}
-	if err := writePodBootstrap(a.Env, keeper.ID.TrustDomain, dir); err != nil {
+	write := writePodBootstrap
+	if forEgress {
+		write = writeEgressPodBootstrap
+	}
+	if err := write(a.Env, keeper.ID.TrustDomain, dir); err != nil {
 		return err
 	}
 	return wait.Retry(ctx, log, "get the first certificate", keeper.Retryable, func() error {
@@ -78,6 +84,24 @@ func writePodBootstrap(env func(string) string, trustDomain, dir string) error {
 	if err != nil {
 		return usage.Wrap(err)
 	}
+	return writePodFiles(env, trustDomain, dir, func(b *bootstrap.Config) bootstrap.Document {
+		return b.Gateway(g, dir, netip.MustParseAddrPort(tunnel.DefaultAdmin))
+	})
+}
+
+// writeEgressPodBootstrap does the same for an egress gateway.
+func writeEgressPodBootstrap(env func(string) string, trustDomain, dir string) error {
+	address, err := netip.ParseAddr(env("POD_IP"))
+	if err != nil {
+		return usage.Errorf("POD_IP must be the pod's address: %w", err)
+	}
+	return writePodFiles(env, trustDomain, dir, func(b *bootstrap.Config) bootstrap.Document {
+		b.Node = "egress@" + address.String()
+		return b.Egress(egressxds.Node{Address: address, Secrets: dir}, netip.MustParseAddrPort(tunnel.DefaultAdmin))
+	})
+}
+
+func writePodFiles(env func(string) string, trustDomain, dir string, config func(*bootstrap.Config) bootstrap.Document) error {
 	if _, _, err := net.SplitHostPort(env("FEDERATOR_XDS")); err != nil {
 		return usage.Errorf("FEDERATOR_XDS must be the HOST:PORT of the replicas' xDS server: %w", err)
 	}
@@ -86,8 +110,7 @@ func writePodBootstrap(env func(string) string, trustDomain, dir string) error {
 	if err := cli.WriteEnvoySecrets(dir, b.EnvoySecrets()); err != nil {
 		return err
 	}
-	config := b.Gateway(g, dir, netip.MustParseAddrPort(tunnel.DefaultAdmin))
-	text, err := json.Marshal(bootstrap.LimitMemory(config, env(envoyprocess.MemoryLimitVariable)))
+	text, err := json.Marshal(bootstrap.LimitMemory(config(b), env(envoyprocess.MemoryLimitVariable)))
 	if err != nil {
 		return err
 	}

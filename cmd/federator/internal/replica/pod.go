@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/inpod"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/host/systemd"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/version"
@@ -53,6 +54,7 @@ NODE_NAME from the downward API. "federator manifests" prints a complete example
 			if access.Kubeconfig == cli.StandardStream {
 				return usage.Errorf("--kubeconfig of a replica cannot be standard input; pass a file name")
 			}
+			options.EgressGateway = a.Env(gateway.EnabledVariable) == "true"
 			options.Build = version.Build()
 			config, err := kube.Connect(access, options.Build)
 			if err != nil {

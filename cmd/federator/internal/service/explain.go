@@ -67,12 +67,15 @@ func showCall(p *output.Printer, r *routespb.ExplainCallResponse) {
 	p.Line("to\t%s, %s", r.GetAddress(), describeMatch(r))
 	p.Line("protocol\t%s: %s", strings.ToUpper(r.GetProtocol()), r.GetProtocolReason())
 	routing := r.GetRouting()
-	if r.GetProtocol() == routespb.ProtocolHTTP {
+	if r.GetProtocol() == routespb.ProtocolHTTP && r.GetMatch() != routespb.MatchOutside {
 		p.Line("request\t%s %s", routing.GetMethod(), routing.GetPath())
 		showRoute(p, routing)
 	}
 	p.Line("mTLS\t%s: %s", r.GetMtls(), r.GetMtlsReason())
 	showAccess(p, r.GetAccess())
+	if r.GetExit() != "" {
+		p.Line("exit\t%s", r.GetExit())
+	}
 	showRouting(p, routing)
 	for i, warning := range r.GetWarnings() {
 		if i == 0 {
@@ -101,6 +104,9 @@ func describeMatch(r *routespb.ExplainCallResponse) string {
 		return "pod " + r.GetTarget()
 	case routespb.MatchCluster:
 		return "an address in the cluster that is no port of a Service or pod"
+	}
+	if r.GetTarget() != "" {
+		return "external service " + r.GetTarget()
 	}
 	if fromMachine(r) {
 		return "outside the mesh"

@@ -77,6 +77,10 @@ spec:
         - name: FEDERATOR_INGRESS
           value: "true"
 {{- end }}
+{{- if dig "enabled" false (default dict $.Values.egressGateway) }}
+        - name: FEDERATOR_EGRESS_GATEWAY
+          value: "true"
+{{- end }}
         - name: POD_NAME
           valueFrom:
             fieldRef:

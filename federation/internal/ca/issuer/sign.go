@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/pb"
@@ -110,7 +111,7 @@ func (c *Issuer) SignWorkload(ca *identity.Intermediate, id identity.ID, req *id
 		ttl = identity.MaxWorkloadTTL // which the CA cuts to that
 	case sidecarLifetime != 0:
 		ttl = min(max(sidecarLifetime, identity.MinWorkloadTTL), identity.MaxWorkloadTTL)
-	case id.Namespace == c.GatewayNamespace && id.Name == catalog.GatewayAccount:
+	case id.Namespace == c.GatewayNamespace && (id.Name == catalog.GatewayAccount || id.Name == gateway.Account):
 		ttl = c.GatewayLifetime
 	}
 	chain, err := ca.SignWorkload(identity.WorkloadRequest{

@@ -22,12 +22,13 @@ function list(page, {services, total}) {
       command('federator apply -f external.yaml'));
   }
   return [
-    table(['Service', 'Health', ...SIGNAL_COLUMNS, 'Hosts', 'Ports'], services.map(s => [
+    table(['Service', 'Health', ...SIGNAL_COLUMNS, 'Hosts', 'Ports', 'Exit'], services.map(s => [
       [h('strong.name', s.name), s.cluster && h('div.soft', s.cluster)],
       [status(...stateOf(page, s.health)), firstReason(s.health, s.name)],
       ...trafficCells(s.traffic),
       s.hosts.map(host => h('div.name', host)),
       s.ports.map(port => h('div.soft', port)),
+      s.via ? [h('div.name', s.via), s.exits.map(exit => h('div.soft', exit))] : h('div.soft', 'direct'),
     ]), 'signals'),
     firstOf(services.length, total),
   ];

@@ -1,0 +1,134 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress"
+	"github.com/federator/federator/internal/egress/gateway"
+	"github.com/federator/federator/internal/kinds/kindspb"
+)
+
+// exit is one exit address of a gateway.
+type exit struct {
+	Gateway string `json:"gateway"`
+	Region  string `json:"region"`
+	Address string `json:"address"`
+}
+
+func (a *app) egressAddressesCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "addresses [GATEWAY]",
+		Short: "List the exit addresses to give to a partner",
+		Args:  usage.Args(cobra.MaximumNArgs(1)),
+		Long: `List the exit addresses of one EgressGateway, or of all, with one address on each line.
+The list covers every region, so it stays valid after a failover. With -o json, each
+address also has its gateway and its region.`,
+		Example: `  federator egress addresses partners`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			exits, err := a.listExits(cmd.Context(), strings.Join(args, ""))
+			if err != nil {
+				return err
+			}
+			var lines []string
+			for _, e := range exits {
+				if !slices.Contains(lines, e.Address) {
+					lines = append(lines, e.Address)
+				}
+			}
+			return a.PrintResult(map[string][]exit{"addresses": exits}, strings.Join(lines, "\n"))
+		},
+	}
+}
+
+func (a *app) listExits(ctx context.Context, name string) (exits []exit, err error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	var objects []*kindspb.Object
+	err = a.Dial(ctx, func(conn grpc.ClientConnInterface) error {
+		objects = nil
+		for request := (&kindspb.ListRequest{Kind: gateway.Kind, Name: name}); ; {
+			page, err := kindspb.NewObjectsClient(conn).List(ctx, request)
+			objects = append(objects, page.GetObjects()...)
+			if request.After = page.GetNextPage(); request.After == "" {
+				return err
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(objects) == 0 {
+		return nil, errors.New("the federation has no EgressGateway; write one as in docs/access.md, and run: federator apply -f FILE")
+	}
+	for _, o := range objects {
+		g := gateway.Decode(o.GetName(), o.GetSpec())
+		if g.Invalid != "" {
+			return nil, errors.New(output.Sanitize("cannot read egressgateway/" + g.Name + ", so the list would be incomplete: " + g.Invalid))
+		}
+		for _, region := range slices.Sorted(maps.Keys(g.Exits)) {
+			for _, network := range g.Exits[region] {
+				exits = append(exits, exit{Gateway: g.Name, Region: region, Address: gateway.Written(network)})
+			}
+		}
+	}
+	return exits, nil
+}
+
+func (a *app) egressFirewallCmd() *cobra.Command {
+	var namespace string
+	var written []string
+	cmd := &cobra.Command{
+		Use:   "firewall",
+		Short: "Print the rules that leave the egress gateways as the only way out",
+		Args:  usage.Args(cobra.NoArgs),
+		Long: `Print a table of nftables for a machine, or with --namespace a NetworkPolicy for pods. Both
+refuse all connections except those to the networks of --inside. The NetworkPolicy also
+allows all pods of the cluster. Without such rules, a program can bypass its sidecar.
+
+Pass the networks of the federation's machines, pods and replicas, of its DNS servers, and
+of the Kubernetes API server. Do not apply the rules to the gateways themselves.`,
+		Example: `  federator egress firewall --inside 10.0.0.0/8 | sudo nft -f -
+  federator egress firewall --inside 10.0.0.0/8 --namespace shop | kubectl apply -f -`,
+		RunE: func(*cobra.Command, []string) error {
+			var inside []netip.Prefix
+			for _, text := range written {
+				network, err := egress.ParseNetwork("--inside", text)
+				if err != nil {
+					return usage.Wrap(err)
+				}
+				inside = append(inside, network)
+			}
+			rules := gateway.Firewall(inside)
+			if namespace != "" {
+				if err := catalog.ValidateLabel("--namespace", namespace); err != nil {
+					return usage.Wrap(err)
+				}
+				rules = gateway.NetworkPolicy(namespace, inside)
+			}
+			if a.MachineReadable() {
+				return a.PrintData(map[string]string{"rules": rules})
+			}
+			if _, err := io.WriteString(a.Out, rules); err != nil {
+				return fmt.Errorf("printing the rules: %w", err)
+			}
+			return nil
+		},
+	}
+	cmd.Flags().StringSliceVar(&written, "inside", nil, "the networks that stay reachable, separated by commas")
+	cmd.Flags().StringVar(&namespace, "namespace", "", "print a NetworkPolicy for the pods of this namespace")
+	usage.Required(cmd, "inside")
+	return usage.RunsLocally(cmd)
+}

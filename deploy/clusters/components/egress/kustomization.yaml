@@ -1,0 +1,9 @@
+# The Envoys of egress gateways (docs/access.md).
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources:
+  - rbac.yaml
+  - deployment.yaml
+  - service.yaml
+patches:
+  - path: statefulset.yaml

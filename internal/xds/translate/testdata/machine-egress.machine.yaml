@@ -1,0 +1,3018 @@
+listeners:
+  - name: dst/127.148.77.119:8080
+    stat_prefix: destination
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+              stat_prefix: outbound
+              rds:
+                config_source: {ads: {}, resource_api_version: V3}
+                route_config_name: dst/127.148.77.119:8080
+              http_filters:
+                - name: rate_limit
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+                    stat_prefix: rate_limit
+                  disabled: true
+                - name: fault
+                  typed_config: {'@type': envoy.extensions.filters.http.fault.v3.HTTPFault}
+                  disabled: true
+                - name: fallback
+                  typed_config: {'@type': envoy.extensions.filters.http.custom_response.v3.CustomResponse}
+                  disabled: true
+                - name: retry_resets
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    xds_matcher:
+                      matcher_list:
+                        matchers:
+                          - predicate:
+                              not_matcher:
+                                or_matcher:
+                                  predicate:
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: GET}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: HEAD}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: OPTIONS}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: TRACE}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: PUT}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: DELETE}
+                            on_match:
+                              action:
+                                name: skip
+                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
+                    extension_config:
+                      name: retry_resets
+                      typed_config:
+                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
+                        mutations:
+                          request_mutations:
+                            - append:
+                                header: {key: x-envoy-retry-on, value: reset}
+                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                - name: read_cause
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.header_to_metadata.v3.Config
+                    response_rules:
+                      - header: x-federator-cause
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: mark
+                          regex_value_rewrite:
+                            pattern:
+                              regex: ^(?:(fixed|denied|rate-limited|limiter-unavailable|program-down|reset|protocol-error)|\C*)$
+                            substitution: \1
+                        remove: true
+                      - header: grpc-status
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: web
+                          regex_value_rewrite: {pattern: {regex: '^(?:(1[0-6]|[1-9])|\C*)$'}, substitution: \1}
+                - name: remove_backoff
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: router
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.router.v3.Router
+                    suppress_envoy_headers: true
+                    upstream_http_filters:
+                      - name: add_backoff
+                        typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                        disabled: true
+                      - name: codec
+                        typed_config: {'@type': envoy.extensions.filters.http.upstream_codec.v3.UpstreamCodec}
+              common_http_protocol_options: {idle_timeout: 0s, max_headers_count: 10000}
+              http_protocol_options:
+                accept_http_10: true
+                default_host_for_http_10: localhost
+                header_key_format:
+                  stateful_formatter:
+                    name: preserve_case
+                    typed_config:
+                      '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                      forward_reason_phrase: true
+                enable_trailers: true
+                allow_custom_methods: true
+                ignore_http_11_upgrade:
+                  - safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
+              http2_protocol_options:
+                max_concurrent_streams: 2147483647
+                override_stream_error_on_invalid_http_message: true
+                max_header_field_size_kb: 256
+              server_header_transformation: PASS_THROUGH
+              max_request_headers_kb: 1024
+              stream_idle_timeout: 0s
+              stream_flush_timeout: 300s
+              request_headers_timeout: 60s
+              delayed_close_timeout: 0s
+              generate_request_id: false
+              forward_client_cert_details: ALWAYS_FORWARD_ONLY
+              proxy_100_continue: true
+              upgrade_configs: [{upgrade_type: websocket}, {upgrade_type: spdy/3.1}, {upgrade_type: tcp}]
+              local_reply_config:
+                mappers:
+                  - filter:
+                      and_filter:
+                        filters:
+                          - {response_flag_filter: {flags: [UT]}}
+                          - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
+                    headers_to_add:
+                      - header: {key: grpc-status, value: "4"}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+        name: outbound
+    per_connection_buffer_limit_bytes: 65536
+    traffic_direction: OUTBOUND
+    internal_listener: {}
+  - name: external/443
+    stat_prefix: external
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external_hop
+              cluster: external/others
+              idle_timeout: 0s
+              check_drain_close: true
+        name: others
+      - filters:
+          - name: greeting
+            typed_config:
+              '@type': envoy.extensions.filters.network.rbac.v3.RBAC
+              rules:
+                policies:
+                  greeted:
+                    permissions: [{any: true}]
+                    principals: [{any: true}]
+                    condition:
+                      id: "4"
+                      call_expr:
+                        function: _>_
+                        args:
+                          - id: "2"
+                            select_expr: {operand: {id: "1", ident_expr: {name: response}}, field: size}
+                          - {id: "3", const_expr: {int64_value: "0"}}
+              stat_prefix: external_late_request
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external_hop
+              cluster: external/others
+              idle_timeout: 0s
+              check_drain_close: true
+        name: silent
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+              stat_prefix: external
+              rds:
+                config_source: {ads: {}, resource_api_version: V3}
+                route_config_name: external/443
+              http_filters:
+                - name: rate_limit
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+                    stat_prefix: rate_limit
+                  disabled: true
+                - name: fault
+                  typed_config: {'@type': envoy.extensions.filters.http.fault.v3.HTTPFault}
+                  disabled: true
+                - name: fallback
+                  typed_config: {'@type': envoy.extensions.filters.http.custom_response.v3.CustomResponse}
+                  disabled: true
+                - name: retry_resets
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    xds_matcher:
+                      matcher_list:
+                        matchers:
+                          - predicate:
+                              not_matcher:
+                                or_matcher:
+                                  predicate:
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: GET}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: HEAD}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: OPTIONS}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: TRACE}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: PUT}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: DELETE}
+                            on_match:
+                              action:
+                                name: skip
+                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
+                    extension_config:
+                      name: retry_resets
+                      typed_config:
+                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
+                        mutations:
+                          request_mutations:
+                            - append:
+                                header: {key: x-envoy-retry-on, value: reset}
+                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                - name: read_cause
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.header_to_metadata.v3.Config
+                    response_rules:
+                      - header: x-federator-cause
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: mark
+                          regex_value_rewrite:
+                            pattern:
+                              regex: ^(?:(fixed|denied|rate-limited|limiter-unavailable|program-down|reset|protocol-error)|\C*)$
+                            substitution: \1
+                        remove: true
+                      - header: grpc-status
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: web
+                          regex_value_rewrite: {pattern: {regex: '^(?:(1[0-6]|[1-9])|\C*)$'}, substitution: \1}
+                - name: remove_backoff
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: router
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.router.v3.Router
+                    suppress_envoy_headers: true
+                    upstream_http_filters:
+                      - name: add_backoff
+                        typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                        disabled: true
+                      - name: codec
+                        typed_config: {'@type': envoy.extensions.filters.http.upstream_codec.v3.UpstreamCodec}
+              common_http_protocol_options: {idle_timeout: 0s, max_headers_count: 10000}
+              http_protocol_options:
+                accept_http_10: true
+                default_host_for_http_10: localhost
+                header_key_format:
+                  stateful_formatter:
+                    name: preserve_case
+                    typed_config:
+                      '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                      forward_reason_phrase: true
+                enable_trailers: true
+                allow_custom_methods: true
+                ignore_http_11_upgrade:
+                  - safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
+              http2_protocol_options:
+                max_concurrent_streams: 2147483647
+                override_stream_error_on_invalid_http_message: true
+                max_header_field_size_kb: 256
+              server_header_transformation: PASS_THROUGH
+              scheme_header_transformation: {match_upstream: true}
+              max_request_headers_kb: 1024
+              stream_idle_timeout: 0s
+              stream_flush_timeout: 300s
+              request_headers_timeout: 60s
+              delayed_close_timeout: 0s
+              access_log:
+                - name: telemetry
+                  filter:
+                    extension_filter:
+                      name: envoy.access_loggers.extension_filters.cel
+                      typed_config:
+                        '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                        expression: xds.route_name.contains('[all]')
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StdoutAccessLog
+                    log_format:
+                      json_format:
+                        attempts: '%UPSTREAM_REQUEST_ATTEMPT_COUNT%'
+                        authority: '%REQ(:AUTHORITY)%'
+                        bytes_received: '%BYTES_RECEIVED%'
+                        bytes_sent: '%BYTES_SENT%'
+                        caller: spiffe://acme.example/ns/shop/sa/checkout
+                        destination_region: external
+                        details: '%RESPONSE_CODE_DETAILS%'
+                        duration_ms: '%DURATION%'
+                        flags: '%RESPONSE_FLAGS%'
+                        grpc_status: '%GRPC_STATUS(SNAKE_STRING)%'
+                        method: '%REQ(:METHOD)%'
+                        path: '%PATH(NQ:ORIG_OR_PATH)%'
+                        protocol: '%PROTOCOL%'
+                        request_id: '%REQ(X-REQUEST-ID)%'
+                        service: '%METADATA(ROUTE:federator:service)%'
+                        side: client
+                        source_region: west
+                        status: '%RESPONSE_CODE%'
+                        time: '%START_TIME%'
+                        trace_id: '%TRACE_ID%'
+                        upstream: '%UPSTREAM_HOST%'
+                - name: telemetry
+                  filter:
+                    and_filter:
+                      filters:
+                        - extension_filter:
+                            name: envoy.access_loggers.extension_filters.cel
+                            typed_config:
+                              '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                              expression: xds.route_name.contains('[errors]')
+                        - or_filter:
+                            filters:
+                              - {response_flag_filter: {}}
+                              - status_code_filter:
+                                  comparison: {op: GE, value: {default_value: 400, runtime_key: federator.error_status}}
+                              - and_filter:
+                                  filters:
+                                    - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
+                                    - {grpc_status_filter: {statuses: [OK], exclude: true}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StdoutAccessLog
+                    log_format:
+                      json_format:
+                        attempts: '%UPSTREAM_REQUEST_ATTEMPT_COUNT%'
+                        authority: '%REQ(:AUTHORITY)%'
+                        bytes_received: '%BYTES_RECEIVED%'
+                        bytes_sent: '%BYTES_SENT%'
+                        caller: spiffe://acme.example/ns/shop/sa/checkout
+                        destination_region: external
+                        details: '%RESPONSE_CODE_DETAILS%'
+                        duration_ms: '%DURATION%'
+                        flags: '%RESPONSE_FLAGS%'
+                        grpc_status: '%GRPC_STATUS(SNAKE_STRING)%'
+                        method: '%REQ(:METHOD)%'
+                        path: '%PATH(NQ:ORIG_OR_PATH)%'
+                        protocol: '%PROTOCOL%'
+                        request_id: '%REQ(X-REQUEST-ID)%'
+                        service: '%METADATA(ROUTE:federator:service)%'
+                        side: client
+                        source_region: west
+                        status: '%RESPONSE_CODE%'
+                        time: '%START_TIME%'
+                        trace_id: '%TRACE_ID%'
+                        upstream: '%UPSTREAM_HOST%'
+                - name: egress
+                  filter:
+                    extension_filter:
+                      name: envoy.access_loggers.extension_filters.cel
+                      typed_config:
+                        '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                        expression: xds.route_name.contains('[dry run]')
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StderrAccessLog
+                    log_format:
+                      json_format:
+                        destination: '%REQ(:AUTHORITY)%'
+                        externalService: '%METADATA(ROUTE:federator:service)%'
+                        federator: dry run would deny egress
+                        time: '%START_TIME%'
+              early_header_mutation_extensions:
+                - name: keep_proto
+                  typed_config:
+                    '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
+                    mutations:
+                      - append:
+                          header: {key: x-federator-proto, value: '%REQ(x-forwarded-proto)%'}
+                          append_action: OVERWRITE_IF_EXISTS_OR_ADD
+              generate_request_id: false
+              forward_client_cert_details: ALWAYS_FORWARD_ONLY
+              proxy_100_continue: true
+              upgrade_configs:
+                - {upgrade_type: websocket}
+                - {upgrade_type: spdy/3.1}
+                - {upgrade_type: tcp}
+                - {upgrade_type: CONNECT}
+              local_reply_config:
+                mappers:
+                  - filter:
+                      and_filter:
+                        filters:
+                          - {response_flag_filter: {flags: [UT]}}
+                          - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
+                    headers_to_add:
+                      - header: {key: grpc-status, value: "4"}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+        name: http
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/files/TLS/443/*.files.example
+              idle_timeout: 0s
+              max_connect_attempts: 2
+              check_drain_close: true
+        name: external/shop/files/TLS/443/*.files.example via gateway
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/files/TLS/443/*.files.example
+              idle_timeout: 0s
+              access_log:
+                - name: egress
+                  filter: {log_type_filter: {types: [TcpUpstreamConnected]}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StderrAccessLog
+                    log_format:
+                      json_format:
+                        destination: '%REQUESTED_SERVER_NAME%:443'
+                        externalService: shop/files
+                        federator: dry run would deny egress
+                        time: '%START_TIME%'
+              max_connect_attempts: 2
+              access_log_options: {flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: external/shop/files/TLS/443/*.files.example via gateway dry run
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/lost/TLS/443/lost.example
+              idle_timeout: 0s
+              max_connect_attempts: 2
+              check_drain_close: true
+        name: external/shop/lost/TLS/443/lost.example via gateway
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/lost/TLS/443/lost.example
+              idle_timeout: 0s
+              access_log:
+                - name: egress
+                  filter: {log_type_filter: {types: [TcpUpstreamConnected]}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StderrAccessLog
+                    log_format:
+                      json_format:
+                        destination: '%REQUESTED_SERVER_NAME%:443'
+                        externalService: shop/lost
+                        federator: dry run would deny egress
+                        time: '%START_TIME%'
+              max_connect_attempts: 2
+              access_log_options: {flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: external/shop/lost/TLS/443/lost.example via gateway dry run
+    filter_chain_matcher:
+      matcher_tree:
+        input:
+          name: port
+          typed_config:
+            '@type': envoy.extensions.matching.common_inputs.network.v3.DestinationPortInput
+        exact_match_map:
+          map:
+            "443":
+              matcher:
+                matcher_list:
+                  matchers:
+                    - predicate:
+                        single_predicate:
+                          input:
+                            name: transport
+                            typed_config:
+                              '@type': envoy.extensions.matching.common_inputs.network.v3.TransportProtocolInput
+                          value_match: {exact: tls}
+                      on_match:
+                        matcher:
+                          matcher_list:
+                            matchers:
+                              - predicate:
+                                  and_matcher:
+                                    predicate:
+                                      - single_predicate:
+                                          input:
+                                            name: sni
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                          value_match: {suffix: .files.example}
+                                      - single_predicate:
+                                          input:
+                                            name: sni
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                          value_match: {safe_regex: {google_re2: {}, regex: '[-a-z0-9_.]+'}}
+                                on_match:
+                                  action:
+                                    name: chain
+                                    typed_config:
+                                      '@type': google.protobuf.StringValue
+                                      value: external/shop/files/TLS/443/*.files.example via gateway
+                              - predicate:
+                                  and_matcher:
+                                    predicate:
+                                      - single_predicate:
+                                          input:
+                                            name: sni
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                          value_match: {suffix: .files.example.}
+                                      - single_predicate:
+                                          input:
+                                            name: sni
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                          value_match: {safe_regex: {google_re2: {}, regex: '[-a-z0-9_.]+'}}
+                                on_match:
+                                  action:
+                                    name: chain
+                                    typed_config:
+                                      '@type': google.protobuf.StringValue
+                                      value: external/shop/files/TLS/443/*.files.example via gateway
+                              - predicate:
+                                  single_predicate:
+                                    input:
+                                      name: sni
+                                      typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                    value_match: {suffix: .files.example}
+                                on_match:
+                                  action:
+                                    name: chain
+                                    typed_config: {'@type': google.protobuf.StringValue, value: refused}
+                              - predicate:
+                                  single_predicate:
+                                    input:
+                                      name: sni
+                                      typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                    value_match: {exact: lost.example}
+                                on_match:
+                                  action:
+                                    name: chain
+                                    typed_config:
+                                      '@type': google.protobuf.StringValue
+                                      value: external/shop/lost/TLS/443/lost.example via gateway
+                              - predicate:
+                                  single_predicate:
+                                    input:
+                                      name: sni
+                                      typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                    value_match: {exact: lost.example.}
+                                on_match:
+                                  action:
+                                    name: chain
+                                    typed_config:
+                                      '@type': google.protobuf.StringValue
+                                      value: external/shop/lost/TLS/443/lost.example via gateway
+                          on_no_match:
+                            matcher:
+                              matcher_tree:
+                                input:
+                                  name: address
+                                  typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.DestinationIPInput}
+                                custom_match:
+                                  name: networks
+                                  typed_config:
+                                    '@type': xds.type.matcher.v3.IPMatcher
+                                    range_matchers:
+                                      - ranges:
+                                          - {address_prefix: 192.0.2.1, prefix_len: 32}
+                                          - {address_prefix: 192.0.2.2, prefix_len: 32}
+                                        on_match:
+                                          action:
+                                            name: chain
+                                            typed_config: {'@type': google.protobuf.StringValue, value: refused}
+                              on_no_match:
+                                action:
+                                  name: chain
+                                  typed_config: {'@type': google.protobuf.StringValue, value: others}
+                on_no_match:
+                  action: {name: chain, typed_config: {'@type': google.protobuf.StringValue, value: http}}
+      on_no_match:
+        action:
+          name: chain
+          typed_config: {'@type': google.protobuf.StringValue, value: silent}
+    per_connection_buffer_limit_bytes: 65536
+    listener_filters:
+      - name: tls_inspector
+        typed_config: {'@type': envoy.extensions.filters.listener.tls_inspector.v3.TlsInspector}
+      - name: http_inspector
+        typed_config: {'@type': envoy.extensions.filters.listener.http_inspector.v3.HttpInspector}
+      - name: original_dst
+        typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
+    listener_filters_timeout: 1s
+    continue_on_listener_filters_timeout: true
+    internal_listener: {}
+  - name: external/443/patient
+    stat_prefix: external
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external_hop
+              cluster: external/others
+              idle_timeout: 0s
+              check_drain_close: true
+        name: others
+      - filters:
+          - name: greeting
+            typed_config:
+              '@type': envoy.extensions.filters.network.rbac.v3.RBAC
+              rules:
+                policies:
+                  greeted:
+                    permissions: [{any: true}]
+                    principals: [{any: true}]
+                    condition:
+                      id: "4"
+                      call_expr:
+                        function: _>_
+                        args:
+                          - id: "2"
+                            select_expr: {operand: {id: "1", ident_expr: {name: response}}, field: size}
+                          - {id: "3", const_expr: {int64_value: "0"}}
+              stat_prefix: external_late_request
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external_hop
+              cluster: external/others
+              idle_timeout: 0s
+              check_drain_close: true
+        name: silent
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+              stat_prefix: external
+              rds:
+                config_source: {ads: {}, resource_api_version: V3}
+                route_config_name: external/443/patient
+              http_filters:
+                - name: rate_limit
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+                    stat_prefix: rate_limit
+                  disabled: true
+                - name: fault
+                  typed_config: {'@type': envoy.extensions.filters.http.fault.v3.HTTPFault}
+                  disabled: true
+                - name: fallback
+                  typed_config: {'@type': envoy.extensions.filters.http.custom_response.v3.CustomResponse}
+                  disabled: true
+                - name: retry_resets
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    xds_matcher:
+                      matcher_list:
+                        matchers:
+                          - predicate:
+                              not_matcher:
+                                or_matcher:
+                                  predicate:
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: GET}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: HEAD}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: OPTIONS}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: TRACE}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: PUT}
+                                    - single_predicate:
+                                        input:
+                                          name: header
+                                          typed_config:
+                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                            header_name: :method
+                                        value_match: {exact: DELETE}
+                            on_match:
+                              action:
+                                name: skip
+                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
+                    extension_config:
+                      name: retry_resets
+                      typed_config:
+                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
+                        mutations:
+                          request_mutations:
+                            - append:
+                                header: {key: x-envoy-retry-on, value: reset}
+                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                - name: read_cause
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.header_to_metadata.v3.Config
+                    response_rules:
+                      - header: x-federator-cause
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: mark
+                          regex_value_rewrite:
+                            pattern:
+                              regex: ^(?:(fixed|denied|rate-limited|limiter-unavailable|program-down|reset|protocol-error)|\C*)$
+                            substitution: \1
+                        remove: true
+                      - header: grpc-status
+                        on_header_present:
+                          metadata_namespace: federator.answer
+                          key: web
+                          regex_value_rewrite: {pattern: {regex: '^(?:(1[0-6]|[1-9])|\C*)$'}, substitution: \1}
+                - name: remove_backoff
+                  typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                  disabled: true
+                - name: router
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.router.v3.Router
+                    suppress_envoy_headers: true
+                    upstream_http_filters:
+                      - name: add_backoff
+                        typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
+                        disabled: true
+                      - name: codec
+                        typed_config: {'@type': envoy.extensions.filters.http.upstream_codec.v3.UpstreamCodec}
+              common_http_protocol_options: {idle_timeout: 0s, max_headers_count: 10000}
+              http_protocol_options:
+                accept_http_10: true
+                default_host_for_http_10: localhost
+                header_key_format:
+                  stateful_formatter:
+                    name: preserve_case
+                    typed_config:
+                      '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                      forward_reason_phrase: true
+                enable_trailers: true
+                allow_custom_methods: true
+                ignore_http_11_upgrade:
+                  - safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
+              http2_protocol_options:
+                max_concurrent_streams: 2147483647
+                override_stream_error_on_invalid_http_message: true
+                max_header_field_size_kb: 256
+              server_header_transformation: PASS_THROUGH
+              scheme_header_transformation: {match_upstream: true}
+              max_request_headers_kb: 1024
+              stream_idle_timeout: 0s
+              stream_flush_timeout: 300s
+              request_headers_timeout: 60s
+              delayed_close_timeout: 0s
+              access_log:
+                - name: telemetry
+                  filter:
+                    extension_filter:
+                      name: envoy.access_loggers.extension_filters.cel
+                      typed_config:
+                        '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                        expression: xds.route_name.contains('[all]')
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StdoutAccessLog
+                    log_format:
+                      json_format:
+                        attempts: '%UPSTREAM_REQUEST_ATTEMPT_COUNT%'
+                        authority: '%REQ(:AUTHORITY)%'
+                        bytes_received: '%BYTES_RECEIVED%'
+                        bytes_sent: '%BYTES_SENT%'
+                        caller: spiffe://acme.example/ns/shop/sa/checkout
+                        destination_region: external
+                        details: '%RESPONSE_CODE_DETAILS%'
+                        duration_ms: '%DURATION%'
+                        flags: '%RESPONSE_FLAGS%'
+                        grpc_status: '%GRPC_STATUS(SNAKE_STRING)%'
+                        method: '%REQ(:METHOD)%'
+                        path: '%PATH(NQ:ORIG_OR_PATH)%'
+                        protocol: '%PROTOCOL%'
+                        request_id: '%REQ(X-REQUEST-ID)%'
+                        service: '%METADATA(ROUTE:federator:service)%'
+                        side: client
+                        source_region: west
+                        status: '%RESPONSE_CODE%'
+                        time: '%START_TIME%'
+                        trace_id: '%TRACE_ID%'
+                        upstream: '%UPSTREAM_HOST%'
+                - name: telemetry
+                  filter:
+                    and_filter:
+                      filters:
+                        - extension_filter:
+                            name: envoy.access_loggers.extension_filters.cel
+                            typed_config:
+                              '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                              expression: xds.route_name.contains('[errors]')
+                        - or_filter:
+                            filters:
+                              - {response_flag_filter: {}}
+                              - status_code_filter:
+                                  comparison: {op: GE, value: {default_value: 400, runtime_key: federator.error_status}}
+                              - and_filter:
+                                  filters:
+                                    - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
+                                    - {grpc_status_filter: {statuses: [OK], exclude: true}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StdoutAccessLog
+                    log_format:
+                      json_format:
+                        attempts: '%UPSTREAM_REQUEST_ATTEMPT_COUNT%'
+                        authority: '%REQ(:AUTHORITY)%'
+                        bytes_received: '%BYTES_RECEIVED%'
+                        bytes_sent: '%BYTES_SENT%'
+                        caller: spiffe://acme.example/ns/shop/sa/checkout
+                        destination_region: external
+                        details: '%RESPONSE_CODE_DETAILS%'
+                        duration_ms: '%DURATION%'
+                        flags: '%RESPONSE_FLAGS%'
+                        grpc_status: '%GRPC_STATUS(SNAKE_STRING)%'
+                        method: '%REQ(:METHOD)%'
+                        path: '%PATH(NQ:ORIG_OR_PATH)%'
+                        protocol: '%PROTOCOL%'
+                        request_id: '%REQ(X-REQUEST-ID)%'
+                        service: '%METADATA(ROUTE:federator:service)%'
+                        side: client
+                        source_region: west
+                        status: '%RESPONSE_CODE%'
+                        time: '%START_TIME%'
+                        trace_id: '%TRACE_ID%'
+                        upstream: '%UPSTREAM_HOST%'
+                - name: egress
+                  filter:
+                    extension_filter:
+                      name: envoy.access_loggers.extension_filters.cel
+                      typed_config:
+                        '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                        expression: xds.route_name.contains('[dry run]')
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StderrAccessLog
+                    log_format:
+                      json_format:
+                        destination: '%REQ(:AUTHORITY)%'
+                        externalService: '%METADATA(ROUTE:federator:service)%'
+                        federator: dry run would deny egress
+                        time: '%START_TIME%'
+              early_header_mutation_extensions:
+                - name: keep_proto
+                  typed_config:
+                    '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
+                    mutations:
+                      - append:
+                          header: {key: x-federator-proto, value: '%REQ(x-forwarded-proto)%'}
+                          append_action: OVERWRITE_IF_EXISTS_OR_ADD
+              generate_request_id: false
+              forward_client_cert_details: ALWAYS_FORWARD_ONLY
+              proxy_100_continue: true
+              upgrade_configs:
+                - {upgrade_type: websocket}
+                - {upgrade_type: spdy/3.1}
+                - {upgrade_type: tcp}
+                - {upgrade_type: CONNECT}
+              local_reply_config:
+                mappers:
+                  - filter:
+                      and_filter:
+                        filters:
+                          - {response_flag_filter: {flags: [UT]}}
+                          - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
+                    headers_to_add:
+                      - header: {key: grpc-status, value: "4"}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+        name: http
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/files/TLS/443/*.files.example
+              idle_timeout: 0s
+              max_connect_attempts: 2
+              check_drain_close: true
+        name: external/shop/files/TLS/443/*.files.example via gateway
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/files/TLS/443/*.files.example
+              idle_timeout: 0s
+              access_log:
+                - name: egress
+                  filter: {log_type_filter: {types: [TcpUpstreamConnected]}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StderrAccessLog
+                    log_format:
+                      json_format:
+                        destination: '%REQUESTED_SERVER_NAME%:443'
+                        externalService: shop/files
+                        federator: dry run would deny egress
+                        time: '%START_TIME%'
+              max_connect_attempts: 2
+              access_log_options: {flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: external/shop/files/TLS/443/*.files.example via gateway dry run
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/lost/TLS/443/lost.example
+              idle_timeout: 0s
+              max_connect_attempts: 2
+              check_drain_close: true
+        name: external/shop/lost/TLS/443/lost.example via gateway
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/lost/TLS/443/lost.example
+              idle_timeout: 0s
+              access_log:
+                - name: egress
+                  filter: {log_type_filter: {types: [TcpUpstreamConnected]}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StderrAccessLog
+                    log_format:
+                      json_format:
+                        destination: '%REQUESTED_SERVER_NAME%:443'
+                        externalService: shop/lost
+                        federator: dry run would deny egress
+                        time: '%START_TIME%'
+              max_connect_attempts: 2
+              access_log_options: {flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: external/shop/lost/TLS/443/lost.example via gateway dry run
+    filter_chain_matcher:
+      matcher_tree:
+        input:
+          name: port
+          typed_config:
+            '@type': envoy.extensions.matching.common_inputs.network.v3.DestinationPortInput
+        exact_match_map:
+          map:
+            "443":
+              matcher:
+                matcher_list:
+                  matchers:
+                    - predicate:
+                        single_predicate:
+                          input:
+                            name: transport
+                            typed_config:
+                              '@type': envoy.extensions.matching.common_inputs.network.v3.TransportProtocolInput
+                          value_match: {exact: tls}
+                      on_match:
+                        matcher:
+                          matcher_list:
+                            matchers:
+                              - predicate:
+                                  and_matcher:
+                                    predicate:
+                                      - single_predicate:
+                                          input:
+                                            name: sni
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                          value_match: {suffix: .files.example}
+                                      - single_predicate:
+                                          input:
+                                            name: sni
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                          value_match: {safe_regex: {google_re2: {}, regex: '[-a-z0-9_.]+'}}
+                                on_match:
+                                  action:
+                                    name: chain
+                                    typed_config:
+                                      '@type': google.protobuf.StringValue
+                                      value: external/shop/files/TLS/443/*.files.example via gateway
+                              - predicate:
+                                  and_matcher:
+                                    predicate:
+                                      - single_predicate:
+                                          input:
+                                            name: sni
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                          value_match: {suffix: .files.example.}
+                                      - single_predicate:
+                                          input:
+                                            name: sni
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                          value_match: {safe_regex: {google_re2: {}, regex: '[-a-z0-9_.]+'}}
+                                on_match:
+                                  action:
+                                    name: chain
+                                    typed_config:
+                                      '@type': google.protobuf.StringValue
+                                      value: external/shop/files/TLS/443/*.files.example via gateway
+                              - predicate:
+                                  single_predicate:
+                                    input:
+                                      name: sni
+                                      typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                    value_match: {suffix: .files.example}
+                                on_match:
+                                  action:
+                                    name: chain
+                                    typed_config: {'@type': google.protobuf.StringValue, value: refused}
+                              - predicate:
+                                  single_predicate:
+                                    input:
+                                      name: sni
+                                      typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                    value_match: {exact: lost.example}
+                                on_match:
+                                  action:
+                                    name: chain
+                                    typed_config:
+                                      '@type': google.protobuf.StringValue
+                                      value: external/shop/lost/TLS/443/lost.example via gateway
+                              - predicate:
+                                  single_predicate:
+                                    input:
+                                      name: sni
+                                      typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.ServerNameInput}
+                                    value_match: {exact: lost.example.}
+                                on_match:
+                                  action:
+                                    name: chain
+                                    typed_config:
+                                      '@type': google.protobuf.StringValue
+                                      value: external/shop/lost/TLS/443/lost.example via gateway
+                          on_no_match:
+                            matcher:
+                              matcher_tree:
+                                input:
+                                  name: address
+                                  typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.DestinationIPInput}
+                                custom_match:
+                                  name: networks
+                                  typed_config:
+                                    '@type': xds.type.matcher.v3.IPMatcher
+                                    range_matchers:
+                                      - ranges:
+                                          - {address_prefix: 192.0.2.1, prefix_len: 32}
+                                          - {address_prefix: 192.0.2.2, prefix_len: 32}
+                                        on_match:
+                                          action:
+                                            name: chain
+                                            typed_config: {'@type': google.protobuf.StringValue, value: refused}
+                              on_no_match:
+                                action:
+                                  name: chain
+                                  typed_config: {'@type': google.protobuf.StringValue, value: others}
+                on_no_match:
+                  action: {name: chain, typed_config: {'@type': google.protobuf.StringValue, value: http}}
+      on_no_match:
+        action:
+          name: chain
+          typed_config: {'@type': google.protobuf.StringValue, value: silent}
+    per_connection_buffer_limit_bytes: 65536
+    listener_filters:
+      - name: tls_inspector
+        typed_config: {'@type': envoy.extensions.filters.listener.tls_inspector.v3.TlsInspector}
+      - name: http_inspector
+        typed_config: {'@type': envoy.extensions.filters.listener.http_inspector.v3.HttpInspector}
+      - name: original_dst
+        typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
+    listener_filters_timeout: 0s
+    continue_on_listener_filters_timeout: true
+    internal_listener: {}
+  - name: external/entry
+    stat_prefix: external
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: outside
+              cluster: outside
+              idle_timeout: 0s
+              check_drain_close: true
+        name: outside
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/api/TCP/25
+              idle_timeout: 0s
+              max_connect_attempts: 2
+              check_drain_close: true
+        name: external/shop/api/TCP/25 via gateway
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/api/TCP/25
+              idle_timeout: 0s
+              access_log:
+                - name: egress
+                  filter: {log_type_filter: {types: [TcpUpstreamConnected]}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StderrAccessLog
+                    log_format:
+                      json_format:
+                        destination: '%DOWNSTREAM_LOCAL_ADDRESS%'
+                        externalService: shop/api
+                        federator: dry run would deny egress
+                        time: '%START_TIME%'
+              max_connect_attempts: 2
+              access_log_options: {flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: external/shop/api/TCP/25 via gateway dry run
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/lost/TCP/25
+              idle_timeout: 0s
+              max_connect_attempts: 2
+              check_drain_close: true
+        name: external/shop/lost/TCP/25 via gateway
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/lost/TCP/25
+              idle_timeout: 0s
+              access_log:
+                - name: egress
+                  filter: {log_type_filter: {types: [TcpUpstreamConnected]}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StderrAccessLog
+                    log_format:
+                      json_format:
+                        destination: '%DOWNSTREAM_LOCAL_ADDRESS%'
+                        externalService: shop/lost
+                        federator: dry run would deny egress
+                        time: '%START_TIME%'
+              max_connect_attempts: 2
+              access_log_options: {flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: external/shop/lost/TCP/25 via gateway dry run
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external_hop
+              cluster: external/443
+              idle_timeout: 0s
+              check_drain_close: true
+        name: external/443
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external_hop
+              cluster: external/443/patient
+              idle_timeout: 0s
+              check_drain_close: true
+        name: external/443/patient
+    filter_chain_matcher:
+      on_no_match:
+        matcher:
+          matcher_tree:
+            input:
+              name: port
+              typed_config:
+                '@type': envoy.extensions.matching.common_inputs.network.v3.DestinationPortInput
+            exact_match_map:
+              map:
+                "25":
+                  matcher:
+                    matcher_tree:
+                      input:
+                        name: address
+                        typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.DestinationIPInput}
+                      custom_match:
+                        name: networks
+                        typed_config:
+                          '@type': xds.type.matcher.v3.IPMatcher
+                          range_matchers:
+                            - ranges: [{address_prefix: 192.0.2.1, prefix_len: 32}]
+                              on_match:
+                                action:
+                                  name: chain
+                                  typed_config:
+                                    '@type': google.protobuf.StringValue
+                                    value: external/shop/api/TCP/25 via gateway
+                            - ranges: [{address_prefix: 192.0.2.2, prefix_len: 32}]
+                              on_match:
+                                action:
+                                  name: chain
+                                  typed_config:
+                                    '@type': google.protobuf.StringValue
+                                    value: external/shop/lost/TCP/25 via gateway
+                "443":
+                  matcher:
+                    matcher_tree:
+                      input:
+                        name: address
+                        typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.DestinationIPInput}
+                      custom_match:
+                        name: networks
+                        typed_config:
+                          '@type': xds.type.matcher.v3.IPMatcher
+                          range_matchers:
+                            - ranges:
+                                - {address_prefix: 192.0.2.1, prefix_len: 32}
+                                - {address_prefix: 192.0.2.2, prefix_len: 32}
+                              on_match:
+                                action:
+                                  name: chain
+                                  typed_config: {'@type': google.protobuf.StringValue, value: external/443/patient}
+                    on_no_match:
+                      action:
+                        name: chain
+                        typed_config: {'@type': google.protobuf.StringValue, value: external/443}
+          on_no_match:
+            action:
+              name: chain
+              typed_config: {'@type': google.protobuf.StringValue, value: outside}
+    per_connection_buffer_limit_bytes: 65536
+    listener_filters:
+      - name: original_dst
+        typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
+    internal_listener: {}
+  - name: external/others
+    stat_prefix: external
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: outside
+              cluster: outside
+              idle_timeout: 0s
+              check_drain_close: true
+        name: outside
+    filter_chain_matcher:
+      on_no_match:
+        action:
+          name: chain
+          typed_config: {'@type': google.protobuf.StringValue, value: outside}
+    per_connection_buffer_limit_bytes: 65536
+    listener_filters:
+      - name: original_dst
+        typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
+    internal_listener: {}
+  - name: external/shop/api/HTTP/443/api.example
+    stat_prefix: external
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: egress_tunnel
+              cluster: federator-egress.federator-system:7441/via/exit/HTTP
+              idle_timeout: 0s
+              max_connect_attempts: 4
+              tunneling_config:
+                hostname: api.example:443
+                headers_to_add:
+                  - {header: {key: federator-egress-gateway, value: exit}}
+                  - {header: {key: federator-egress-protocol, value: HTTP}}
+              check_drain_close: true
+        name: outside
+    per_connection_buffer_limit_bytes: 65536
+    internal_listener: {}
+  - name: external/shop/api/TCP/25
+    stat_prefix: external
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: egress_tunnel
+              cluster: federator-egress.federator-system:7441/via/exit/TCP
+              idle_timeout: 0s
+              max_connect_attempts: 4
+              tunneling_config:
+                hostname: '%DOWNSTREAM_LOCAL_ADDRESS%'
+                headers_to_add:
+                  - {header: {key: federator-egress-gateway, value: exit}}
+                  - {header: {key: federator-egress-protocol, value: TCP}}
+              check_drain_close: true
+        name: outside
+    per_connection_buffer_limit_bytes: 65536
+    listener_filters:
+      - name: original_dst
+        typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
+    internal_listener: {}
+  - name: external/shop/files/TLS/443/*.files.example
+    stat_prefix: external
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: egress_tunnel
+              cluster: federator-egress.federator-system:7441/via/exit/TLS
+              idle_timeout: 0s
+              max_connect_attempts: 4
+              tunneling_config:
+                hostname: '%REQUESTED_SERVER_NAME%:443'
+                headers_to_add:
+                  - {header: {key: federator-egress-gateway, value: exit}}
+                  - {header: {key: federator-egress-protocol, value: TLS}}
+              check_drain_close: true
+        name: outside
+    per_connection_buffer_limit_bytes: 65536
+    listener_filters:
+      - name: tls_inspector
+        typed_config: {'@type': envoy.extensions.filters.listener.tls_inspector.v3.TlsInspector}
+    internal_listener: {}
+  - name: external/shop/lost/TCP/25
+    stat_prefix: external
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: egress_refused
+              cluster: egress_refused
+              idle_timeout: 0s
+              max_connect_attempts: 6
+              check_drain_close: true
+        name: outside
+    per_connection_buffer_limit_bytes: 65536
+    listener_filters:
+      - name: original_dst
+        typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
+    internal_listener: {}
+  - name: inbound
+    address: {socket_address: {address: 0.0.0.0, port_value: 27450}}
+    filter_chains:
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: ONCE
+          - name: federator.caller
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_downstream_tls_handshake:
+                - object_key: federator.caller
+                  factory_key: envoy.hashable_string
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_PEER_URI_SAN%'}}
+                  shared_with_upstream: ONCE
+                - object_key: federator.issuer
+                  factory_key: envoy.hashable_string
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_PEER_ISSUER%'}}
+                  shared_with_upstream: ONCE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: inbound_mtls
+              cluster: inbound/callers
+              idle_timeout: 0s
+              max_connect_attempts: 6
+              upstream_connect_mode: ON_DOWNSTREAM_TLS_HANDSHAKE
+              max_early_data_bytes: 65536
+              check_drain_close: true
+        transport_socket:
+          name: envoy.transport_sockets.tls
+          typed_config:
+            '@type': envoy.extensions.transport_sockets.tls.v3.DownstreamTlsContext
+            common_tls_context:
+              tls_params: {tls_maximum_protocol_version: TLSv1_3}
+              tls_certificate_sds_secret_configs:
+                - name: svid
+                  sds_config: {path_config_source: {path: /run/svid/envoy-svid.json}}
+              combined_validation_context:
+                default_validation_context:
+                  match_typed_subject_alt_names: [{san_type: URI, matcher: {prefix: 'spiffe://acme.example/ns/'}}]
+                validation_context_sds_secret_config:
+                  name: bundle
+                  sds_config: {path_config_source: {path: /run/svid/envoy-bundle.json}}
+              alpn_protocols: [federator, http/1.1, h2]
+            require_client_certificate: true
+            disable_stateless_session_resumption: true
+            disable_stateful_session_resumption: true
+        transport_socket_connect_timeout: 10s
+        name: mtls
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: ONCE
+          - name: federator.caller
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: federator.caller
+                  factory_key: envoy.hashable_string
+                  format_string: {text_format_source: {inline_string: '-'}}
+                  shared_with_upstream: ONCE
+                - object_key: federator.issuer
+                  factory_key: envoy.hashable_string
+                  format_string: {text_format_source: {inline_string: '-'}}
+                  shared_with_upstream: ONCE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: inbound_plaintext
+              cluster: inbound/callers
+              idle_timeout: 0s
+              access_log:
+                - name: plaintext
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.grpc.v3.TcpGrpcAccessLogConfig
+                    common_config:
+                      log_name: plaintext
+                      grpc_service: {envoy_grpc: {cluster_name: federator}}
+                      transport_api_version: V3
+                      buffer_size_bytes: 0
+              max_connect_attempts: 6
+              access_log_options: {access_log_flush_interval: 30s, flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: plaintext
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: inbound_mtls
+              cluster: inbound/program
+              idle_timeout: 0s
+              max_connect_attempts: 6
+              upstream_connect_mode: ON_DOWNSTREAM_TLS_HANDSHAKE
+              max_early_data_bytes: 65536
+              check_drain_close: true
+        transport_socket:
+          name: envoy.transport_sockets.tls
+          typed_config:
+            '@type': envoy.extensions.transport_sockets.tls.v3.DownstreamTlsContext
+            common_tls_context:
+              tls_params: {tls_maximum_protocol_version: TLSv1_3}
+              tls_certificate_sds_secret_configs:
+                - name: svid
+                  sds_config: {path_config_source: {path: /run/svid/envoy-svid.json}}
+              combined_validation_context:
+                default_validation_context:
+                  match_typed_subject_alt_names: [{san_type: URI, matcher: {prefix: 'spiffe://acme.example/ns/'}}]
+                validation_context_sds_secret_config:
+                  name: bundle
+                  sds_config: {path_config_source: {path: /run/svid/envoy-bundle.json}}
+              alpn_protocols: [federator, http/1.1, h2]
+            require_client_certificate: true
+            disable_stateless_session_resumption: true
+            disable_stateful_session_resumption: true
+        transport_socket_connect_timeout: 10s
+        name: port 8080 mtls
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: inbound_plaintext
+              cluster: inbound/program
+              idle_timeout: 0s
+              access_log:
+                - name: plaintext
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.grpc.v3.TcpGrpcAccessLogConfig
+                    common_config:
+                      log_name: plaintext
+                      grpc_service: {envoy_grpc: {cluster_name: federator}}
+                      transport_api_version: V3
+                      buffer_size_bytes: 0
+              max_connect_attempts: 6
+              access_log_options: {access_log_flush_interval: 30s, flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: port 8080 plaintext
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: inbound_mtls
+              cluster: inbound/program
+              idle_timeout: 0s
+              max_connect_attempts: 6
+              upstream_connect_mode: ON_DOWNSTREAM_TLS_HANDSHAKE
+              max_early_data_bytes: 65536
+              check_drain_close: true
+        transport_socket:
+          name: envoy.transport_sockets.tls
+          typed_config:
+            '@type': envoy.extensions.transport_sockets.tls.v3.DownstreamTlsContext
+            common_tls_context:
+              tls_params: {tls_maximum_protocol_version: TLSv1_3}
+              tls_certificate_sds_secret_configs:
+                - name: svid
+                  sds_config: {path_config_source: {path: /run/svid/envoy-svid.json}}
+              combined_validation_context:
+                default_validation_context:
+                  match_typed_subject_alt_names: [{san_type: URI, matcher: {prefix: 'spiffe://acme.example/ns/'}}]
+                validation_context_sds_secret_config:
+                  name: bundle
+                  sds_config: {path_config_source: {path: /run/svid/envoy-bundle.json}}
+              alpn_protocols: [federator, http/1.1, h2]
+            require_client_certificate: true
+            disable_stateless_session_resumption: true
+            disable_stateful_session_resumption: true
+        transport_socket_connect_timeout: 10s
+        name: other ports mtls
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: inbound_plaintext
+              cluster: inbound/program
+              idle_timeout: 0s
+              access_log:
+                - name: plaintext
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.grpc.v3.TcpGrpcAccessLogConfig
+                    common_config:
+                      log_name: plaintext
+                      grpc_service: {envoy_grpc: {cluster_name: federator}}
+                      transport_api_version: V3
+                      buffer_size_bytes: 0
+              max_connect_attempts: 6
+              access_log_options: {access_log_flush_interval: 30s, flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: other ports plaintext
+    filter_chain_matcher:
+      matcher_tree:
+        input:
+          name: port
+          typed_config:
+            '@type': envoy.extensions.matching.common_inputs.network.v3.DestinationPortInput
+        exact_match_map:
+          map:
+            "27450":
+              action:
+                name: chain
+                typed_config: {'@type': google.protobuf.StringValue, value: refused}
+            "8080":
+              matcher:
+                matcher_tree:
+                  input:
+                    name: alpn
+                    typed_config:
+                      '@type': envoy.extensions.matching.common_inputs.network.v3.ApplicationProtocolInput
+                  prefix_match_map:
+                    map:
+                      '''federator''':
+                        action:
+                          name: chain
+                          typed_config: {'@type': google.protobuf.StringValue, value: port 8080 mtls}
+                on_no_match:
+                  action:
+                    name: chain
+                    typed_config: {'@type': google.protobuf.StringValue, value: port 8080 plaintext}
+      on_no_match:
+        matcher:
+          matcher_tree:
+            input:
+              name: alpn
+              typed_config:
+                '@type': envoy.extensions.matching.common_inputs.network.v3.ApplicationProtocolInput
+            prefix_match_map:
+              map:
+                '''federator''':
+                  action:
+                    name: chain
+                    typed_config: {'@type': google.protobuf.StringValue, value: other ports mtls}
+          on_no_match:
+            action:
+              name: chain
+              typed_config: {'@type': google.protobuf.StringValue, value: other ports plaintext}
+    listener_filters:
+      - name: original_dst
+        typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
+      - name: tls_inspector
+        typed_config: {'@type': envoy.extensions.filters.listener.tls_inspector.v3.TlsInspector}
+    listener_filters_timeout: 0.250s
+    continue_on_listener_filters_timeout: true
+    traffic_direction: INBOUND
+    enable_reuse_port: false
+    tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
+  - name: inbound/callers
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: inbound/program
+              cluster: inbound/program
+              idle_timeout: 0s
+              max_connect_attempts: 6
+              check_drain_close: true
+        name: port 8080 spiffe://acme.example/ns/*
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: inbound/program
+              cluster: inbound/program
+              idle_timeout: 0s
+              max_connect_attempts: 6
+              check_drain_close: true
+        name: port 8080 plaintext
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+              stat_prefix: denied
+              route_config:
+                name: denied
+                virtual_hosts:
+                  - name: denied
+                    domains: ['*']
+                    routes:
+                      - match: {prefix: /}
+                        direct_response:
+                          status: 403
+                          body:
+                            inline_string: |
+                              federator: a policy denies this caller; "federator explain NAMESPACE/POD ADDRESS:PORT" shows which. For a caller on a machine, pass its identity and --machine
+              http_filters:
+                - name: router
+                  typed_config:
+                    '@type': envoy.extensions.filters.http.router.v3.Router
+                    suppress_envoy_headers: true
+              common_http_protocol_options: {max_headers_count: 10000, max_requests_per_connection: 1}
+              http_protocol_options:
+                accept_http_10: true
+                default_host_for_http_10: localhost
+                header_key_format:
+                  stateful_formatter:
+                    name: preserve_case
+                    typed_config:
+                      '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                      forward_reason_phrase: true
+                enable_trailers: true
+                allow_custom_methods: true
+                ignore_http_11_upgrade:
+                  - safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
+              http2_protocol_options:
+                max_concurrent_streams: 2147483647
+                override_stream_error_on_invalid_http_message: true
+                max_header_field_size_kb: 256
+              server_header_transformation: PASS_THROUGH
+              max_request_headers_kb: 1024
+              stream_idle_timeout: 0s
+              stream_flush_timeout: 300s
+              request_headers_timeout: 60s
+              delayed_close_timeout: 0s
+              generate_request_id: false
+              forward_client_cert_details: ALWAYS_FORWARD_ONLY
+              proxy_100_continue: true
+              upgrade_configs: [{upgrade_type: websocket}, {upgrade_type: spdy/3.1}, {upgrade_type: tcp}]
+              local_reply_config:
+                mappers:
+                  - filter:
+                      and_filter:
+                        filters:
+                          - {response_flag_filter: {flags: [UT]}}
+                          - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
+                    headers_to_add:
+                      - header: {key: grpc-status, value: "4"}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {status_code_filter: {comparison: {value: {default_value: 403}}}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: denied}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {status_code_filter: {comparison: {value: {default_value: 429}}}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: rate-limited}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [RLSE]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: limiter-unavailable}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UF, UH]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: program-down}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UC, UR]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: reset}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter: {response_flag_filter: {flags: [UPE]}}
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: protocol-error}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+        name: port 8080 denied
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: inbound/program
+              cluster: inbound/program
+              idle_timeout: 0s
+              max_connect_attempts: 6
+              check_drain_close: true
+        name: other ports spiffe://acme.example/ns/*
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: inbound/program
+              cluster: inbound/program
+              idle_timeout: 0s
+              max_connect_attempts: 6
+              check_drain_close: true
+        name: other ports plaintext
+    filter_chain_matcher:
+      matcher_tree:
+        input:
+          name: port
+          typed_config:
+            '@type': envoy.extensions.matching.common_inputs.network.v3.DestinationPortInput
+        exact_match_map:
+          map:
+            "27450":
+              action:
+                name: chain
+                typed_config: {'@type': google.protobuf.StringValue, value: refused}
+            "8080":
+              matcher:
+                matcher_list:
+                  matchers:
+                    - predicate:
+                        single_predicate:
+                          input:
+                            name: caller
+                            typed_config:
+                              '@type': envoy.extensions.matching.common_inputs.network.v3.FilterStateInput
+                              key: federator.caller
+                          value_match: {prefix: 'spiffe://acme.example/ns/'}
+                      on_match:
+                        action:
+                          name: chain
+                          typed_config:
+                            '@type': google.protobuf.StringValue
+                            value: port 8080 spiffe://acme.example/ns/*
+                    - predicate:
+                        single_predicate:
+                          input:
+                            name: caller
+                            typed_config:
+                              '@type': envoy.extensions.matching.common_inputs.network.v3.FilterStateInput
+                              key: federator.caller
+                          value_match: {exact: '-'}
+                      on_match:
+                        action:
+                          name: chain
+                          typed_config: {'@type': google.protobuf.StringValue, value: port 8080 plaintext}
+                on_no_match:
+                  action:
+                    name: chain
+                    typed_config: {'@type': google.protobuf.StringValue, value: port 8080 denied}
+      on_no_match:
+        matcher:
+          matcher_list:
+            matchers:
+              - predicate:
+                  single_predicate:
+                    input:
+                      name: caller
+                      typed_config:
+                        '@type': envoy.extensions.matching.common_inputs.network.v3.FilterStateInput
+                        key: federator.caller
+                    value_match: {prefix: 'spiffe://acme.example/ns/'}
+                on_match:
+                  action:
+                    name: chain
+                    typed_config:
+                      '@type': google.protobuf.StringValue
+                      value: other ports spiffe://acme.example/ns/*
+              - predicate:
+                  single_predicate:
+                    input:
+                      name: caller
+                      typed_config:
+                        '@type': envoy.extensions.matching.common_inputs.network.v3.FilterStateInput
+                        key: federator.caller
+                    value_match: {exact: '-'}
+                on_match:
+                  action:
+                    name: chain
+                    typed_config: {'@type': google.protobuf.StringValue, value: other ports plaintext}
+          on_no_match:
+            action:
+              name: chain
+              typed_config: {'@type': google.protobuf.StringValue, value: refused}
+    per_connection_buffer_limit_bytes: 65536
+    listener_filters:
+      - name: original_dst
+        typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
+    traffic_direction: INBOUND
+    internal_listener: {}
+  - name: outbound
+    address: {socket_address: {address: 127.0.0.1, port_value: 27482}}
+    filter_chains:
+      - filters:
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: outside
+              cluster: outside
+              idle_timeout: 0s
+              check_drain_close: true
+        name: outside
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/api/TCP/25
+              idle_timeout: 0s
+              max_connect_attempts: 2
+              check_drain_close: true
+        name: external/shop/api/TCP/25 via gateway
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/api/TCP/25
+              idle_timeout: 0s
+              access_log:
+                - name: egress
+                  filter: {log_type_filter: {types: [TcpUpstreamConnected]}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StderrAccessLog
+                    log_format:
+                      json_format:
+                        destination: '%DOWNSTREAM_LOCAL_ADDRESS%'
+                        externalService: shop/api
+                        federator: dry run would deny egress
+                        time: '%START_TIME%'
+              max_connect_attempts: 2
+              access_log_options: {flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: external/shop/api/TCP/25 via gateway dry run
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/lost/TCP/25
+              idle_timeout: 0s
+              max_connect_attempts: 2
+              check_drain_close: true
+        name: external/shop/lost/TCP/25 via gateway
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external
+              cluster: external/shop/lost/TCP/25
+              idle_timeout: 0s
+              access_log:
+                - name: egress
+                  filter: {log_type_filter: {types: [TcpUpstreamConnected]}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stream.v3.StderrAccessLog
+                    log_format:
+                      json_format:
+                        destination: '%DOWNSTREAM_LOCAL_ADDRESS%'
+                        externalService: shop/lost
+                        federator: dry run would deny egress
+                        time: '%START_TIME%'
+              max_connect_attempts: 2
+              access_log_options: {flush_access_log_on_connected: true}
+              check_drain_close: true
+        name: external/shop/lost/TCP/25 via gateway dry run
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external_hop
+              cluster: external/443
+              idle_timeout: 0s
+              check_drain_close: true
+        name: external/443
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.filters.listener.original_dst.local_ip
+                  format_string: {text_format_source: {inline_string: '%DOWNSTREAM_LOCAL_ADDRESS%'}}
+                  shared_with_upstream: TRANSITIVE
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: external_hop
+              cluster: external/443/patient
+              idle_timeout: 0s
+              check_drain_close: true
+        name: external/443/patient
+      - filters:
+          - name: destination
+            typed_config:
+              '@type': envoy.extensions.filters.network.set_filter_state.v3.Config
+              on_new_connection:
+                - object_key: envoy.tcp_proxy.cluster
+                  format_string: {text_format_source: {inline_string: dst/%DOWNSTREAM_LOCAL_ADDRESS%}}
+          - name: federator
+            typed_config:
+              '@type': envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy
+              stat_prefix: mesh
+              cluster: mesh
+              on_demand: {odcds_config: {ads: {}, resource_api_version: V3}, timeout: 20s}
+              idle_timeout: 0s
+              max_connect_attempts: 6
+              check_drain_close: true
+        name: mesh
+    filter_chain_matcher:
+      matcher_tree:
+        input:
+          name: address
+          typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.DestinationIPInput}
+        custom_match:
+          name: networks
+          typed_config:
+            '@type': xds.type.matcher.v3.IPMatcher
+            range_matchers:
+              - ranges:
+                  - {address_prefix: 127.0.0.0, prefix_len: 8}
+                  - {address_prefix: '::1', prefix_len: 128}
+                on_match:
+                  action:
+                    name: chain
+                    typed_config: {'@type': google.protobuf.StringValue, value: refused}
+              - ranges: [{address_prefix: 127.128.0.0, prefix_len: 9}]
+                on_match:
+                  action: {name: chain, typed_config: {'@type': google.protobuf.StringValue, value: mesh}}
+      on_no_match:
+        matcher:
+          matcher_tree:
+            input:
+              name: port
+              typed_config:
+                '@type': envoy.extensions.matching.common_inputs.network.v3.DestinationPortInput
+            exact_match_map:
+              map:
+                "25":
+                  matcher:
+                    matcher_tree:
+                      input:
+                        name: address
+                        typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.DestinationIPInput}
+                      custom_match:
+                        name: networks
+                        typed_config:
+                          '@type': xds.type.matcher.v3.IPMatcher
+                          range_matchers:
+                            - ranges: [{address_prefix: 192.0.2.1, prefix_len: 32}]
+                              on_match:
+                                action:
+                                  name: chain
+                                  typed_config:
+                                    '@type': google.protobuf.StringValue
+                                    value: external/shop/api/TCP/25 via gateway
+                            - ranges: [{address_prefix: 192.0.2.2, prefix_len: 32}]
+                              on_match:
+                                action:
+                                  name: chain
+                                  typed_config:
+                                    '@type': google.protobuf.StringValue
+                                    value: external/shop/lost/TCP/25 via gateway
+                "443":
+                  matcher:
+                    matcher_tree:
+                      input:
+                        name: address
+                        typed_config: {'@type': envoy.extensions.matching.common_inputs.network.v3.DestinationIPInput}
+                      custom_match:
+                        name: networks
+                        typed_config:
+                          '@type': xds.type.matcher.v3.IPMatcher
+                          range_matchers:
+                            - ranges:
+                                - {address_prefix: 192.0.2.1, prefix_len: 32}
+                                - {address_prefix: 192.0.2.2, prefix_len: 32}
+                              on_match:
+                                action:
+                                  name: chain
+                                  typed_config: {'@type': google.protobuf.StringValue, value: external/443/patient}
+                    on_no_match:
+                      action:
+                        name: chain
+                        typed_config: {'@type': google.protobuf.StringValue, value: external/443}
+          on_no_match:
+            action:
+              name: chain
+              typed_config: {'@type': google.protobuf.StringValue, value: outside}
+    listener_filters:
+      - name: original_dst
+        typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
+    traffic_direction: OUTBOUND
+    enable_reuse_port: false
+routes:
+  - name: dst/127.148.77.119:8080
+    virtual_hosts:
+      - name: checkout.shop:8080
+        domains: ['*']
+        routes:
+          - match: {prefix: /}
+            route:
+              cluster: checkout.shop:8080
+              timeout: 0s
+              retry_policy:
+                retry_on: connect-failure,refused-stream,reset-before-request
+                num_retries: 5
+                retry_priority:
+                  name: priorities
+                  typed_config:
+                    '@type': envoy.extensions.retry.priority.previous_priorities.v3.PreviousPrioritiesConfig
+                    update_frequency: 1
+                retry_host_predicate:
+                  - name: hosts
+                    typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                host_selection_retry_max_attempts: "6"
+        request_body_buffer_limit: "65536"
+  - name: external/443
+    virtual_hosts:
+      - name: external/shop/api/HTTP/443/api.example
+        domains: [api.example, 'api.example:*', api.example., 'api.example.:*']
+        routes:
+          - match: {prefix: /}
+            route:
+              cluster: external/shop/api/HTTP/443/api.example
+              timeout: 0s
+              retry_policy:
+                retry_on: connect-failure,refused-stream,reset-before-request
+                num_retries: 1
+            metadata: {filter_metadata: {federator: {service: shop/api}}}
+            request_headers_to_add:
+              - header: {key: x-forwarded-proto, value: '%REQ(x-federator-proto)%'}
+                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+            request_headers_to_remove: [x-forwarded-proto]
+      - name: external/443/ambiguous
+        domains:
+          - api
+          - api,*
+          - api.example,*
+          - api.example.,*
+          - 'api.example.:'
+          - 'api.example:'
+          - 'api:'
+          - api:*
+        routes:
+          - match: {prefix: /}
+            direct_response:
+              status: 503
+              body:
+                inline_string: |
+                  federator: this host may stand for one of an ExternalService with via or tls, so the request is not sent directly; write the full name of the server, in one Host header
+      - name: external/443
+        domains: ['*']
+        routes:
+          - match:
+              connect_matcher: {}
+              filter_state:
+                - key: envoy.filters.listener.original_dst.local_ip
+                  address_match:
+                    ranges:
+                      - {address_prefix: 192.0.2.1, prefix_len: 32}
+                      - {address_prefix: 192.0.2.2, prefix_len: 32}
+            direct_response:
+              status: 503
+              body:
+                inline_string: |
+                  federator: the dialed address belongs to an ExternalService with via or tls, so the request is not sent directly; call a host of that service, or declare this host in an ExternalService
+          - match:
+              prefix: /
+              filter_state:
+                - key: envoy.filters.listener.original_dst.local_ip
+                  address_match:
+                    ranges:
+                      - {address_prefix: 192.0.2.1, prefix_len: 32}
+                      - {address_prefix: 192.0.2.2, prefix_len: 32}
+            direct_response:
+              status: 503
+              body:
+                inline_string: |
+                  federator: the dialed address belongs to an ExternalService with via or tls, so the request is not sent directly; call a host of that service, or declare this host in an ExternalService
+          - match: {connect_matcher: {}}
+            route: {cluster: external/others, timeout: 0s}
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
+            request_headers_to_add:
+              - header: {key: x-forwarded-proto, value: '%REQ(x-federator-proto)%'}
+                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+            request_headers_to_remove: [x-forwarded-proto]
+          - match: {prefix: /}
+            route: {cluster: external/others, timeout: 0s}
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
+            request_headers_to_add:
+              - header: {key: x-forwarded-proto, value: '%REQ(x-federator-proto)%'}
+                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+            request_headers_to_remove: [x-forwarded-proto]
+    request_headers_to_remove: [x-federator-proto]
+  - name: external/443/patient
+    virtual_hosts:
+      - name: external/shop/api/HTTP/443/api.example
+        domains: [api.example, 'api.example:*', api.example., 'api.example.:*']
+        routes:
+          - match: {prefix: /}
+            route:
+              cluster: external/shop/api/HTTP/443/api.example
+              timeout: 0s
+              retry_policy:
+                retry_on: connect-failure,refused-stream,reset-before-request
+                num_retries: 1
+            metadata: {filter_metadata: {federator: {service: shop/api}}}
+            request_headers_to_add:
+              - header: {key: x-forwarded-proto, value: '%REQ(x-federator-proto)%'}
+                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+            request_headers_to_remove: [x-forwarded-proto]
+      - name: external/443/ambiguous
+        domains:
+          - api
+          - api,*
+          - api.example,*
+          - api.example.,*
+          - 'api.example.:'
+          - 'api.example:'
+          - 'api:'
+          - api:*
+        routes:
+          - match: {prefix: /}
+            direct_response:
+              status: 503
+              body:
+                inline_string: |
+                  federator: this host may stand for one of an ExternalService with via or tls, so the request is not sent directly; write the full name of the server, in one Host header
+      - name: external/443/patient
+        domains: ['*']
+        routes:
+          - match:
+              connect_matcher: {}
+              filter_state:
+                - key: envoy.filters.listener.original_dst.local_ip
+                  address_match:
+                    ranges:
+                      - {address_prefix: 192.0.2.1, prefix_len: 32}
+                      - {address_prefix: 192.0.2.2, prefix_len: 32}
+            direct_response:
+              status: 503
+              body:
+                inline_string: |
+                  federator: the dialed address belongs to an ExternalService with via or tls, so the request is not sent directly; call a host of that service, or declare this host in an ExternalService
+          - match:
+              prefix: /
+              filter_state:
+                - key: envoy.filters.listener.original_dst.local_ip
+                  address_match:
+                    ranges:
+                      - {address_prefix: 192.0.2.1, prefix_len: 32}
+                      - {address_prefix: 192.0.2.2, prefix_len: 32}
+            direct_response:
+              status: 503
+              body:
+                inline_string: |
+                  federator: the dialed address belongs to an ExternalService with via or tls, so the request is not sent directly; call a host of that service, or declare this host in an ExternalService
+          - match: {connect_matcher: {}}
+            route: {cluster: external/others, timeout: 0s}
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
+            request_headers_to_add:
+              - header: {key: x-forwarded-proto, value: '%REQ(x-federator-proto)%'}
+                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+            request_headers_to_remove: [x-forwarded-proto]
+          - match: {prefix: /}
+            route: {cluster: external/others, timeout: 0s}
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
+            request_headers_to_add:
+              - header: {key: x-forwarded-proto, value: '%REQ(x-federator-proto)%'}
+                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+            request_headers_to_remove: [x-forwarded-proto]
+    request_headers_to_remove: [x-federator-proto]
+clusters:
+  - name: checkout.shop:8080
+    type: EDS
+    eds_cluster_config: {eds_config: {ads: {}, resource_api_version: V3}}
+    connect_timeout: 0.900s
+    per_connection_buffer_limit_bytes: 16384
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options: {idle_timeout: 300s, max_headers_count: 10000, max_response_headers_kb: 1024}
+        use_downstream_protocol_config:
+          http_protocol_options:
+            header_key_format:
+              stateful_formatter:
+                name: preserve_case
+                typed_config:
+                  '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                  forward_reason_phrase: true
+            enable_trailers: true
+          http2_protocol_options:
+            initial_stream_window_size: 1048576
+            initial_connection_window_size: 1073741824
+            connection_keepalive: {interval: 300s, timeout: 20s}
+            max_header_field_size_kb: 256
+    outlier_detection:
+      interval: 2s
+      base_ejection_time: 4s
+      max_ejection_percent: 100
+      enforcing_consecutive_5xx: 0
+      enforcing_success_rate: 0
+      split_external_local_origin_errors: true
+      consecutive_local_origin_failure: 2
+      enforcing_local_origin_success_rate: 0
+      max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
+    common_lb_config:
+      healthy_panic_threshold: {value: 1}
+      locality_weighted_lb_config: {}
+      update_merge_window: 0s
+    upstream_connection_options:
+      tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
+    lrs_server: {self: {}}
+    lrs_report_endpoint_metrics: [named_metrics.latency_seconds]
+  - name: dst/127.132.168.32:7441
+    alt_stat_name: destination
+    cluster_type:
+      name: envoy.clusters.aggregate
+      typed_config:
+        '@type': envoy.extensions.clusters.aggregate.v3.ClusterConfig
+        clusters: ['federator-egress.federator-system:7441']
+    lb_policy: CLUSTER_PROVIDED
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+  - name: dst/127.148.77.119:8080
+    alt_stat_name: destination
+    connect_timeout: 2s
+    per_connection_buffer_limit_bytes: 16384
+    load_assignment:
+      cluster_name: dst/127.148.77.119:8080
+      endpoints:
+        - lb_endpoints:
+            - endpoint:
+                address: {envoy_internal_address: {server_listener_name: 'dst/127.148.77.119:8080'}}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+  - name: external/443
+    connect_timeout: 2s
+    per_connection_buffer_limit_bytes: 65536
+    load_assignment:
+      cluster_name: external/443
+      endpoints:
+        - lb_endpoints:
+            - endpoint: {address: {envoy_internal_address: {server_listener_name: external/443}}}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    transport_socket:
+      name: internal
+      typed_config:
+        '@type': envoy.extensions.transport_sockets.internal_upstream.v3.InternalUpstreamTransport
+        transport_socket:
+          name: raw
+          typed_config: {'@type': envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer}
+  - name: external/443/patient
+    connect_timeout: 2s
+    per_connection_buffer_limit_bytes: 65536
+    load_assignment:
+      cluster_name: external/443/patient
+      endpoints:
+        - lb_endpoints:
+            - endpoint:
+                address: {envoy_internal_address: {server_listener_name: external/443/patient}}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    transport_socket:
+      name: internal
+      typed_config:
+        '@type': envoy.extensions.transport_sockets.internal_upstream.v3.InternalUpstreamTransport
+        transport_socket:
+          name: raw
+          typed_config: {'@type': envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer}
+  - name: external/entry
+    connect_timeout: 2s
+    per_connection_buffer_limit_bytes: 65536
+    load_assignment:
+      cluster_name: external/entry
+      endpoints:
+        - lb_endpoints:
+            - endpoint: {address: {envoy_internal_address: {server_listener_name: external/entry}}}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    transport_socket:
+      name: internal
+      typed_config:
+        '@type': envoy.extensions.transport_sockets.internal_upstream.v3.InternalUpstreamTransport
+        transport_socket:
+          name: raw
+          typed_config: {'@type': envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer}
+  - name: external/others
+    connect_timeout: 2s
+    per_connection_buffer_limit_bytes: 65536
+    load_assignment:
+      cluster_name: external/others
+      endpoints:
+        - lb_endpoints:
+            - endpoint: {address: {envoy_internal_address: {server_listener_name: external/others}}}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options: {idle_timeout: 60s, max_headers_count: 10000, max_response_headers_kb: 1024}
+        use_downstream_protocol_config:
+          http_protocol_options:
+            header_key_format:
+              stateful_formatter:
+                name: preserve_case
+                typed_config:
+                  '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                  forward_reason_phrase: true
+            enable_trailers: true
+          http2_protocol_options: {max_header_field_size_kb: 256}
+    transport_socket:
+      name: internal
+      typed_config:
+        '@type': envoy.extensions.transport_sockets.internal_upstream.v3.InternalUpstreamTransport
+        transport_socket:
+          name: raw
+          typed_config: {'@type': envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer}
+    connection_pool_per_downstream_connection: true
+  - name: external/shop/api/HTTP/443/api.example
+    connect_timeout: 10s
+    per_connection_buffer_limit_bytes: 65536
+    load_assignment:
+      cluster_name: external/shop/api/HTTP/443/api.example
+      endpoints:
+        - lb_endpoints:
+            - endpoint:
+                address:
+                  envoy_internal_address: {server_listener_name: external/shop/api/HTTP/443/api.example}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options:
+          idle_timeout: 60s
+          max_connection_duration: 10s
+          max_headers_count: 10000
+          max_response_headers_kb: 1024
+        use_downstream_protocol_config:
+          http_protocol_options:
+            header_key_format:
+              stateful_formatter:
+                name: preserve_case
+                typed_config:
+                  '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                  forward_reason_phrase: true
+            enable_trailers: true
+          http2_protocol_options: {max_header_field_size_kb: 256}
+  - name: external/shop/api/TCP/25
+    connect_timeout: 2s
+    per_connection_buffer_limit_bytes: 65536
+    load_assignment:
+      cluster_name: external/shop/api/TCP/25
+      endpoints:
+        - lb_endpoints:
+            - endpoint:
+                address: {envoy_internal_address: {server_listener_name: external/shop/api/TCP/25}}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    transport_socket:
+      name: internal
+      typed_config:
+        '@type': envoy.extensions.transport_sockets.internal_upstream.v3.InternalUpstreamTransport
+        transport_socket:
+          name: raw
+          typed_config: {'@type': envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer}
+  - name: external/shop/files/TLS/443/*.files.example
+    connect_timeout: 10s
+    per_connection_buffer_limit_bytes: 65536
+    load_assignment:
+      cluster_name: external/shop/files/TLS/443/*.files.example
+      endpoints:
+        - lb_endpoints:
+            - endpoint:
+                address:
+                  envoy_internal_address: {server_listener_name: external/shop/files/TLS/443/*.files.example}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+  - name: external/shop/lost/TCP/25
+    connect_timeout: 2s
+    per_connection_buffer_limit_bytes: 65536
+    load_assignment:
+      cluster_name: external/shop/lost/TCP/25
+      endpoints:
+        - lb_endpoints:
+            - endpoint:
+                address: {envoy_internal_address: {server_listener_name: external/shop/lost/TCP/25}}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    transport_socket:
+      name: internal
+      typed_config:
+        '@type': envoy.extensions.transport_sockets.internal_upstream.v3.InternalUpstreamTransport
+        transport_socket:
+          name: raw
+          typed_config: {'@type': envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer}
+  - name: external/shop/lost/TLS/443/lost.example
+    connect_timeout: 2s
+    load_assignment: {cluster_name: external/shop/lost/TLS/443/lost.example, endpoints: [{}]}
+  - name: federator-egress.federator-system:7441
+    type: EDS
+    eds_cluster_config: {eds_config: {ads: {}, resource_api_version: V3}}
+    connect_timeout: 0.900s
+    per_connection_buffer_limit_bytes: 16384
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options:
+          idle_timeout: 300s
+          max_connection_duration: 60s
+          max_headers_count: 10000
+          max_response_headers_kb: 1024
+        use_downstream_protocol_config:
+          http_protocol_options:
+            header_key_format:
+              stateful_formatter:
+                name: preserve_case
+                typed_config:
+                  '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                  forward_reason_phrase: true
+            enable_trailers: true
+          http2_protocol_options:
+            initial_stream_window_size: 1048576
+            initial_connection_window_size: 1073741824
+            connection_keepalive: {interval: 300s, timeout: 10s, connection_idle_interval: 16s}
+            max_header_field_size_kb: 256
+    outlier_detection:
+      interval: 2s
+      base_ejection_time: 4s
+      max_ejection_percent: 100
+      enforcing_consecutive_5xx: 0
+      enforcing_success_rate: 0
+      split_external_local_origin_errors: true
+      consecutive_local_origin_failure: 2
+      enforcing_local_origin_success_rate: 0
+      max_ejection_time: 30s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
+    common_lb_config:
+      healthy_panic_threshold: {value: 1}
+      locality_weighted_lb_config: {}
+      update_merge_window: 0s
+    upstream_connection_options:
+      tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
+    lrs_server: {self: {}}
+    lrs_report_endpoint_metrics: [named_metrics.latency_seconds]
+  - name: federator-egress.federator-system:7441/via/exit/HTTP
+    alt_stat_name: federator-egress.federator-system:7441/tcp
+    type: EDS
+    eds_cluster_config: {eds_config: {ads: {}, resource_api_version: V3}}
+    connect_timeout: 1.500s
+    per_connection_buffer_limit_bytes: 16384
+    health_checks:
+      - timeout: 2s
+        interval: 1s
+        unhealthy_threshold: 1
+        healthy_threshold: 1
+        http_health_check:
+          host: gateway
+          path: /ready
+          request_headers_to_add:
+            - {header: {key: federator-egress-gateway, value: exit}}
+            - {header: {key: federator-egress-protocol, value: HTTP}}
+          codec_client_type: HTTP2
+        no_traffic_interval: 1s
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options: {max_requests_per_connection: 1}
+        explicit_http_config:
+          http2_protocol_options:
+            max_concurrent_streams: 256
+            initial_stream_window_size: 33554432
+            initial_connection_window_size: 1073741824
+            max_outbound_frames: 1048576
+            max_outbound_control_frames: 1048576
+            override_stream_error_on_invalid_http_message: true
+            connection_keepalive: {interval: 1s, timeout: 2s}
+            stream_reset_burst: "1048576"
+            stream_reset_rate: "1048576"
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "131072"}]
+    common_lb_config:
+      healthy_panic_threshold: {value: 1}
+      locality_weighted_lb_config: {}
+      update_merge_window: 0s
+    transport_socket:
+      name: envoy.transport_sockets.tls
+      typed_config:
+        '@type': envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
+        common_tls_context:
+          tls_params: {tls_maximum_protocol_version: TLSv1_3}
+          tls_certificate_sds_secret_configs:
+            - name: svid
+              sds_config: {path_config_source: {path: /run/svid/envoy-svid.json}}
+          combined_validation_context:
+            default_validation_context:
+              match_typed_subject_alt_names:
+                - san_type: URI
+                  matcher: {exact: 'spiffe://acme.example/ns/federator-system/sa/federator-egress'}
+            validation_context_sds_secret_config:
+              name: bundle
+              sds_config: {path_config_source: {path: /run/svid/envoy-bundle.json}}
+          alpn_protocols: [h2]
+        max_session_keys: 0
+    upstream_connection_options:
+      tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
+    ignore_health_on_host_removal: true
+    lrs_server: {self: {}}
+    lrs_report_endpoint_metrics: [named_metrics.latency_seconds]
+  - name: federator-egress.federator-system:7441/via/exit/TCP
+    alt_stat_name: federator-egress.federator-system:7441/tcp
+    type: EDS
+    eds_cluster_config: {eds_config: {ads: {}, resource_api_version: V3}}
+    connect_timeout: 1.500s
+    per_connection_buffer_limit_bytes: 16384
+    health_checks:
+      - timeout: 2s
+        interval: 1s
+        unhealthy_threshold: 1
+        healthy_threshold: 1
+        http_health_check:
+          host: gateway
+          path: /ready
+          request_headers_to_add:
+            - {header: {key: federator-egress-gateway, value: exit}}
+            - {header: {key: federator-egress-protocol, value: TCP}}
+          codec_client_type: HTTP2
+        no_traffic_interval: 1s
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options: {max_requests_per_connection: 1}
+        explicit_http_config:
+          http2_protocol_options:
+            max_concurrent_streams: 256
+            initial_stream_window_size: 33554432
+            initial_connection_window_size: 1073741824
+            max_outbound_frames: 1048576
+            max_outbound_control_frames: 1048576
+            override_stream_error_on_invalid_http_message: true
+            connection_keepalive: {interval: 10s, timeout: 20s}
+            stream_reset_burst: "1048576"
+            stream_reset_rate: "1048576"
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "131072"}]
+    common_lb_config:
+      healthy_panic_threshold: {value: 1}
+      locality_weighted_lb_config: {}
+      update_merge_window: 0s
+    transport_socket:
+      name: envoy.transport_sockets.tls
+      typed_config:
+        '@type': envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
+        common_tls_context:
+          tls_params: {tls_maximum_protocol_version: TLSv1_3}
+          tls_certificate_sds_secret_configs:
+            - name: svid
+              sds_config: {path_config_source: {path: /run/svid/envoy-svid.json}}
+          combined_validation_context:
+            default_validation_context:
+              match_typed_subject_alt_names:
+                - san_type: URI
+                  matcher: {exact: 'spiffe://acme.example/ns/federator-system/sa/federator-egress'}
+            validation_context_sds_secret_config:
+              name: bundle
+              sds_config: {path_config_source: {path: /run/svid/envoy-bundle.json}}
+          alpn_protocols: [h2]
+        max_session_keys: 0
+    upstream_connection_options:
+      tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
+    ignore_health_on_host_removal: true
+    lrs_server: {self: {}}
+    lrs_report_endpoint_metrics: [named_metrics.latency_seconds]
+  - name: federator-egress.federator-system:7441/via/exit/TLS
+    alt_stat_name: federator-egress.federator-system:7441/tcp
+    type: EDS
+    eds_cluster_config: {eds_config: {ads: {}, resource_api_version: V3}}
+    connect_timeout: 1.500s
+    per_connection_buffer_limit_bytes: 16384
+    health_checks:
+      - timeout: 2s
+        interval: 1s
+        unhealthy_threshold: 1
+        healthy_threshold: 1
+        http_health_check:
+          host: gateway
+          path: /ready
+          request_headers_to_add:
+            - {header: {key: federator-egress-gateway, value: exit}}
+            - {header: {key: federator-egress-protocol, value: TLS}}
+        no_traffic_interval: 1s
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "131072"}]
+    common_lb_config:
+      healthy_panic_threshold: {value: 1}
+      locality_weighted_lb_config: {}
+      update_merge_window: 0s
+    transport_socket:
+      name: envoy.transport_sockets.tls
+      typed_config:
+        '@type': envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext
+        common_tls_context:
+          tls_params: {tls_maximum_protocol_version: TLSv1_3}
+          tls_certificate_sds_secret_configs:
+            - name: svid
+              sds_config: {path_config_source: {path: /run/svid/envoy-svid.json}}
+          combined_validation_context:
+            default_validation_context:
+              match_typed_subject_alt_names:
+                - san_type: URI
+                  matcher: {exact: 'spiffe://acme.example/ns/federator-system/sa/federator-egress'}
+            validation_context_sds_secret_config:
+              name: bundle
+              sds_config: {path_config_source: {path: /run/svid/envoy-bundle.json}}
+        max_session_keys: 0
+    upstream_connection_options:
+      tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
+    ignore_health_on_host_removal: true
+    lrs_server: {self: {}}
+    lrs_report_endpoint_metrics: [named_metrics.latency_seconds]
+  - name: inbound/callers
+    connect_timeout: 2s
+    per_connection_buffer_limit_bytes: 16384
+    load_assignment:
+      cluster_name: inbound/callers
+      endpoints:
+        - lb_endpoints:
+            - endpoint: {address: {envoy_internal_address: {server_listener_name: inbound/callers}}}
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    transport_socket:
+      name: internal
+      typed_config:
+        '@type': envoy.extensions.transport_sockets.internal_upstream.v3.InternalUpstreamTransport
+        transport_socket:
+          name: raw
+          typed_config: {'@type': envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer}
+  - name: inbound/program
+    type: ORIGINAL_DST
+    connect_timeout: 10s
+    per_connection_buffer_limit_bytes: 16384
+    lb_policy: CLUSTER_PROVIDED
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options: {idle_timeout: 1s, max_headers_count: 10000, max_response_headers_kb: 1024}
+        use_downstream_protocol_config:
+          http_protocol_options:
+            header_key_format:
+              stateful_formatter:
+                name: preserve_case
+                typed_config:
+                  '@type': envoy.extensions.http.header_formatters.preserve_case.v3.PreserveCaseFormatterConfig
+                  forward_reason_phrase: true
+            enable_trailers: true
+          http2_protocol_options:
+            initial_stream_window_size: 65536
+            initial_connection_window_size: 1073741824
+            connection_keepalive: {interval: 300s, timeout: 20s}
+            max_header_field_size_kb: 256
+    cleanup_interval: 60s
+    upstream_bind_config:
+      socket_options:
+        - {description: SO_PRIORITY, level: "1", name: "12", int_value: "5"}
+        - {description: SO_RCVBUF, level: "1", name: "8", int_value: "65536"}
+        - {description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}
+    upstream_connection_options:
+      tcp_keepalive: {keepalive_probes: 5, keepalive_time: 10, keepalive_interval: 2}
+  - name: outside
+    alt_stat_name: outside
+    type: ORIGINAL_DST
+    connect_timeout: 120s
+    per_connection_buffer_limit_bytes: 16384
+    lb_policy: CLUSTER_PROVIDED
+    circuit_breakers:
+      thresholds:
+        - max_connections: 2147483647
+          max_pending_requests: 2147483647
+          max_requests: 2147483647
+          max_retries: 2147483647
+    cleanup_interval: 60s
+    upstream_bind_config:
+      socket_options: [{description: TCP_NOTSENT_LOWAT, level: "6", name: "25", int_value: "65536"}]
+    upstream_connection_options:
+      tcp_keepalive: {keepalive_probes: 19, keepalive_time: 45, keepalive_interval: 45}
+endpoints:
+  - cluster_name: checkout.shop:8080
+    endpoints:
+      - locality: {region: west, sub_zone: west-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.1.0.11, port_value: 8080}}}
+            health_status: HEALTHY
+        load_balancing_weight: 1000000
+  - cluster_name: federator-egress.federator-system:7441
+    endpoints:
+      - locality: {region: west, sub_zone: west-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.1.0.9, port_value: 7441}}}
+            health_status: HEALTHY
+        load_balancing_weight: 1000000
+      - locality: {region: east, sub_zone: east-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.2.0.9, port_value: 7441}}}
+            health_status: HEALTHY
+        load_balancing_weight: 1000000
+        priority: 1
+  - cluster_name: federator-egress.federator-system:7441/via/exit/HTTP
+    endpoints:
+      - locality: {region: west, sub_zone: west-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.1.0.9, port_value: 7441}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {at: west/west-1}}}
+        load_balancing_weight: 1000000
+      - locality: {region: east, sub_zone: east-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.2.0.9, port_value: 7441}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {at: east/east-1}}}
+        load_balancing_weight: 1000000
+        priority: 1
+    policy: {overprovisioning_factor: 1000000}
+  - cluster_name: federator-egress.federator-system:7441/via/exit/TCP
+    endpoints:
+      - locality: {region: west, sub_zone: west-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.1.0.9, port_value: 7441}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {at: west/west-1}}}
+        load_balancing_weight: 1000000
+      - locality: {region: east, sub_zone: east-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.2.0.9, port_value: 7441}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {at: east/east-1}}}
+        load_balancing_weight: 1000000
+        priority: 1
+    policy: {overprovisioning_factor: 1000000}
+  - cluster_name: federator-egress.federator-system:7441/via/exit/TLS
+    endpoints:
+      - locality: {region: west, sub_zone: west-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.1.0.9, port_value: 7441}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {at: west/west-1}}}
+        load_balancing_weight: 1000000
+      - locality: {region: east, sub_zone: east-1}
+        lb_endpoints:
+          - endpoint: {address: {socket_address: {address: 10.2.0.9, port_value: 7441}}}
+            health_status: HEALTHY
+            metadata: {filter_metadata: {federator: {at: east/east-1}}}
+        load_balancing_weight: 1000000
+        priority: 1
+    policy: {overprovisioning_factor: 1000000}
