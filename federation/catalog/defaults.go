@@ -71,7 +71,8 @@ func (c *Catalog) switchServers(d *dirty) {
 			next = map[string]*MTLS{}
 			maps.Copy(next, c.cond.MTLS)
 		}
-		if next[key] = policy; policy == nil {
+		next[key] = policy
+		if policy == nil {
 			delete(next, key)
 		}
 	}

@@ -186,7 +186,8 @@ func (j *judge) judgeCall(c loadreport.Call) {
 	if version != c.Service {
 		name += " (version " + version.String() + ")"
 	}
-	if problem := backendProblem(j.after.catalog.Service(c.Service), version); !local && problem != "" && backendProblem(service, version) == "" {
+	problem := backendProblem(j.after.catalog.Service(c.Service), version)
+	if !local && problem != "" && backendProblem(service, version) == "" {
 		j.refuse(c, name, "its route could not use this backend: "+problem, "")
 		return
 	}

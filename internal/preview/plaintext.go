@@ -83,8 +83,8 @@ func (j *judge) examineServices() {
 	}
 	j.out.Problems = brief.Most(j.out.Problems, maxLines)
 	if len(unreported) > 0 {
-		j.out.Unknown = append(j.out.Unknown, fmt.Sprintf("the callers without xDS of %s in region %s, whose servers have no sidecar to report them",
-			brief.List(unreported, 10), j.self.Region))
+		const format = "the callers without xDS of %s in region %s, whose servers have no sidecar to report them"
+		j.out.Unknown = append(j.out.Unknown, fmt.Sprintf(format, brief.List(unreported, 10), j.self.Region))
 	}
 }
 

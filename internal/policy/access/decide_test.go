@@ -162,7 +162,8 @@ func anySet(t *rapid.T) *Set {
 func TestTablesAgreeWithDecisions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		set := anySet(t)
-		scope := Scope{checkout, Port{rapid.SampledFrom([]uint16{0, 80}).Draw(t, "port"), rapid.SampledFrom([]Protocol{HTTP, TCP}).Draw(t, "protocol")}, "", []string{"west"}}
+		port := Port{rapid.SampledFrom([]uint16{0, 80}).Draw(t, "port"), rapid.SampledFrom([]Protocol{HTTP, TCP}).Draw(t, "protocol")}
+		scope := Scope{Service: checkout, Port: port, Clusters: []string{"west"}}
 		server := Server{TrustDomain: trustDomain, Callers: []string{Caller("*").ID(trustDomain)}, Scopes: []Scope{scope}}
 		table, later := set.Compile(server), anySet(t).Compile(server)
 		for _, caller := range []Caller{"a/x", "a/y", "a/z", "b/x", "c/x", "d/x"} {

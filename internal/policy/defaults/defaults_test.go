@@ -64,8 +64,10 @@ func TestTheNarrowestPolicyDecidesAboutMTLSUnlessAWiderOneIsFinal(t *testing.T) 
 		{"another cluster's exemption", []string{strict, "clusternamespacepolicy west-2/shop/open {mtls: {mode: Permissive}}"}, "true all"},
 		{"a final federation", []string{final, permissive, exemption}, "true all"},
 		{"a final namespace", []string{"namespacepolicy shop/ns {final: true, mtls: {mode: Strict}}", exemption}, "true ns"},
-		{"a final policy's own exemption", []string{"federationpolicy all {final: true, mtls: {mode: Strict, exempt: [{service: shop/web}]}}"}, "false all"},
-		{"a namespace that is stricter", []string{"federationpolicy all {mtls: {mode: Strict, exempt: [{service: shop/web}]}}", namespace}, "true ns"},
+		{"a final policy's own exemption", []string{"federationpolicy all {final: true, mtls: {mode: Strict, exempt: [{service: shop/web}]}}"},
+			"false all"},
+		{"a namespace that is stricter", []string{"federationpolicy all {mtls: {mode: Strict, exempt: [{service: shop/web}]}}", namespace},
+			"true ns"},
 		{"two of one level", []string{namespace, permissive}, "true ns"},
 		{"a field of a later release", []string{strict, "namespacepolicy shop/new {mtls: {mode: Permissive, until: x}}"}, "true new"},
 	} {
@@ -104,7 +106,8 @@ func TestANamespaceCannotLiftADenialOfTheFederation(t *testing.T) {
 		if tt.admin != "" {
 			objects = append(objects, access.Decode(origin, []byte(tt.admin)))
 		}
-		if origin.Cluster = "west-1"; tt.cluster != "" {
+		if tt.cluster != "" {
+			origin.Cluster = "west-1"
 			objects = append(objects, access.Decode(origin, []byte(`{"spec": `+tt.cluster+"}")))
 		}
 		set := access.NewSet(objects)

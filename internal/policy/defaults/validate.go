@@ -58,7 +58,8 @@ func InSection(section string, errs []error) (out []error) {
 
 // Validate returns everything that is wrong with the fields that are set.
 func (f *Federation) Validate() []error {
-	errs := slices.Concat(validateNames("regions", f.Regions, maxRegions), validateNames("exceptNamespaces", f.ExceptNamespaces, maxNamespaces))
+	errs := validateNames("regions", f.Regions, maxRegions)
+	errs = append(errs, validateNames("exceptNamespaces", f.ExceptNamespaces, maxNamespaces)...)
 	if f.Regions != nil && len(f.Regions) == 0 {
 		errs = append(errs, traffic.FieldErrorf("regions", "the list is empty; name the regions, or remove the field to select all"))
 	}

@@ -98,12 +98,13 @@ func (l Link) DefaultMTLS(cond *catalog.Conditions, pool Pool) defaults.Decision
 // StrictWithoutPolicy returns the default that makes the xDS server at an endpoint strict although the clients of the endpoint's service
 // use plaintext, or zero. That service lists no identities, or is exempt and shares the server with one that is not.
 func (f *Federation) StrictWithoutPolicy(e Endpoint) traffic.Origin {
-	if !f.Conditions.Defaults.AnyStrict() || e.Sidecar || !f.Running().Enforces(e) || f.Conditions.MTLS[e.Set.Service.String()].Covers(e.Port) {
+	cond := f.Conditions
+	if !cond.Defaults.AnyStrict() || e.Sidecar || !f.Running().Enforces(e) || cond.MTLS[e.Set.Service.String()].Covers(e.Port) {
 		return traffic.Origin{}
 	}
 	for _, r := range f.index(e.Region).At(f.Running()[e.At], e.At).requirements {
 		// The other requirements come from policies of services, whose effects SharedServers and RejectsDirectCalls report.
-		if r.policy != f.Conditions.MTLS[r.service.String()] {
+		if r.policy != cond.MTLS[r.service.String()] {
 			return r.policy.Default
 		}
 	}
