@@ -33,10 +33,11 @@ const (
 // caller is what the resources for external services depend on, besides the view.
 type caller struct {
 	source
-	namespace   string
-	observer    envoy.Observer
-	families    families
-	systemRoots string
+	namespace    string
+	observer     envoy.Observer
+	families     families
+	systemRoots  string
+	certificates clientCertificates
 }
 
 // caller returns the server's program as a client.
@@ -100,6 +101,8 @@ func (x externals) refusal(t target) (status uint32, message string) {
 		return http.StatusServiceUnavailable, fmt.Sprintf("%s is not accepted, and its requests are not sent without TLS: %s", t.Origin, t.Refusal)
 	case t.denied:
 		return http.StatusForbidden, fmt.Sprintf("no EgressPolicy of the namespace allows %s; add it to allow[].externalServices", t.Origin)
+	case x.certificates.lack(t.port):
+		return http.StatusServiceUnavailable, missingCertificate(t)
 	case t.port.TLS != nil && t.port.TLS.CACertificates == "" && x.systemRoots == sidecar.NoSystemRoots:
 		return http.StatusServiceUnavailable,
 			fmt.Sprintf("this machine has no CA certificates to verify %s; install them, or set tls.caCertificates", t.Origin)

@@ -169,7 +169,7 @@ func (x externals) dnsCache() *dfpv3.DnsCacheConfig {
 	return &dfpv3.DnsCacheConfig{Name: "external", DnsLookupFamily: x.families.lookup(), TypedDnsResolverConfig: envoy.WithoutSearchDomains()}
 }
 
-// verifying returns TLS that requires a certificate for a host, and presents none.
+// verifying returns TLS that requires a certificate for a host.
 func (x externals) verifying(host string, o *external.Origination) *corev3.TransportSocket {
 	validation := &tlsv3.CertificateValidationContext{
 		TrustedCa:                 &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: cmp.Or(x.systemRoots, defaultSystemRoots)}},
@@ -183,6 +183,8 @@ func (x externals) verifying(host string, o *external.Origination) *corev3.Trans
 		CommonTlsContext: &tlsv3.CommonTlsContext{
 			TlsParams:             &tlsv3.TlsParameters{TlsMaximumProtocolVersion: tlsv3.TlsParameters_TLSv1_3},
 			ValidationContextType: &tlsv3.CommonTlsContext_ValidationContext{ValidationContext: validation},
+
+			TlsCertificateSdsSecretConfigs: x.certificates.secrets(o),
 		},
 	})
 }

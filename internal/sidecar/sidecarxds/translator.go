@@ -33,7 +33,8 @@ type Translator struct {
 	families families
 	buffers  buffers
 	// systemRoots is [sidecar.Node.SystemRoots].
-	systemRoots string
+	systemRoots  string
+	certificates clientCertificates
 }
 
 // New returns the translator for a pod in a namespace of a Kubernetes cluster.
@@ -41,6 +42,7 @@ func New(node *sidecar.Node, namespace, cluster string) *Translator {
 	t := &Translator{pod: sidecar.PodName{Namespace: namespace, Name: node.Pod}, cluster: cluster, secrets: node.Secrets}
 	t.ports = listenerPorts{outbound: sidecar.OutboundPort, inbound: sidecar.InboundPort}
 	t.systemRoots = node.SystemRoots
+	t.certificates = clientCertificatesOf(node)
 	t.buffers.small = node.SmallBuffers
 	for _, a := range node.Addresses {
 		t.families.ipv4 = t.families.ipv4 || a.Is4()
@@ -110,6 +112,7 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 	server := server{source: t.source, pod: t.pod, cluster: t.cluster, observer: observer}
 	dialed := destination{source: t.source, name: name, namespace: t.pod.Namespace, families: t.families}
 	caller := server.caller(t.families, t.systemRoots)
+	caller.certificates = t.certificates
 	switch {
 	case k == translate.EDS && ir.IsEgressTunnel(name):
 		return egressxds.EndpointsFor(c, name)
