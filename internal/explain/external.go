@@ -78,7 +78,8 @@ func (c *podCall) addExternal(egress sidecar.Egress) {
 		c.out.Protocol = routespb.ProtocolHTTP
 	}
 	allows := func(rules *sidecar.EgressRules) bool {
-		return grants.Rules(func(string) sidecar.Egress { return sidecar.Egress{Enforced: rules} }).Allows(s.Namespace, s.Name, call.port.Target())
+		enforced := grants.Rules(func(string) sidecar.Egress { return sidecar.Egress{Enforced: rules} })
+		return enforced.Allows(s.Namespace, s.Name, call.port.Target())
 	}
 	d := c.out.Access[0]
 	switch {

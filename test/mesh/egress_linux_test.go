@@ -91,6 +91,8 @@ func TestCallsLeaveOnlyThroughTheirGateway(t *testing.T) {
 	}
 	w.Step("a slow program gets the end of a download", func() { downloadSlowly(w, program) })
 	w.Step("a connection does not name its host in time", func() { callWithoutNames(w, p, program, exit) })
+	w.Step("a firewall leaves only the gateway", func() { callBehindFirewall(w, p, exit) })
+	w.Step("a gateway drains", func() { drainUnderLoad(w, p, program, exit) })
 	w.Step("the gateway checks by itself", func() { tunnelWithoutSidecar(w, p, exit, envoy) })
 	calls.Stop()
 	if seen := p.strangers(exit.Address()); len(seen) > 0 {
@@ -106,6 +108,42 @@ func applyByForce(w *world.World, objects string) {
 
 func egressPolicy(spec string) string {
 	return "{apiVersion: federator.dev/v1alpha1, kind: EgressPolicy, metadata: {name: outside, namespace: shop}, spec: {" + spec + "}}\n---\n"
+}
+
+func callBehindFirewall(w *world.World, p *partner, exit *world.Machine) {
+	walled := w.Machine("west", "walled")
+	program := walled.AsCaller("shop/frontend").Program("--mesh")
+	w.AwaitAnswer(walled.Get(p.URL(81)), walled.Address())
+	// The partner is also the name server, so only DNS is added to the printed rules.
+	inside := exit.Address() + "," + w.Machine("west", "west-0").Address()
+	rules := w.Run("egress", "firewall", "--inside", inside).OK(w).Out + "insert rule inet only_through_egress_gateways output udp dport 53 accept\n"
+	walled.Exec("nft", "-f", w.File("firewall.nft", rules)).OK(w)
+	p.awaitExit(program, exit)
+	for name, call := range map[string]load.Call{"without a sidecar": walled.Get(p.URL(81)), "to an undeclared port": program.Get(p.URL(81))} {
+		if answer, err := call.Within(5 * time.Second)(w.Context()); err == nil {
+			w.Errorf("a call %s came from %s", name, answer)
+		}
+	}
+	if seen := p.strangers(exit.Address(), walled.Address()); len(seen) > 0 {
+		w.Errorf("the partner has seen %v", seen)
+	}
+}
+
+// drainUnderLoad adds a second Envoy, and takes it away again without a failed call.
+func drainUnderLoad(w *world.World, p *partner, program *world.Program, exit *world.Machine) {
+	second := w.Machine("west", "second")
+	second.EgressGateway()
+	calls := load.Start(w, 50*time.Millisecond, slices.Collect(maps.Values(p.calls(program, 10*time.Second)))...)
+	calls.AwaitAnswers(1, second.Address())
+	second.Exec(w.Binary(), "gateway", "drain", "--wait", "15s").OK(w)
+	second.PowerOff()
+	calls.AwaitMore(100)
+	if failed := calls.Stop().Failures(); len(failed) > 0 {
+		w.Errorf("%d calls failed: %v", len(failed), failed[0])
+	}
+	if seen := p.strangers(exit.Address(), second.Address()); len(seen) > 0 {
+		w.Errorf("the partner has seen %v", seen)
+	}
 }
 
 // downloadSlowly is far behind when the server closes its connection.

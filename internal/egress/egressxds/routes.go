@@ -48,7 +48,8 @@ func (listenersBuilder) Topics() []ir.Topic { return nil }
 func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Resource {
 	parse := &setstatev3.Config{OnRequestHeaders: []*statev3.FilterStateValue{envoy.FilterState(addressKey, "%REQ(:AUTHORITY)%")}}
 	denyAll := &rbacfilterv3.RBAC{Rules: &rbacv3.RBAC{Action: rbacv3.RBAC_ALLOW}}
-	manager := eastwestxds.ConnectManager(listenerName, translate.HTTPFilter("address", parse), translate.HTTPFilter(translate.CallersFilter, denyAll))
+	manager := eastwestxds.ConnectManager(listenerName,
+		translate.HTTPFilter("address", parse), translate.HTTPFilter(translate.CallersFilter, denyAll))
 	manager.GetRds().ConfigSource = translate.AwaitedOverADS() // the status port opens only afterwards
 	manager.Http2ProtocolOptions.InitialStreamWindowSize = wrapperspb.UInt32(envoy.NetworkWindow)
 	manager.DelayedCloseTimeout = durationpb.New(0)
@@ -62,7 +63,8 @@ func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Reso
 
 // refusalLog has a line for each tunnel that was not opened.
 func refusalLog() *accesslogv3.AccessLog {
-	failed := &accesslogv3.ComparisonFilter{Op: accesslogv3.ComparisonFilter_GE, Value: &corev3.RuntimeUInt32{DefaultValue: http.StatusBadRequest}}
+	least := &corev3.RuntimeUInt32{DefaultValue: http.StatusBadRequest}
+	failed := &accesslogv3.ComparisonFilter{Op: accesslogv3.ComparisonFilter_GE, Value: least}
 	filter := &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_StatusCodeFilter{
 		StatusCodeFilter: &accesslogv3.StatusCodeFilter{Comparison: failed},
 	}}
@@ -181,7 +183,8 @@ func anyOf(conditions []*rbacv3.Principal) *rbacv3.Principal {
 
 func inNamespace(trustDomain, namespace string) *rbacv3.Principal {
 	name := translate.Matcher("spiffe://" + trustDomain + "/ns/" + namespace + "/sa/*")
-	return &rbacv3.Principal{Identifier: &rbacv3.Principal_Authenticated_{Authenticated: &rbacv3.Principal_Authenticated{PrincipalName: name}}}
+	caller := &rbacv3.Principal_Authenticated{PrincipalName: name}
+	return &rbacv3.Principal{Identifier: &rbacv3.Principal_Authenticated_{Authenticated: caller}}
 }
 
 func fromNetworks(networks []netip.Prefix) *rbacv3.Principal {
@@ -214,14 +217,16 @@ func toHosts(hosts []string, port uint16) (each []*rbacv3.Principal) {
 }
 
 func toNetworks(networks []netip.Prefix, port uint16) *rbacv3.Principal {
-	address := &matcherv3.FilterStateMatcher{Key: addressKey, Matcher: &matcherv3.FilterStateMatcher_AddressMatch{AddressMatch: inNetworks(networks)}}
-	return allOf(&rbacv3.Principal{Identifier: &rbacv3.Principal_FilterState{FilterState: address}}, authorityEndsWith(fmt.Sprint(":", port)))
+	within := &matcherv3.FilterStateMatcher_AddressMatch{AddressMatch: inNetworks(networks)}
+	address := &rbacv3.Principal_FilterState{FilterState: &matcherv3.FilterStateMatcher{Key: addressKey, Matcher: within}}
+	return allOf(&rbacv3.Principal{Identifier: address}, authorityEndsWith(fmt.Sprint(":", port)))
 }
 
 func inNetworks(networks []netip.Prefix) *matcherv3.AddressMatcher {
 	matcher := &matcherv3.AddressMatcher{}
 	for _, n := range networks {
-		matcher.Ranges = append(matcher.Ranges, &xdscorev3.CidrRange{AddressPrefix: n.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(n.Bits()))})
+		cidr := &xdscorev3.CidrRange{AddressPrefix: n.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(n.Bits()))}
+		matcher.Ranges = append(matcher.Ranges, cidr)
 	}
 	return matcher
 }

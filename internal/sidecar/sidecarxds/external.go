@@ -96,7 +96,8 @@ func (x externals) targets(port uint16, protocols ...external.Protocol) []target
 func (x externals) refusal(t target) (status uint32, message string) {
 	switch {
 	case t.Refusal != "" && t.Via != "":
-		return http.StatusServiceUnavailable, fmt.Sprintf("%s is not accepted, and its requests are not sent directly: %s", t.Origin, t.Refusal)
+		return http.StatusServiceUnavailable,
+			fmt.Sprintf("%s is not accepted, and its requests are not sent directly: %s", t.Origin, t.Refusal)
 	case t.Refusal != "":
 		return http.StatusServiceUnavailable, fmt.Sprintf("%s is not accepted, and its requests are not sent without TLS: %s", t.Origin, t.Refusal)
 	case t.denied:

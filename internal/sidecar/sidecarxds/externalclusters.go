@@ -166,7 +166,11 @@ func (f families) lookup() clusterv3.Cluster_DnsLookupFamily {
 
 // dnsCache is shared by all wildcards. Envoy refuses another configuration under the same name.
 func (x externals) dnsCache() *dfpv3.DnsCacheConfig {
-	return &dfpv3.DnsCacheConfig{Name: "external", DnsLookupFamily: x.families.lookup(), TypedDnsResolverConfig: envoy.WithoutSearchDomains()}
+	return &dfpv3.DnsCacheConfig{
+		Name:                   "external",
+		DnsLookupFamily:        x.families.lookup(),
+		TypedDnsResolverConfig: envoy.WithoutSearchDomains(),
+	}
 }
 
 // verifying returns TLS that requires a certificate for a host.

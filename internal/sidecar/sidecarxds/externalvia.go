@@ -99,7 +99,8 @@ func (x externals) tunnelListeners(t target) (all []*translate.Resource) {
 	}
 	for _, host := range t.Hosts {
 		if external.IsWildcard(host) {
-			add(host, fmt.Sprint("%REQUESTED_SERVER_NAME%:", t.port.Target()), listenerFilter("tls_inspector", &tlsinspectorv3.TlsInspector{}))
+			readName := listenerFilter("tls_inspector", &tlsinspectorv3.TlsInspector{})
+			add(host, fmt.Sprint("%REQUESTED_SERVER_NAME%:", t.port.Target()), readName)
 		} else {
 			add(host, fmt.Sprint(host, ":", t.port.Target()))
 		}

@@ -17,7 +17,7 @@ func egressFlags(f *pflag.FlagSet, s *gateway.Installation) {
 	f.BoolVar(&s.Enabled, "egress-gateway", false, "run the Envoys through which the calls to external services can leave")
 	f.IntVar(&s.Replicas, "egress-replicas", 0, "the number of those Envoys (default: 2)")
 	f.StringVar(&s.NodeSelector, "egress-node-selector", "", "KEY=VALUE[,KEY=VALUE]: the labels of the nodes that have the exit addresses")
-	f.StringVar(&s.EnvoyImage, "egress-envoy-image", "", "the image of those Envoys, release 1.40 or later (default: Envoy's official image)")
+	f.StringVar(&s.EnvoyImage, "egress-envoy-image", "", "their image, Envoy 1.40 or later (default: Envoy's official image)")
 }
 
 // withInstalledEgress returns s with the installed value for every flag that was not passed and still applies.
@@ -38,7 +38,9 @@ func withInstalledEgress(s, installed gateway.Installation, given func(flag stri
 }
 
 // unchangedEgress returns the installed settings, or an error if the flags of join differ from them.
-func unchangedEgress(ctx context.Context, c *laptop.Cluster, s gateway.Installation, given func(string) bool) (gateway.Installation, error) {
+func unchangedEgress(ctx context.Context, c *laptop.Cluster, s gateway.Installation, given func(string) bool) (
+	gateway.Installation, error,
+) {
 	current, err := installed.Egress(ctx, c.Core, c.Namespace)
 	if err == nil && withInstalledEgress(s, current, given) != current {
 		err = usage.Errorf("%s is installed with other settings for the egress gateway, and join cannot change them; pass these flags to %s",

@@ -76,7 +76,7 @@ func (a *app) listExits(ctx context.Context, name string) (exits []exit, err err
 	for _, o := range objects {
 		g := gateway.Decode(o.GetName(), o.GetSpec())
 		if g.Invalid != "" {
-			return nil, errors.New(output.Sanitize("cannot read egressgateway/" + g.Name + ", so the list would be incomplete: " + g.Invalid))
+			return nil, fmt.Errorf("the list would be incomplete, because %s", output.Sanitize(g.Name+" is invalid: "+g.Invalid))
 		}
 		for _, region := range slices.Sorted(maps.Keys(g.Exits)) {
 			for _, network := range g.Exits[region] {

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	"sigs.k8s.io/yaml"
+)
+
+func TestEgressBootstrap(t *testing.T) {
+	socket, dir := serve(t, gatewayRegion{}), t.TempDir()
+	for _, c := range []struct {
+		flags string
+		code  int
+		want  string
+	}{
+		{"--source-ip 203.0.113.7", exitOK, "source: 203.0.113.7"},
+		{"--service edge/exit", exitOK, "svid issue edge/exit"},
+		{"", exitOK, "--service federator-system/federator-egress --ip 192.0.2.9 --port tunnel=7441 --check http:7442/ready -- envoy"},
+		{"--service exit", exitUsage, "--service"},
+		{"--ip 0.0.0.0", exitUsage, "at which sidecars reach the gateway"},
+		{"--source-ip 0.0.0.0", exitUsage, "source address"},
+	} {
+		args := withDefaults(strings.Fields("egress bootstrap "+c.flags), "--socket", socket, "--ip", "192.0.2.9", "--svid", dir)
+		if out, errOut, code := runCLI(t, "", args...); code != c.code || !strings.Contains(out+errOut, c.want) {
+			t.Errorf("%q: expected exit code %d and %q, found %d:\n%s%s", c.flags, c.code, c.want, code, out, errOut)
+		}
+	}
+}
+
+func TestEgressFirewallPrintsANetworkPolicy(t *testing.T) {
+	out, errOut, _ := runCLI(t, "", strings.Fields("egress firewall --namespace 123 --inside 10.0.0.0/8,fd00::1")...)
+	var policy networkingv1.NetworkPolicy
+	if err := yaml.UnmarshalStrict([]byte(out), &policy); err != nil || len(policy.Spec.Egress) != 1 {
+		t.Fatalf("%v:\n%s%s", err, out, errOut)
+	}
+	if to := policy.Spec.Egress[0].To; policy.Namespace != "123" || len(to) != 3 || to[2].IPBlock.CIDR != "fd00::1/128" {
+		t.Errorf("found:\n%s", out)
+	}
+}
