@@ -110,15 +110,20 @@ func TestWhatBackendsOfNginxExpect(t *testing.T) {
 	})
 	t.Run("old connections", func(t *testing.T) {
 		// They keep the listener that preserves, and get the routes that no longer guard against its spellings.
+		// Each has a single request, because a draining listener may close it after any response.
+		old := map[string]client{}
+		for _, path := range []string{"/admin%2Fx", "//admin", "/"} {
+			old[path] = newClient(t, e.At(8080), nil)
+			old[path].expect(t, "a", "http://app/")
+		}
 		r.Apply(policy("edge", everywhere))
-		await.True(t, patience, "the new routes", func() bool {
-			a := c.must(t, "http://app/", "api_key: 1")
-			return a.seen("api_key") == "a|"
+		await.True(t, patience, "the new listener", func() bool {
+			return newClient(t, e.At(8080), nil).outcome("http://app/a%2Fb") == "307"
 		})
-		for _, path := range []string{"/admin%2Fx", "//admin"} {
-			c.must(t, "http://app/") // Envoy closes a draining connection at some response
-			if outcome := c.outcome("http://app" + path); outcome == "a" {
-				t.Errorf("%s has reached the backend", path)
+		for path, by := range old {
+			a := by.must(t, "http://app"+path, "X_Role: "+forged)
+			if reached := a.received.Backend != ""; reached != (path == "/") || a.received.Header.Get("X_Role") != "" {
+				t.Errorf("%s got %s, and the backend %v", path, a.Status, a.received)
 			}
 		}
 	})
