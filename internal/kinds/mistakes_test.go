@@ -29,7 +29,7 @@ func TestObjectsOfIstioAreRefusedWithTheirReplacement(t *testing.T) {
 		return header("AccessPolicy", "name: a, namespace: shop, annotations: {istio.io/dry-run: '"+value+"'}")
 	}
 	for text, want := range map[string]string{
-		"kind: VirtualService\n":                                        "write an HTTPRoute or a GRPCRoute instead (docs/istio.md",
+		"kind: VirtualService\n":                                        "write an HTTPRoute or a GRPCRoute instead, or run",
 		"kind: PeerAuthentication\n":                                    "write an MTLSPolicy",
 		"kind: RequestAuthentication\n":                                 "write an EdgePolicy",
 		"kind: HttpRoute\n":                                             "did you mean HTTPRoute?",

@@ -18,7 +18,7 @@ var istioKinds = map[string]string{
 // unknownKind says what to write in place of a kind. found describes the name for a message.
 func (r Registry) unknownKind(name, found string) string {
 	if ours, isIstio := istioKinds[name]; isIstio {
-		return fmt.Sprintf("federator does not read Istio's %s; write %s instead (docs/istio.md maps the fields)", name, ours)
+		return fmt.Sprintf(`federator does not read Istio's %s; write %s instead, or run "federator convert istio -f FILE"`, name, ours)
 	}
 	k, err := r.Lookup(name)
 	if err != nil && name != "UDPRoute" { // which is no misspelt TCPRoute

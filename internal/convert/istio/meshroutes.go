@@ -61,9 +61,10 @@ func (c *conversion) convertServiceRoute(vs *virtualService, h host, name traffi
 	for _, port := range ports {
 		at := place{listening{[]string{meshGateway}, uint16(port.Port), "http"}, name}
 		var rules []routeRule
-		if entries := vs.entries(at.listening); isOpaque(port) {
+		vs.isServed = true
+		if isOpaque(port) {
 			rules = c.splitOf(vs, port, at)
-		} else if entries != nil {
+		} else if entries := vs.entries(at.listening); entries != nil {
 			rules = c.rulesOf(c.solve(entries, false), vs, at)
 			if protocolOf(port) == access.Undeclared && len(ports) > 1 {
 				c.warn(h.node, "port %d of the Service declares no protocol, and the route makes it HTTP; "+

@@ -219,7 +219,8 @@ type grant struct {
 
 func (c *conversion) permit(from *source, kind traffic.Kind, namespace string, backends []traffic.Backend) {
 	for _, b := range backends {
-		if g := (grant{traffic.GrantFrom{Kind: kind, Namespace: namespace}, b.Service}); b.Service.Namespace != namespace {
+		if b.Service.Namespace != namespace {
+			g := grant{traffic.GrantFrom{Kind: kind, Namespace: namespace}, b.Service}
 			c.grants[g] = cmp.Or(c.grants[g], from)
 		}
 	}

@@ -23,6 +23,8 @@ import (
 // maxReported limits the mistakes that are printed as text.
 const maxReported = 100
 
+var errNoFile = errors.New("no file was given; pass -f FILE, -f DIRECTORY, or -f - for standard input")
+
 // fileFlags name the files that a command reads.
 type fileFlags struct {
 	paths     []string
@@ -46,7 +48,7 @@ func (f *fileFlags) register(cmd *cobra.Command) {
 func (c commands) load(f fileFlags, more []string) (*kinds.Loader, error) {
 	given := slices.Concat(f.paths, more)
 	if len(given) == 0 {
-		return nil, usage.Errorf("no file was given; pass -f FILE, -f DIRECTORY, or -f - for standard input")
+		return nil, usage.Wrap(errNoFile)
 	}
 	if f.namespace != "" {
 		if err := catalog.ValidateLabel("--namespace", f.namespace); err != nil {

@@ -1,5 +1,5 @@
 // Package objects implements "federator apply", "get", "delete" and "validate", which work for every kind in
-// a [kinds.Registry]. "federator maintenance" is a shorthand for one kind.
+// a [kinds.Registry]. "federator maintenance" is a shorthand for one kind, and "federator convert" writes objects.
 package objects
 
 import (
@@ -29,7 +29,7 @@ type commands struct {
 // Commands returns the commands for the built-in kinds.
 func Commands(a *cli.App) []*cobra.Command {
 	c := commands{a, builtin.Kinds()}
-	return append(c.all(), c.maintenanceCmd())
+	return append(c.all(), c.maintenanceCmd(), c.convertCmd())
 }
 
 func (c commands) all() []*cobra.Command {

@@ -76,6 +76,7 @@ func TestANewKindNeedsOnlyItsDeclaration(t *testing.T) {
 // everyKind returns objects of all built-in kinds that use most of their fields.
 func everyKind(a *agent) string {
 	return earlierKinds(a) +
+		document("DNSRecord", "pay", `{name: _acme-challenge.pay.app.example.com, cname: pay.acme.example.net}`) +
 		document("NamespacePolicy", "bank/strict", `{mtls: {mode: Strict, exempt: [{service: front, ports: [80]}]}}`) +
 		document("FederationPolicy", "baseline", `{regions: [us-west], exceptNamespaces: [shop], mtls: {mode: Strict}, access: {defaultDeny: true},
   egress: {allow: [{externalServices: ["*"]}]}, telemetry: {accessLog: {}}, traffic: {timeouts: {request: 9s}}}`) +

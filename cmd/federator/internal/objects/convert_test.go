@@ -1,0 +1,50 @@
+package objects
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/cmd/federator/internal/usage"
+)
+
+func TestConvertSaysByItsExitCodeWhetherTheResultDiffers(t *testing.T) {
+	const strict = "{apiVersion: security.istio.io/v1, kind: PeerAuthentication, metadata: {name: a}, spec: {mtls: {mode: STRICT}}}\n"
+	const filter = "{apiVersion: networking.istio.io/v1alpha3, kind: EnvoyFilter, metadata: {name: b}}\n"
+	isUsage := func(err error) bool { return errors.As(err, &usage.Error{}) }
+	isProblems := func(err error) bool { return errors.Is(err, cli.ErrProblems) }
+	for name, c := range map[string]struct {
+		second, format string
+		isWanted       func(error) bool
+		out, remarks   string
+	}{
+		"equal":      {"", output.Text, func(err error) bool { return err == nil }, "namespace: shop", "after the last caller has moved"},
+		"different":  {filter, output.YAML, isProblems, "kind: NamespacePolicy", "b.yaml:1: warning: EnvoyFilter shop/b: not converted"},
+		"as JSON":    {filter, output.JSON, isProblems, `"changesBehavior": true`, ""},
+		"unreadable": {"a: [", output.Text, isUsage, "", ""},
+	} {
+		dir := t.TempDir()
+		for file, text := range map[string]string{"a.yaml": strict, "b.yaml": c.second} {
+			if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var out, remarks bytes.Buffer
+		cmd := commands{App: &cli.App{Stdio: cli.Stdio{Out: &out, Err: &remarks}, Format: c.format}}.convertIstioCmd()
+		cmd.SilenceErrors = true
+		cmd.SilenceUsage = true
+		cmd.SetArgs([]string{"-n", "shop", "-f", dir})
+		err := cmd.Execute()
+		if !c.isWanted(err) || !strings.Contains(out.String(), c.out) || !strings.Contains(remarks.String(), c.remarks) {
+			t.Errorf("%s: got %v\n%s%s", name, err, &out, &remarks)
+		}
+		if isUsage(err) && out.Len() > 0 {
+			t.Errorf("%s: printed %s", name, &out)
+		}
+	}
+}
