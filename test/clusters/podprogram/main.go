@@ -1,6 +1,7 @@
 // Command podprogram is an unmodified program for the tests of sidecars. It prints when it started, and then:
 //
 //	serve [URL]  serves until SIGTERM; then it waits two seconds, fetches URL and prints the result
+//	app VERSION  serves one version of an application; see app
 //	get URL      fetches URL once, and fails unless it answers with 200
 //	upload ADDR  writes 12 MiB to /slow, and ends without waiting for an answer
 //	kill NAME    ends the process with that argument, in a pod that shares its process namespace
@@ -52,6 +53,8 @@ func run(args []string) error {
 	switch args[0] {
 	case "serve":
 		return serve(args[1])
+	case "app":
+		return app(args[1])
 	case "get":
 		return fetch(os.Stdout, args[1])
 	case "upload":
@@ -61,7 +64,7 @@ func run(args []string) error {
 	case "read":
 		return read(args[1])
 	}
-	return fmt.Errorf("expected serve, get, upload, kill or read, found %q", args[0])
+	return fmt.Errorf("expected serve, app, get, upload, kill or read, found %q", args[0])
 }
 
 // fetch makes one attempt on a new connection.
