@@ -19,9 +19,10 @@ import (
 // reportFor is how long a refusal is reported. Clients try again within that time.
 const reportFor = time.Hour
 
-type refusal struct {
-	reason string
-	at     time.Time
+// Refusal is an update that was not accepted.
+type Refusal struct {
+	Reason string
+	At     time.Time
 }
 
 // noteUpdate takes the result of an update by a key that exists. It logs each new reason.
@@ -32,10 +33,10 @@ func (s *Service) noteUpdate(key zonerecords.KeyName, err error) {
 		delete(s.refusals, key)
 		return
 	}
-	if s.refusals[key].reason != err.Error() {
+	if s.refusals[key].Reason != err.Error() {
 		s.Log.Warn("refused the update of an ACME client", "key", key.String(), "reason", err)
 	}
-	s.refusals[key] = refusal{err.Error(), time.Now()}
+	s.refusals[key] = Refusal{err.Error(), time.Now()}
 }
 
 func (s *Service) noteObstacle(address string, err error) {
@@ -51,47 +52,50 @@ func (s *Service) noteObstacle(address string, err error) {
 	s.obstacles[address] = err.Error()
 }
 
-type snapshot struct {
-	replica   string
-	listens   bool
-	refusals  map[zonerecords.KeyName]refusal
-	obstacles []string
+// Snapshot is what check needs to know of a replica's ACME updates.
+type Snapshot struct {
+	Replica string
+	Listens bool
+	// Refusals has the last update of each key, if that was refused.
+	Refusals map[zonerecords.KeyName]Refusal
+	// Obstacles say why addresses cannot be opened.
+	Obstacles []string
 }
 
 func (s *Service) snapshot() feature.Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.refusals, func(key zonerecords.KeyName, r refusal) bool {
-		return time.Since(r.at) > reportFor || s.secretOf(key.String()) == nil
+	maps.DeleteFunc(s.refusals, func(key zonerecords.KeyName, r Refusal) bool {
+		return time.Since(r.At) > reportFor || s.secretOf(key.String()) == nil
 	})
-	return snapshot{s.Self.Name, len(s.Zone.UpdateListen) > 0, maps.Clone(s.refusals), slices.Sorted(maps.Values(s.obstacles))}
+	return Snapshot{s.Self.Name, len(s.Zone.UpdateListen) > 0, maps.Clone(s.refusals), slices.Sorted(maps.Values(s.obstacles))}
 }
 
 // Examine implements [feature.Snapshot].
-func (s snapshot) Examine(f *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "ACME updates", Area: feature.Other, Skipped: !s.listens}
-	if len(s.obstacles) > 0 {
+func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
+	e := feature.Examination{Name: "ACME updates", Area: feature.Other, Skipped: !s.Listens}
+	if len(s.Obstacles) > 0 {
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Error,
 			Code:     "acme-not-listening",
-			Subject:  "replica " + s.replica,
+			Subject:  "replica " + s.Replica,
 			Affects:  feature.OfRegion(f.Region),
 			Expected: "it accepts the updates of ACME clients",
-			Found:    strings.Join(s.obstacles, "; "),
+			Found:    strings.Join(s.Obstacles, "; "),
 			Action:   "free the address, or change publicDNS.updateListen; the replica keeps trying",
 		})
 	}
 	byName := func(a, b zonerecords.KeyName) int { return strings.Compare(a.String(), b.String()) }
-	for _, key := range slices.SortedFunc(maps.Keys(s.refusals), byName) {
+	for _, key := range slices.SortedFunc(maps.Keys(s.Refusals), byName) {
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Warning,
 			Code:     "acme-update-refused",
 			Subject:  "ACME key " + key.String(),
 			Affects:  feature.OfRegion(f.Region),
 			Expected: "its client can publish challenges, so that certificates are renewed",
-			Found:    s.refusals[key].reason,
+			Found:    s.Refusals[key].Reason,
 			Action:   "remove the cause, and let the client order the certificate again",
-			Since:    s.refusals[key].at,
+			Since:    s.Refusals[key].At,
 		})
 	}
 	return []feature.Examination{e}

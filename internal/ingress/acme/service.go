@@ -62,7 +62,7 @@ type Service struct {
 	// limits has the rate limit of each key that has signed an update.
 	limits map[zonerecords.KeyName]*rate.Limiter
 	// refusals has the last update of each key, if that was refused.
-	refusals map[zonerecords.KeyName]refusal
+	refusals map[zonerecords.KeyName]Refusal
 	// obstacles say why addresses cannot be opened.
 	obstacles map[string]string
 }
@@ -72,7 +72,7 @@ func New(c Config) *Service {
 	return &Service{
 		Config:    c,
 		limits:    map[zonerecords.KeyName]*rate.Limiter{},
-		refusals:  map[zonerecords.KeyName]refusal{},
+		refusals:  map[zonerecords.KeyName]Refusal{},
 		obstacles: map[string]string{},
 	}
 }
