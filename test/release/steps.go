@@ -118,7 +118,7 @@ func steps() []step {
 	const (
 		withSidecars = "^Test(SidecarCluster|Programs)"
 		conformance  = "^Test(IngressCluster|IPv4Federation)"
-		ownClusters  = "^Test(Expose|Helm|Networks)"
+		ownClusters  = "^Test(Expose|Helm|Networks|AnApplicationForIstio)"
 		simulations  = "./federation/gossip/verdict ./federation/internal/ca/rotation ./internal/rollout"
 		fullPackages = "./cmd/federator ./federation/drill ./internal/rollout/errorfailover ./internal/spiffe/upstreamca ./internal/convert/istio"
 	)
