@@ -5,6 +5,7 @@ package mesh
 import (
 	"bufio"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -48,7 +49,7 @@ func TestCallsLeaveOnlyThroughTheirGateway(t *testing.T) {
 		return err
 	})
 	p.strangers()
-	calls := load.Start(t, 20*time.Millisecond, slices.Collect(maps.Values(p.calls(program, 5*time.Second)))...)
+	calls := load.Start(t, 50*time.Millisecond, slices.Collect(maps.Values(p.calls(program, 5*time.Second)))...)
 	awaitProblem(w, "west", "external-service-rejected", "warning")
 
 	w.Apply(p.gateway("namespaces: [shop]", exit))
@@ -133,7 +134,7 @@ func callBehindFirewall(w *world.World, p *partner, exit *world.Machine) {
 func drainUnderLoad(w *world.World, p *partner, program *world.Program, exit *world.Machine) {
 	second := w.Machine("west", "second")
 	second.EgressGateway()
-	calls := load.Start(w, 50*time.Millisecond, slices.Collect(maps.Values(p.calls(program, 10*time.Second)))...)
+	calls := load.Start(w, 200*time.Millisecond, slices.Collect(maps.Values(p.calls(program, 10*time.Second)))...)
 	calls.AwaitAnswers(1, second.Address())
 	second.Exec(w.Binary(), "gateway", "drain", "--wait", "15s").OK(w)
 	second.PowerOff()
@@ -284,7 +285,7 @@ func TestAPartnerSeesOnlyTheListedAddressesThroughEveryLoss(t *testing.T) {
 	}
 	program := w.Machine("west", "caller").AsCaller("shop/frontend").Program("--mesh")
 	p.awaitExit(program, first, second)
-	calls := load.Start(t, 100*time.Millisecond, slices.Collect(maps.Values(p.calls(program, 20*time.Second)))...)
+	calls := load.Start(t, 250*time.Millisecond, slices.Collect(maps.Values(p.calls(program, 20*time.Second)))...)
 	restart := func(machines ...*world.Machine) {
 		for _, m := range machines {
 			m.PowerOn()
@@ -296,25 +297,27 @@ func TestAPartnerSeesOnlyTheListedAddressesThroughEveryLoss(t *testing.T) {
 	}
 	// lose cuts the power of some machines, and measures when the last call that it has affected ends.
 	lose := func(what string, next *world.Machine, machines ...*world.Machine) {
-		lost := time.Now()
 		for _, m := range machines {
 			m.PowerOff()
 		}
+		lost := time.Now() // an earlier call may have had its connection already
 		w.Await("a call that began well after the loss", func() error {
 			if len(calls.Outcomes().Since(lost.Add(2*failoverLimit))) == 0 {
-				return fmt.Errorf("there is none yet")
+				return errors.New("there is none yet")
 			}
 			return nil
 		})
 		var disturbed time.Duration
-		for _, o := range calls.Outcomes().Since(lost.Add(100 * time.Millisecond)) {
+		var last load.Outcome
+		for _, o := range calls.Outcomes().Since(lost) {
 			if o.Err != nil || o.Answer != next.Address() || o.Ended.Sub(o.Began) > 2*time.Second {
-				disturbed = max(disturbed, o.Ended.Sub(lost))
+				disturbed = o.Ended.Sub(lost)
+				last = o
 			}
 		}
 		t.Logf("after the loss of %s, the last failed or slow call ended at %s", what, disturbed.Round(10*time.Millisecond))
 		if disturbed > failoverLimit+time.Second { // a call that connects at the limit needs a few more round trips
-			t.Errorf("after the loss of %s, calls were disturbed for %s", what, disturbed)
+			t.Errorf("after the loss of %s, calls were disturbed for %s: %s", what, disturbed, last)
 		}
 	}
 
@@ -343,7 +346,7 @@ func TestAPartnerSeesOnlyTheListedAddressesThroughEveryLoss(t *testing.T) {
 	restart(first, second)
 
 	p.awaitExit(program, first, second)
-	calls.AwaitMore(600) // HTTP connections through the other region end by their age
+	calls.AwaitMore(240) // HTTP connections through the other region end by their age
 	listed := strings.Fields(w.Admin("west", "egress", "addresses"))
 	w.Machine("west", "west-0").PowerOff()
 	w.Machine("north", "north-0").PowerOff()

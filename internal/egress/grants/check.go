@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/feature"
@@ -104,7 +105,7 @@ func examine(f *feature.Facts, g *gateway.Gateway, users []Grant, own []*externa
 			p.Found = "none, so the region's calls leave through " + strings.Join(slices.Sorted(maps.Keys(working)), " or ")
 		default:
 			p.Severity = feature.Error
-			p.Found = "none, so the region's calls to its external services fail"
+			p.Found = "none, so the region's calls to its external services fail: " + brief.List(affected.Objects, feature.MaxListed)
 		}
 		problems = append(problems, p)
 	}
