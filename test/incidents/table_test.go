@@ -227,7 +227,7 @@ var incidents = []incident{
 		v := s.plain()
 		return s.external(v, ""), s.stops(v)
 	}},
-	{name: "exit-power-cut", cause: `egressgateway/exit-power-cut`, counted: requests, build: func(s *scene) (load.Call, fault) {
+	{name: "exit-power-cut", cause: `gateway has no working Envoy`, counted: requests, build: func(s *scene) (load.Call, fault) {
 		call, envoy, _ := s.throughEgressGateway()
 		return call, func() func() {
 			envoy.Machine.PowerOff()

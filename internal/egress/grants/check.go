@@ -100,12 +100,14 @@ func examine(f *feature.Facts, g *gateway.Gateway, users []Grant, own []*externa
 		}
 		switch {
 		case len(users) == 0:
-			p.Found = "none; no ExternalService names the gateway yet"
+			p.Found = "the gateway has no working Envoy; no ExternalService names the gateway yet"
 		case g.Failover && len(working) > 0:
-			p.Found = "none, so the region's calls leave through " + strings.Join(slices.Sorted(maps.Keys(working)), " or ")
+			p.Found = "the gateway has no working Envoy, so the region's calls leave through " +
+				strings.Join(slices.Sorted(maps.Keys(working)), " or ")
 		default:
 			p.Severity = feature.Error
-			p.Found = "none, so the region's calls to its external services fail: " + brief.List(affected.Objects, feature.MaxListed)
+			p.Found = "the gateway has no working Envoy, so the region's calls to its external services fail: " +
+				brief.List(affected.Objects, feature.MaxListed)
 		}
 		problems = append(problems, p)
 	}
