@@ -77,7 +77,8 @@ func (w *issuing) nsupdate(r *edgeRegion, algorithm string, key tsigKey, command
 
 func (w *issuing) updates(r *edgeRegion, key tsigKey, commands, want string) {
 	w.Helper()
-	if out := w.nsupdate(r, "hmac-sha256", key, commands); !strings.Contains(out, want) || want == "" && out != "" {
+	if out := w.nsupdate(r, "hmac-sha256", key, commands); !strings.Contains(out, want) || want == "" && out != "" ||
+		strings.Contains(out, "clocks") {
 		w.Fatalf("%s: expected %q, found %q", commands, want, out)
 	}
 }

@@ -2,6 +2,7 @@ package acme
 
 import (
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -37,6 +38,14 @@ func (s *Service) noteUpdate(key zonerecords.KeyName, err error) {
 		s.Log.Warn("refused the update of an ACME client", "key", key.String(), "reason", err)
 	}
 	s.refusals[key] = Refusal{err.Error(), time.Now()}
+}
+
+// noteUnknownKey only logs, and rarely, because anybody who reaches the port can send such an update.
+func (s *Service) noteUnknownKey(key zonerecords.KeyName, from net.Addr) {
+	s.unknownKeys.Do(func() {
+		s.Log.Warn("refused an ACME update, because the region has no such key; its name is NAME.NAMESPACE.CLUSTER",
+			"key", key.String(), "from", from.String())
+	})
 }
 
 func (s *Service) noteObstacle(address string, err error) {

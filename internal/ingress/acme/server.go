@@ -70,7 +70,7 @@ func (s *Service) serveOn(ctx context.Context, packets net.PacketConn, connectio
 		server.UDPSize = dns.DefaultMsgSize
 		server.TsigProvider = signer(s.secretOf)
 		server.MsgAcceptFunc = func(h dns.Header) dns.MsgAcceptAction { return accept(h, limit) }
-		server.Handler = dns.HandlerFunc(func(w dns.ResponseWriter, m *dns.Msg) { _ = w.WriteMsg(s.respond(ctx, w, m)) })
+		server.Handler = dns.HandlerFunc(func(w dns.ResponseWriter, m *dns.Msg) { _ = send(w, s.respond(ctx, w, m)) })
 		server.NotifyStartedFunc = func() {
 			running.Go(func() {
 				<-ctx.Done()
@@ -96,6 +96,19 @@ func accept(h dns.Header, limit *rate.Limiter) dns.MsgAcceptAction {
 	return dns.MsgAccept
 }
 
+// send keeps the time in a TSIG record that cannot be signed. WriteMsg would clear it, and nsupdate would then blame the clocks.
+func send(w dns.ResponseWriter, reply *dns.Msg) error {
+	if t := reply.IsTsig(); t == nil || t.Error != dns.RcodeBadKey && t.Error != dns.RcodeBadSig {
+		return w.WriteMsg(reply)
+	}
+	packed, err := reply.Pack()
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(packed)
+	return err
+}
+
 func (s *Service) respond(ctx context.Context, w dns.ResponseWriter, m *dns.Msg) *dns.Msg {
 	reply := new(dns.Msg).SetReply(m)
 	if len(m.Question) != 1 { // the header has promised one
@@ -114,6 +127,8 @@ func (s *Service) respond(ctx context.Context, w dns.ResponseWriter, m *dns.Msg)
 		reply.IsTsig().Error = code
 		if s.secretOf(key.String()) != nil {
 			s.noteUpdate(key, errors.New(reason))
+		} else {
+			s.noteUnknownKey(key, w.RemoteAddr())
 		}
 	case m.Opcode == dns.OpcodeQuery:
 		s.answerQuery(reply)

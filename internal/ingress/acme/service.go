@@ -57,6 +57,8 @@ type Config struct {
 type Service struct {
 	Config
 	decoded atomic.Pointer[keyring]
+	// unknownKeys limits the log of updates by keys that do not exist.
+	unknownKeys rate.Sometimes
 
 	mu sync.Mutex
 	// limits has the rate limit of each key that has signed an update.
@@ -70,10 +72,11 @@ type Service struct {
 // New returns a service that is ready to be registered.
 func New(c Config) *Service {
 	return &Service{
-		Config:    c,
-		limits:    map[zonerecords.KeyName]*rate.Limiter{},
-		refusals:  map[zonerecords.KeyName]Refusal{},
-		obstacles: map[string]string{},
+		Config:      c,
+		unknownKeys: rate.Sometimes{Interval: 10 * time.Second},
+		limits:      map[zonerecords.KeyName]*rate.Limiter{},
+		refusals:    map[zonerecords.KeyName]Refusal{},
+		obstacles:   map[string]string{},
 	}
 }
 

@@ -23,7 +23,7 @@ func (s snapshot) Examine(f *feature.Facts) []feature.Examination {
 			}
 		}
 	}
-	return examine(f, reasons, "correct the object, or remove it with: federator delete dnsrecord NAME")
+	return examine(f, reasons, "correct the record")
 }
 
 // withoutZone is the snapshot of a replica that has no public zone.
@@ -35,7 +35,7 @@ func (withoutZone) Examine(f *feature.Facts) []feature.Examination {
 	for _, o := range f.Living(staticKind) {
 		reasons[o.Name] = "the replicas of region " + f.Region + " have no public zone"
 	}
-	return examine(f, reasons, "set publicDNS.zone in the configuration of every replica")
+	return examine(f, reasons, "set publicDNS.zone on every replica to serve the record")
 }
 
 func examine(f *feature.Facts, reasons map[string]string, action string) []feature.Examination {
@@ -48,7 +48,7 @@ func examine(f *feature.Facts, reasons map[string]string, action string) []featu
 			Affects:  feature.OfRegion(f.Region),
 			Expected: "the public zone has its records",
 			Found:    reasons[name],
-			Action:   action,
+			Action:   action + "; see it with: federator get dnsrecord " + name,
 		})
 	}
 	return []feature.Examination{e}

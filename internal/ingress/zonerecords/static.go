@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
@@ -35,7 +36,7 @@ type Static struct {
 
 // CAA is a record of RFC 8659.
 type CAA struct {
-	// Tag is the property, such as issue, issuewild or iodef.
+	// Tag is the property, such as issue, issuewild or iodef. One that IANA has not registered must be critical.
 	Tag string `json:"tag"`
 	// Value is its value, such as letsencrypt.org. A semicolon alone allows no authority.
 	Value string `json:"value"`
@@ -63,6 +64,9 @@ var (
 	validTag  = regexp.MustCompile(`^[a-z0-9]{1,15}$`)
 	printable = regexp.MustCompile(`^[ -~]+$`)
 )
+
+// knownTags are those in IANA's registry of CAA properties.
+var knownTags = []string{"issue", "issuewild", "issuemail", "issuevmc", "iodef", "contactemail", "contactphone"}
 
 func isName(name string) bool { return len(name) <= maxName && validName.MatchString(name) }
 
@@ -99,6 +103,9 @@ func (s Static) validate() (errs []error) {
 	for i, caa := range s.CAA {
 		if !validTag.MatchString(caa.Tag) {
 			errs = append(errs, traffic.FieldErrorf(fmt.Sprintf("caa[%d].tag", i), "expected a tag such as issue or issuewild, found %.40q", caa.Tag))
+		} else if !caa.Critical && !slices.Contains(knownTags, caa.Tag) {
+			errs = append(errs, traffic.FieldErrorf(fmt.Sprintf("caa[%d].tag", i),
+				"authorities would ignore the tag %q; expected one of %s", caa.Tag, strings.Join(knownTags, ", ")))
 		}
 		text(fmt.Sprintf("caa[%d].value", i), caa.Value)
 	}

@@ -83,17 +83,18 @@ func TestAStaticRecordIsServedOrHasAReason(t *testing.T) {
 	f.write("east", staticKind, "b", "{name: text.app.example, txt: [two, one]}")
 	f.write("west", staticKind, "c", "{name: alias.app.example, cname: other.example}")
 	refused := map[string]string{
-		"{name: text.app.example, cname: other.example}": "an alias cannot have other records",
-		"{name: alias.app.example, txt: [a]}":            "an alias cannot have other records",
-		"{name: app.example, cname: other.example}":      "the zone itself",
-		"{name: myapp.example, txt: [a]}":                "not in the zone",
-		"{name: x.app.example}":                          "expected txt, caa or cname",
-		"{name: '*.app.example', txt: [a]}":              "without a wildcard",
-		"{name: x.app.example, cname: X.app.example.}":   "alias of itself",
-		"{name: x.app.example, txt: ['\"a\"']}":          "remove them",
-		"{name: x.app.example, txt: ['']}":               "printable",
-		"{name: x.app.example, caa: [{value: a}]}":       "expected a tag",
-		"{name: x.app.example, txt: [a], mx: [b]}":       "cannot read it",
+		"{name: text.app.example, cname: other.example}":      "an alias cannot have other records",
+		"{name: alias.app.example, txt: [a]}":                 "an alias cannot have other records",
+		"{name: app.example, cname: other.example}":           "the zone itself",
+		"{name: myapp.example, txt: [a]}":                     "not in the zone",
+		"{name: x.app.example}":                               "expected txt, caa or cname",
+		"{name: '*.app.example', txt: [a]}":                   "without a wildcard",
+		"{name: x.app.example, cname: X.app.example.}":        "alias of itself",
+		"{name: x.app.example, txt: ['\"a\"']}":               "remove them",
+		"{name: x.app.example, txt: ['']}":                    "printable",
+		"{name: x.app.example, caa: [{tag: isue, value: a}]}": "would ignore",
+		"{name: x.app.example, caa: [{value: a}]}":            "expected a tag",
+		"{name: x.app.example, txt: [a], mx: [b]}":            "cannot read it",
 	}
 	for spec, want := range refused {
 		f.write("west", staticKind, "z", spec)
