@@ -56,7 +56,7 @@ func (c *conversion) convertServiceEntries() {
 	for _, r := range c.externalRoutes {
 		if !hosts[r.host.name] {
 			c.warn(r.host.node, "left out for calls inside the mesh, because it is neither a Service's short or full name, "+
-				"nor a host of a converted ServiceEntry")
+				"nor a host of a converted ServiceEntry; pods that call it get what DNS answers, so let them call the Service")
 		}
 	}
 	c.writeEgressPolicies(declared)
