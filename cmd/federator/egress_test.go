@@ -18,6 +18,7 @@ func TestEgressBootstrap(t *testing.T) {
 		{"--source-ip 203.0.113.7", exitOK, "source: 203.0.113.7"},
 		{"--service edge/exit", exitOK, "svid issue edge/exit"},
 		{"", exitOK, "--service federator-system/federator-egress --ip 192.0.2.9 --port tunnel=7441 --check http:7442/ready -- envoy"},
+		{"", exitOK, "svid token create federator-system/federator-egress --service federator-system/federator-egress --cidr 192.0.2.9/32"},
 		{"--service exit", exitUsage, "--service"},
 		{"--ip 0.0.0.0", exitUsage, "at which sidecars reach the gateway"},
 		{"--source-ip 0.0.0.0", exitUsage, "source address"},

@@ -38,8 +38,9 @@ func (a *app) egressBootstrapCmd() *cobra.Command {
 		Short: "Print the Envoy bootstrap file of an egress gateway",
 		Args:  usage.Args(cobra.NoArgs),
 		Long: `Print the bootstrap file that makes an Envoy carry the calls of the EgressGateways that
-name its service. The file contains no secrets. Further setup steps are printed on
-standard error.
+name its service. The file contains no secrets. The command also writes Envoy's two SDS
+files, by default into the certificate's directory, which it creates. Further setup steps
+are printed on standard error.
 
 On Kubernetes, "federator install --egress-gateway" runs the Envoys instead.`,
 		Example: `  federator svid issue federator-system/federator-egress --renew --out /run/svid &
@@ -109,7 +110,10 @@ func (a *app) printEgressBootstrap(ctx context.Context, flags *egressFlags) erro
 	if err := a.SaveEnvoySecrets(node.Secrets, b.EnvoySecrets()); err != nil {
 		return err
 	}
-	run := fmt.Sprintf("--service %s --ip %s --port tunnel=%d --check http:%d%s -- envoy -c envoy.yaml",
+	own := netip.PrefixFrom(node.Address, node.Address.BitLen())
+	a.Progress(fmt.Sprintf("Create a token for the gateway's machine, and copy it there:\n"+
+		"  federator svid token create %s --service %[1]s --cidr %s > egress.token", service, own))
+	run := fmt.Sprintf("--join egress.token --service %s --ip %s --port tunnel=%d --check http:%d%s -- envoy -c envoy.yaml",
 		service, node.Address, gateway.TunnelPort, gateway.StatusPort, tunnel.ReadyPath)
 	words := append([]string{"federator", "run", run}, envoyprocess.GatewayFlags()...)
 	a.Progress("Save the bootstrap as envoy.yaml. Start Envoy 1.40 or later, and register it, with:\n  " + strings.Join(words, " "))
