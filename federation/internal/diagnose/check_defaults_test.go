@@ -28,6 +28,13 @@ var _ = provoke(
 		"warning default-ineffective federationpolicy/all", "us-wset"},
 	problemCase{"a server cannot be strict", func(v *View) { withAnonymousService(v, strictFederation) },
 		"warning mtls-not-enforced service shop/legacy", "10.7.0.1:80"},
+	problemCase{"that server is an egress gateway", func(v *View) {
+		withAnonymousService(v, strictFederation)
+		v.Objects = append(v.Objects, &catalog.Object{
+			ObjectKey: catalog.ObjectKey{Kind: "egressgateway", Name: "exit"},
+			Spec:      []byte(`{"service": "shop/legacy", "namespaces": ["*"], "regions": [{"name": "us-west", "exitAddresses": ["203.0.113.7"]}]}`),
+		})
+	}, "", ""},
 	problemCase{"that server is exempt", func(v *View) {
 		withAnonymousService(v, `{"mtls": {"mode": "Strict", "exempt": [{"service": "shop/legacy"}]}}`)
 	}, "", ""},

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/serverport"
@@ -67,7 +68,11 @@ func (ports *Ports) checkAccess(facts *feature.Facts) (out []feature.Problem) {
 		Region:      facts.Region,
 		Running:     func() serverport.Running { return xdsServers },
 	}
+	exits := egressGateways(facts)
 	for _, s := range facts.Services {
+		if exits[s.Name.String()] {
+			continue
+		}
 		out = append(out, checkBackends(facts, s)...)
 		out = append(out, checkStrictByDefault(servers, s)...)
 		policies := facts.Conditions.Access.For(traffic.Name(s.Name))
@@ -89,6 +94,15 @@ func (ports *Ports) checkAccess(facts *feature.Facts) (out []feature.Problem) {
 		}
 	}
 	return out
+}
+
+// egressGateways returns the services whose Envoys require mTLS and check their callers by rules of their own.
+func egressGateways(facts *feature.Facts) map[string]bool {
+	services := map[string]bool{gateway.DefaultService: true}
+	for _, o := range facts.Living(gateway.StoredAs) {
+		services[gateway.Decode(o.Name, o.Spec).Service.String()] = true
+	}
+	return services
 }
 
 // checkForeignBackends reports the backends to which the access policies of a service do not apply.
