@@ -58,7 +58,11 @@ func (v *policyErrors) fixedResponse(f *FixedResponse) {
 	if f.When != "" && f.When != "Always" && !f.IsFallback() {
 		v.add("fixedResponse.when", "expected Always or Unavailable, found %.100q", f.When)
 	}
-	v.number("fixedResponse.status", &f.Status, 200, 599)
+	if f.Status == 0 {
+		v.add("fixedResponse.status", "required; expected an HTTP status from 200 to 599")
+	} else {
+		v.number("fixedResponse.status", &f.Status, 200, 599)
+	}
 	switch {
 	case len(f.Body) > maxFixedBody:
 		v.add("fixedResponse.body", "expected at most %d bytes, found %d", maxFixedBody, len(f.Body))
