@@ -20,9 +20,11 @@ func (o *Object) Warnings(service traffic.Name, ports []ServicePort) (out []traf
 		out = append(out, traffic.Condition{Reason: reason, Message: fmt.Sprintf(format, args...)})
 	}
 	rules := slices.Concat(o.Policy.Allow, o.Policy.Deny)
+	// Rules that allow whoever calls are how a port without mTLS is opened under a default that denies.
+	opensToAll := o.Policy.Allow != nil && !slices.ContainsFunc(rules, func(r Rule) bool { return r.namesCallers() })
 	for _, p := range ports {
 		applies := func(r Rule) bool { return r.matchesPort(p.Port, true) }
-		if !p.MTLS && (o.restricts() || slices.ContainsFunc(rules, applies)) {
+		if !p.MTLS && !opensToAll && (o.restricts() || slices.ContainsFunc(rules, applies)) {
 			warn(MTLSNotRequired, `port %d of %s does not require mTLS, so its servers cannot identify callers: a rule with callers allows nobody and denies everybody there, and a server that is not listed as an endpoint enforces nothing; run "federator mtls require %s"`, p.Number, service, service)
 		}
 		portless := func(r Rule) bool { return r.Ports == nil && r.hasHTTPConditions() }
