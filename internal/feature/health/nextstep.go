@@ -83,6 +83,10 @@ func nextStep(to Destination, o Outcome) string {
 		step = cmp.Or(externalSteps[o.Cause], step)
 	}
 	switch {
+	case to.Gateway: // which is no service
+		if advice, _, found := strings.Cut(step, "federator resolve "); found {
+			step = advice + "federator resolve https://HOST/PATH"
+		}
 	case o.Proxyless && o.Cause == signals.GRPCError: // which no tap sees
 		step = "read the server's log; see which callers and versions fail: federator top NAMESPACE/NAME --by caller,version,region"
 	case o.TCP && o.Cause == signals.TLSFailed:
