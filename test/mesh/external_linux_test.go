@@ -15,7 +15,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 )
@@ -67,10 +66,7 @@ func TestAnExternalServiceHasAClientCertificateAndFaults(t *testing.T) {
 		s.Must(os.WriteFile(filepath.Join(dir, "tls.key"), key, 0o600))
 	}
 	client, url := s.machine("west", "client", "frontend"), "http://"+outsideName
-	out, err := client.Command(client.meshed("--client-certificate", "partner="+dir, "--", "true")...).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "client certificate partner: open "+dir) {
-		t.Errorf("expected the missing file to be named, found %v: %s", err, out)
-	}
+	client.Exec(client.meshed("--client-certificate", "partner="+dir, "--", "true")...).Fails(t, 1, "client certificate partner: open "+dir)
 
 	issue("first")
 	program := client.shell("--client-certificate", "partner="+dir)
