@@ -84,8 +84,11 @@ func try(ctx context.Context, c *controlplane.Cluster, resource, text string) er
 	if err := yaml.Unmarshal([]byte(text), &o.Object); err != nil {
 		return err
 	}
-	o.SetNamespace("shop")
-	_, err := c.Dynamic.Resource(v1alpha1.GroupVersion().WithResource(resource)).Namespace("shop").Create(ctx, &o, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}, FieldValidation: metav1.FieldValidationStrict})
+	if resource != "federationpolicies" { // which belong to the cluster
+		o.SetNamespace("shop")
+	}
+	options := metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}, FieldValidation: metav1.FieldValidationStrict}
+	_, err := c.Dynamic.Resource(v1alpha1.GroupVersion().WithResource(resource)).Namespace(o.GetNamespace()).Create(ctx, &o, options)
 	return err
 }
 
