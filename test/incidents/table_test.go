@@ -273,7 +273,7 @@ var incidents = []incident{
 		build: func(s *scene) (load.Call, fault) {
 			teller := s.machine().AsCaller("bank/teller").Program("--mesh")
 			return teller.Get(s.plain().machine.URL(port)), func() func() {
-				s.Apply("{apiVersion: federator.dev/v1alpha1, kind: EgressPolicy, metadata: {name: outside, namespace: bank}, spec: {defaultDeny: true}}")
+				s.Enforce("{apiVersion: federator.dev/v1alpha1, kind: EgressPolicy, metadata: {name: outside, namespace: bank}, spec: {defaultDeny: true}}")
 				return func() { s.Admin("west", "delete", "egresspolicy", "bank/outside") }
 			}
 		}},

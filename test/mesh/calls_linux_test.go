@@ -137,21 +137,21 @@ func TestEgressRulesAndExternalServicesApplyToMachines(t *testing.T) {
 	s.Must(program.curl(outside, "outside status 200"))
 
 	const policy = `{apiVersion: federator.dev/v1alpha1, kind: EgressPolicy, metadata: {name: outside, namespace: shop}, spec: %s}`
-	s.Apply(fmt.Sprintf(policy, "{defaultDeny: true}"))
+	s.Enforce(fmt.Sprintf(policy, "{defaultDeny: true}"))
 	program.gets(outside, "status 000")
 	s.Await("the denial to be logged", func() error { return program.Says("egress denied") })
 	s.Must(program.curl(world.URL("shop/web", 8080), "web status 200"))
 	s.Must(plainGet(client.Machine, s.outside, 80, "outside"))
 	s.Must(client.shell("--exclude-outbound-ports", "81").curl(outside+":81", "port 81 status 200"))
 
-	s.Apply(fmt.Sprintf(policy, "{allow: [{networks: ["+s.outside.Address()+"], ports: [80]}]}"))
+	s.Enforce(fmt.Sprintf(policy, "{allow: [{networks: ["+s.outside.Address()+"], ports: [80]}]}"))
 	program.gets(outside, "outside status 200")
 	s.Must(program.curl(outside+":81", "status 000"))
 
 	// The server name counts, and not the dialed address.
 	s.Apply(`{apiVersion: federator.dev/v1alpha1, kind: ExternalService, metadata: {name: api, namespace: shop},
   spec: {hosts: [` + outsideName + `], ports: [{port: 81, protocol: HTTP}]}}`)
-	s.Apply(fmt.Sprintf(policy, "{allow: [{externalServices: [api]}]}"))
+	s.Enforce(fmt.Sprintf(policy, "{allow: [{externalServices: [api]}]}"))
 	program.gets("-H 'Host: "+outsideName+":81' http://"+s.Machine("west", "elsewhere").Address()+":81", "port 81 status 200")
 	program.gets(outside, "status 000")
 	s.Await("top to show the external service", func() error {

@@ -77,7 +77,7 @@ func TestCallsLeaveOnlyThroughTheirGateway(t *testing.T) {
 		"the namespace may not use it": func() { w.Apply(p.gateway("namespaces: [bank]", exit)) },
 		"it is deleted":                func() { w.Admin("west", "delete", "egressgateway", "exit") },
 		"a policy allows only the partner's address": func() {
-			applyByForce(w, egressPolicy("allow: [{networks: ["+p.Address()+"]}]"))
+			w.Enforce(egressPolicy("allow: [{networks: [" + p.Address() + "]}]"))
 		},
 	} {
 		w.Step(name, func() {
@@ -99,12 +99,6 @@ func TestCallsLeaveOnlyThroughTheirGateway(t *testing.T) {
 	if seen := p.strangers(exit.Address()); len(seen) > 0 {
 		t.Errorf("the partner has seen %v", seen)
 	}
-}
-
-// applyByForce applies policies that refuse the running calls.
-func applyByForce(w *world.World, objects string) {
-	w.Helper()
-	w.Admin("west", "apply", "--force", "-f", w.File("policies.yaml", objects))
 }
 
 func egressPolicy(spec string) string {
@@ -232,12 +226,12 @@ func tunnelWithoutSidecar(w *world.World, p *partner, exit *world.Machine, envoy
 	w.Apply(p.gateway("namespaces: ['*'], allowedNetworks: [10.0.0.0/8, 127.0.0.1, "+linkLocal+"]", exit))
 	expect("shop", http.StatusOK, private...)
 	expect("bank", http.StatusForbidden, "api.example.com:443")
-	applyByForce(w, egressPolicy("allow: [{externalServices: [mail]}]"))
+	w.Enforce(egressPolicy("allow: [{externalServices: [mail]}]"))
 	expect("shop", http.StatusForbidden, "api.example.com:443")
 	expect("shop", http.StatusOK, p.Address()+":25")
 	w.Admin("west", "delete", "egresspolicy", "shop/outside")
 	expect("shop", http.StatusOK, "api.example.com:443")
-	applyByForce(w, "{apiVersion: federator.dev/v1alpha1, kind: FederationPolicy, metadata: {name: all}, spec: {egress: {defaultDeny: true}}}")
+	w.Enforce("{apiVersion: federator.dev/v1alpha1, kind: FederationPolicy, metadata: {name: all}, spec: {egress: {defaultDeny: true}}}")
 	expect("shop", http.StatusForbidden, "api.example.com:443", p.Address()+":25")
 }
 

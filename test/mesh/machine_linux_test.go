@@ -65,8 +65,8 @@ func TestOtherProgramsAndUndeclaredPortsAreNotAffected(t *testing.T) {
 	script := strings.Join(s.webServer(9090, "undeclared"), " ") + " & exec " + strings.Join(s.webServer(8080, "web"), " ")
 	p := m.launch("--service", "shop/web", "--port", "http=8080", "--", "sh", "-c", script)
 	p.AwaitRegistration("shop/web")
-	s.Apply(`{apiVersion: federator.dev/v1alpha1, kind: EgressPolicy, metadata: {name: none, namespace: shop}, spec: {defaultDeny: true}}`)
-	s.Apply(`{apiVersion: federator.dev/v1alpha1, kind: AccessPolicy, metadata: {name: none, namespace: shop}, spec: {defaultDeny: true}}`)
+	s.Enforce(`{apiVersion: federator.dev/v1alpha1, kind: EgressPolicy, metadata: {name: none, namespace: shop}, spec: {defaultDeny: true}}`)
+	s.Enforce(`{apiVersion: federator.dev/v1alpha1, kind: AccessPolicy, metadata: {name: none, namespace: shop}, spec: {defaultDeny: true}}`)
 	s.Await("the declared port to be closed", func() error { return fails(plainGet(caller, m.Machine, 8080, "web")) })
 
 	s.Must(plainGet(caller, m.Machine, 22, "ssh"))

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/svid"
 )
 
@@ -29,6 +30,12 @@ import (
 func accessYAML(name, spec string) string {
 	return fmt.Sprintf("\n---\napiVersion: federator.dev/v1alpha1\nkind: AccessPolicy\nmetadata: {name: %s, namespace: $NS}\nspec:\n  %s\n",
 		name, strings.ReplaceAll(strings.TrimSpace(spec), "\n", "\n  "))
+}
+
+// enforce applies a policy for the whole namespace, also if it refuses calls that have been reported by then.
+func (s *scenario) enforce(region, yaml string) fleet.Result {
+	s.Helper()
+	return s.apply(region, yaml, "--force")
 }
 
 // callerTLS lets a test connect to one server as an account, without a proxy that might change requests.
@@ -182,7 +189,7 @@ func TestAccessPolicyGuide(t *testing.T) {
 func TestDenyingACallerClosesItsConnectionsOnly(t *testing.T) {
 	s := newScenario(t)
 	proxyless, behindEnvoy, _ := s.securedServers()
-	s.apply("west", accessYAML("shop", `allow: [{callers: [$NS/stays, other/*]}]`))
+	s.enforce("west", accessYAML("shop", `allow: [{callers: [$NS/stays, other/*]}]`))
 	stays, leaves := s.callerTLS("stays"), s.callerTLS("other/leaves")
 	s.awaitStatus(stays, behindEnvoy, "GET", "/", 200)
 	s.awaitStatus(s.callerTLS("unlisted"), behindEnvoy, "GET", "/", 0)
@@ -199,7 +206,7 @@ func TestDenyingACallerClosesItsConnectionsOnly(t *testing.T) {
 	rpc := s.directGRPC(leaves, proxyless)
 	before := rpc.await(request{}, "an answer", accessAllowed).Peer
 
-	s.apply("west", accessYAML("block", `deny: [{callers: [other/leaves], ports: [8080], grpcMethods: [test.Echo/Secret]}]`))
+	s.enforce("west", accessYAML("block", `deny: [{callers: [other/leaves], ports: [8080], grpcMethods: [test.Echo/Secret]}]`))
 	rpc.await(request{}, "a new connection", func(r response) bool { return r.err == nil && r.Peer != before })
 	await.Until(s, patience, "Envoy to close the connection", func() error {
 		if closed.status("GET", "/test.Echo/Secret") != 0 {
@@ -208,7 +215,7 @@ func TestDenyingACallerClosesItsConnectionsOnly(t *testing.T) {
 		return nil
 	})
 	s.awaitStatus(leaves, behindEnvoy, "GET", "/test.Echo/Secret", 403)
-	s.apply("west", accessYAML("block", `deny: [{callers: [other/leaves]}]`))
+	s.enforce("west", accessYAML("block", `deny: [{callers: [other/leaves]}]`))
 	s.awaitStatus(leaves, behindEnvoy, "GET", "/", 0)
 	s.awaitStatus(s.callerTLS("other/neighbor"), behindEnvoy, "GET", "/", 200)
 	rpc.await(request{}, "a denial", accessDenied)
@@ -296,7 +303,7 @@ func TestAPolicyWithoutMTLSWarnsAndFailsClosed(t *testing.T) {
 	proxyless, unaware := s.xdsServer("west", "shop", "grpc"), s.server("without xDS")
 	s.export("west", "shop", proxyless, behindEnvoy, unaware)
 	s.run("west", "services", "get", "$NS/shop") // the warnings need the service in the catalog
-	r := s.apply("west", accessYAML("shop", "allow: [{callers: [$NS/client]}, {grpcMethods: [test.Echo/Public]}]"))
+	r := s.enforce("west", accessYAML("shop", "allow: [{callers: [$NS/client]}, {grpcMethods: [test.Echo/Public]}]"))
 	if !strings.Contains(r.Out+r.Err, "does not require mTLS") || !strings.Contains(r.Out+r.Err, "enforce nothing: "+unaware.address()+";") {
 		t.Errorf("apply did not warn: %+v", r)
 	}
@@ -317,7 +324,7 @@ func TestPoliciesApplyWhileTheServiceIsNotExported(t *testing.T) {
 	s.export("west", "shop", server)
 	s.run("west", "mtls", "require", "$NS/shop")
 	s.run("west", "delete", "staticservice", "$NS/shop")
-	s.apply("west", accessYAML("shop", "deny: [{callers: [$NS/stranger]}]"))
+	s.enforce("west", accessYAML("shop", "deny: [{callers: [$NS/stranger]}]"))
 	s.directGRPC(s.callerTLS("stranger"), server).await(request{}, "a denial", accessDenied)
 	s.directGRPC(s.callerTLS("client"), server).await(request{}, "an answer", accessAllowed)
 }
@@ -334,10 +341,10 @@ func TestABootstrapWithoutInternalListenersEnforcesPolicies(t *testing.T) {
 	s.export("west", "shop", server)
 	s.run("west", "mtls", "require", "$NS/shop")
 	client, stranger := s.callerTLS("client"), s.callerTLS("stranger")
-	s.apply("west", accessYAML("shop", "deny: [{callers: [$NS/stranger]}]"))
+	s.enforce("west", accessYAML("shop", "deny: [{callers: [$NS/stranger]}]"))
 	s.awaitStatus(client, server, "GET", "/admin", 200)
 	s.awaitStatus(stranger, server, "GET", "/", 0)
-	s.apply("west", accessYAML("shop", "deny: [{callers: [$NS/stranger]}, {paths: [/admin]}]"))
+	s.enforce("west", accessYAML("shop", "deny: [{callers: [$NS/stranger]}, {paths: [/admin]}]"))
 	s.awaitStatus(client, server, "GET", "/admin", 403)
 	s.awaitStatus(client, server, "GET", "/", 200)
 	s.awaitStatus(stranger, server, "GET", "/", 403) // with internal listeners the connection is closed

@@ -44,7 +44,7 @@ func decideEverySpelling(t *testing.T, parsing string) {
 		"pathParsing": ` + parsing + `,
 		"allow": [{"callers": ["$NS/most"]}, {"callers": ["$NS/few"], "paths": ["/public/*", "/users/*"], "methods": ["GET", "POST"]}, {"callers": ["$NS/few"], "grpcMethods": ["/test.Echo/Call"]}],
 		"deny": [{"grpcMethods": ["test.Echo/Secret"]}, {"paths": ["/private/*", "/*/job:delete", "/` + strings.Repeat("long:", 51) + `"]}, {"methods": ["DELETE"]}]}`)
-	s.apply("west", accessYAML("shop", strings.ReplaceAll(spec, "\n\t\t", " ")))
+	s.enforce("west", accessYAML("shop", strings.ReplaceAll(spec, "\n\t\t", " ")))
 	set := access.NewSet([]*access.Object{access.Decode(traffic.Origin{Kind: access.AccessPolicy, Namespace: s.namespace}, []byte(spec))})
 	paths := slices.Concat(spellings("test.Echo", "Secret"), spellings("test.Echo", "Call"), spellings("private", "key"), spellings("public", "job:delete"))
 	for _, account := range []string{"most", "few"} {

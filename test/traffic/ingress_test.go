@@ -82,7 +82,7 @@ func TestAccessPoliciesAndFaultDrillsApplyToAGateway(t *testing.T) {
 	s.export("west", "shop", server)
 	s.run("west", "mtls", "require", "$NS/shop", "--force")
 	allow := func(caller string) {
-		s.apply("west", accessYAML("shop", "allow: [{callers: [$NS/"+caller+"], paths: [/open]}]"))
+		s.enforce("west", accessYAML("shop", "allow: [{callers: [$NS/"+caller+"], paths: [/open]}]"))
 	}
 	open, refused := request{path: "/open"}, func(r response) bool { return r.status == http.StatusForbidden }
 	allow("edge-gateway")

@@ -51,6 +51,15 @@ func TestTrafficPolicyExamplesInTheManual(t *testing.T) {
 				return nil
 			})
 		},
+		"closed": func(c *policyCase, _ []*echoServer) {
+			client := c.http()
+			await.Until(c, patience, "the notice", func() error {
+				if body := client.call(request{}).body; !strings.Contains(body, "back at noon") {
+					return fmt.Errorf("found %q", body)
+				}
+				return nil
+			})
+		},
 		"callers":  func(*policyCase, []*echoServer) {}, // TestRateLimitsByCaller has the servers that it needs
 		"regional": func(*policyCase, []*echoServer) {}, // and so has TestRegionalRateLimits
 	}
@@ -59,7 +68,9 @@ func TestTrafficPolicyExamplesInTheManual(t *testing.T) {
 		cases[example[2]] = func(c *policyCase) {
 			c.apply("west", strings.NewReplacer("namespace: shop", "namespace: $NS", "name: checkout", "name: "+c.service).Replace(example[1]))
 			servers := c.serve("west", "a", "b")
-			c.http().await(request{}, "an answer", served)
+			if c.service != "closed" {
+				c.http().await(request{}, "an answer", served)
+			}
 			checks[c.service](c, servers)
 		}
 	}

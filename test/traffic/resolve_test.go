@@ -48,7 +48,7 @@ func TestResolveAgreesWithEnvoy(t *testing.T) {
 	s.awaitOutput("west", "route +rule 1", "resolve", "$NS/shop", "--query", "q=a b")
 	s.awaitOutput("west", "route +rule 1", "resolve", "$NS/shop", "--header", "x-c=yes", "--header", "x-c=no")
 
-	s.apply("west", accessYAML("shop", "defaultDeny: true"))
+	s.enforce("west", accessYAML("shop", "defaultDeny: true"))
 	s.awaitOutput("west", "access +not-enforced: .* accept the request", "resolve", "$NS/shop", "--as", "$NS/client", "--query", "q=a b")
 	web.reaches(request{path: "/?q=a+b"}, "shop")
 }

@@ -37,7 +37,7 @@ func TestTapShowsRequestsOfOtherRegionsAndTheRuleThatDenies(t *testing.T) {
 	s.export("west", "shop", server)
 	s.export("west", "other", s.server("other"))
 	s.run("west", "mtls", "require", "$NS/shop", "--force")
-	s.apply("west", accessYAML("shop", "deny: [{name: admin, paths: [/admin]}]"))
+	s.enforce("west", accessYAML("shop", "deny: [{name: admin, paths: [/admin]}]"))
 	calling := s.envoy("east", "web")
 	c := calling.http("shop")
 	open := request{path: "/open?token=secret", header: map[string]string{"Authorization": "secret", "User-Agent": "secret"}}
@@ -57,7 +57,7 @@ func TestTapShowsRequestsOfOtherRegionsAndTheRuleThatDenies(t *testing.T) {
 	if found := regexp.MustCompile(`secret|elsewhere`).FindString(out + data); found != "" || strings.Contains(data, "admin") {
 		t.Errorf("the taps show what they should not:\n%s%s", out, data)
 	}
-	s.apply("west", accessYAML("shop", "allow: [{callers: [$NS/nobody]}]"))
+	s.enforce("west", accessYAML("shop", "allow: [{callers: [$NS/nobody]}]"))
 	s.awaitTap("west", []string{"$NS/shop", "--failed"}, `client +$NS/web .* 503 .*GET /open  \(denied: no allow rule matches`)
 	s.awaitOutput("south", `tap +service/$NS/shop +for 2s`, "audit", "--limit", "1000")
 	if result := s.try("west", "", "tap", "$NS/shpo"); result.Code == 0 || !strings.Contains(result.Err, "no region knows a service") {

@@ -78,3 +78,9 @@ func (w *World) Apply(objects string) {
 	w.Helper()
 	w.Admin("", "apply", "-f", w.File("objects.yaml", objects))
 }
+
+// Enforce is like [World.Apply], for wide policies that are meant to refuse calls which may have been reported by then.
+func (w *World) Enforce(policies string) {
+	w.Helper()
+	w.Admin("", "apply", "--force", "-f", w.File("policies.yaml", policies))
+}
