@@ -84,8 +84,8 @@ func nextStep(to Destination, o Outcome) string {
 	}
 	switch {
 	case to.Gateway: // which is no service
-		if advice, _, found := strings.Cut(step, "federator resolve "); found {
-			step = advice + "federator resolve https://HOST/PATH"
+		if advice, _, found := strings.Cut(step, "resolve NAMESPACE/NAME"); found {
+			step = advice + "resolve https://HOST/PATH"
 		}
 	case o.Proxyless && o.Cause == signals.GRPCError: // which no tap sees
 		step = "read the server's log; see which callers and versions fail: federator top NAMESPACE/NAME --by caller,version,region"
