@@ -19,7 +19,8 @@ var algorithms = map[string]func() hash.Hash{dns.HmacSHA256: sha256.New, dns.Hma
 
 // Generate implements [dns.TsigProvider].
 func (secretOf signer) Generate(message []byte, t *dns.TSIG) ([]byte, error) {
-	secret, algorithm := secretOf(publiczone.Canonical(t.Hdr.Name)), algorithms[dns.CanonicalName(t.Algorithm)]
+	secret := secretOf(publiczone.Canonical(t.Hdr.Name))
+	algorithm := algorithms[dns.CanonicalName(t.Algorithm)]
 	switch {
 	case secret == nil:
 		return nil, dns.ErrSecret

@@ -59,7 +59,8 @@ func (b *build) addPort(port *ingress.Port) {
 	var tables []string
 	var manager *anypb.Any
 	if slices.ContainsFunc(port.Listeners, speaksHTTP) {
-		tables, manager = []string{b.addRoutes(port)}, translate.Pack(b.httpManager(port, false))
+		tables = []string{b.addRoutes(port)}
+		manager = translate.Pack(b.httpManager(port, false))
 	}
 	switch first := port.Listeners[0]; first.Protocol {
 	case ingress.HTTP:
