@@ -21,6 +21,14 @@ func withAnonymousService(v *View, spec string, servers ...*pb.XDSClient) {
 	snapshotOf[*policycheck.Ports](v).Replicas = []*pb.XDSServer{{Clients: servers}}
 }
 
+func withGatewayOfLegacy(v *View) {
+	withAnonymousService(v, strictFederation)
+	v.Objects = append(v.Objects, &catalog.Object{
+		ObjectKey: catalog.ObjectKey{Kind: "egressgateway", Name: "exit"},
+		Spec:      []byte(`{"service": "shop/legacy", "namespaces": ["*"], "regions": [{"name": "us-west", "exitAddresses": ["203.0.113.7"]}]}`),
+	})
+}
+
 var _ = provoke(
 	problemCase{"a default is unreadable", func(v *View) { withDefault(v, `{"traffic": {"later": 1}}`) },
 		"error default-invalid federationpolicy/all", "later"},
@@ -28,12 +36,15 @@ var _ = provoke(
 		"warning default-ineffective federationpolicy/all", "us-wset"},
 	problemCase{"a server cannot be strict", func(v *View) { withAnonymousService(v, strictFederation) },
 		"warning mtls-not-enforced service shop/legacy", "10.7.0.1:80"},
+	problemCase{"an egress gateway names that service by mistake", withGatewayOfLegacy,
+		"warning mtls-not-enforced service shop/legacy", "10.7.0.1:80"},
 	problemCase{"that server is an egress gateway", func(v *View) {
-		withAnonymousService(v, strictFederation)
-		v.Objects = append(v.Objects, &catalog.Object{
-			ObjectKey: catalog.ObjectKey{Kind: "egressgateway", Name: "exit"},
-			Spec:      []byte(`{"service": "shop/legacy", "namespaces": ["*"], "regions": [{"name": "us-west", "exitAddresses": ["203.0.113.7"]}]}`),
-		})
+		withGatewayOfLegacy(v)
+		for _, s := range v.Services {
+			if s.Name.Name == "legacy" {
+				s.Ports = []catalog.Port{{Name: s.Ports[0].Name, Number: 7441, Protocol: catalog.TCP}}
+			}
+		}
 	}, "", ""},
 	problemCase{"that server is exempt", func(v *View) {
 		withAnonymousService(v, `{"mtls": {"mode": "Strict", "exempt": [{"service": "shop/legacy"}]}}`)

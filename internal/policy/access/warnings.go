@@ -20,11 +20,9 @@ func (o *Object) Warnings(service traffic.Name, ports []ServicePort) (out []traf
 		out = append(out, traffic.Condition{Reason: reason, Message: fmt.Sprintf(format, args...)})
 	}
 	rules := slices.Concat(o.Policy.Allow, o.Policy.Deny)
-	// Rules that allow whoever calls are how a port without mTLS is opened under a default that denies.
-	opensToAll := o.Policy.Allow != nil && !slices.ContainsFunc(rules, func(r Rule) bool { return r.namesCallers() })
 	for _, p := range ports {
 		applies := func(r Rule) bool { return r.matchesPort(p.Port, true) }
-		if !p.MTLS && !opensToAll && (o.restricts() || slices.ContainsFunc(rules, applies)) {
+		if !p.MTLS && !o.opensToAll(p.Port) && (o.restricts() || slices.ContainsFunc(rules, applies)) {
 			warn(MTLSNotRequired, `port %d of %s does not require mTLS, so its servers cannot identify callers: a rule with callers allows nobody and denies everybody there, and a server that is not listed as an endpoint enforces nothing; run "federator mtls require %s"`, p.Number, service, service)
 		}
 		portless := func(r Rule) bool { return r.Ports == nil && r.hasHTTPConditions() }
@@ -36,6 +34,13 @@ func (o *Object) Warnings(service traffic.Name, ports []ServicePort) (out []traf
 		}
 	}
 	return out
+}
+
+// opensToAll reports whether the policy allows every request to a port, so that its servers have nothing to enforce.
+func (o *Object) opensToAll(p Port) bool {
+	denies := func(r Rule) bool { return r.matchesPort(p, true) }
+	allowsAll := func(r Rule) bool { return r.matchesPort(p, false) && !r.namesCallers() && !r.hasHTTPConditions() }
+	return slices.ContainsFunc(o.Policy.Allow, allowsAll) && !slices.ContainsFunc(o.Policy.Deny, denies)
 }
 
 // UnusedEntries returns the ports, callers and methods in a policy's rules that match nothing. ports are

@@ -14,10 +14,12 @@ func TestAPortWithoutMTLSCanBeOpenedWithoutAWarning(t *testing.T) {
 		policy Policy
 		want   int
 	}{
-		"to all":           {Policy{Allow: []Rule{toAll}}, 0},
-		"to one":           {Policy{Allow: []Rule{toOne}}, 1},
-		"to all but one":   {Policy{Allow: []Rule{toAll}, Deny: []Rule{toOne}}, 1},
-		"to nobody at all": {Policy{DefaultDeny: true}, 1},
+		"to all":            {Policy{Allow: []Rule{toAll}}, 0},
+		"only another port": {Policy{Allow: []Rule{{Ports: []uint32{90}}}}, 1},
+		"only one path":     {Policy{Allow: []Rule{{Ports: []uint32{80}, Paths: []string{"/a"}}}}, 1},
+		"to one":            {Policy{Allow: []Rule{toOne}}, 1},
+		"to all but one":    {Policy{Allow: []Rule{toAll}, Deny: []Rule{toOne}}, 1},
+		"to nobody at all":  {Policy{DefaultDeny: true}, 1},
 	} {
 		o := Object{Policy: tt.policy}
 		if found := o.Warnings(traffic.Name{Namespace: "shop", Name: "orders"}, plain); len(found) != tt.want {

@@ -70,7 +70,7 @@ func (ports *Ports) checkAccess(facts *feature.Facts) (out []feature.Problem) {
 	}
 	exits := egressGateways(facts)
 	for _, s := range facts.Services {
-		if exits[s.Name.String()] {
+		if exits[s.Name.String()] && !slices.ContainsFunc(s.Ports, isOrdinaryPort) {
 			continue
 		}
 		out = append(out, checkBackends(facts, s)...)
@@ -103,6 +103,11 @@ func egressGateways(facts *feature.Facts) map[string]bool {
 		services[gateway.Decode(o.Name, o.Spec).Service.String()] = true
 	}
 	return services
+}
+
+// isOrdinaryPort keeps the checks of a service that an EgressGateway names by mistake.
+func isOrdinaryPort(p catalog.Port) bool {
+	return p.Number != gateway.TunnelPort && p.Number != gateway.StatusPort
 }
 
 // checkForeignBackends reports the backends to which the access policies of a service do not apply.
