@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/federation/catalog"
+	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
@@ -20,7 +21,16 @@ import (
 
 const gatewayTable = "gateways"
 
-// TestPerformanceGatewayTraffic compares a connection through two gateways with a direct one.
+// The paths of the measurement, in the order of their turns.
+const (
+	throughGateways = iota
+	throughMinimal
+	directly
+)
+
+const minimalName = "two minimal Envoys"
+
+// TestPerformanceGatewayTraffic compares a connection through two gateways with one through two minimal Envoys.
 func TestPerformanceGatewayTraffic(t *testing.T) {
 	result.Require(t)
 	n := newNetworks(t)
@@ -30,69 +40,79 @@ func TestPerformanceGatewayTraffic(t *testing.T) {
 	sink := tcpService(t, "shop/sink", func(conn *net.TCPConn) { _, _ = io.Copy(io.Discard, conn) })
 	n.export(sink, echo)
 	lanes := n.openLanes(1, sink, echo)
-	toSink, toEcho := west.port(lanes[0]), west.port(lanes[1])
-	direct := func(set *catalog.EndpointSet) netip.AddrPort { return netip.MustParseAddrPort(set.Endpoints[0].ID) }
-
-	sessions := map[netip.AddrPort]*session{toEcho: awaitSession(t, toEcho, ""), direct(echo): awaitSession(t, direct(echo), "")}
-	with, without := medianTimes(result.Size(20_000, 100), toEcho, direct(echo), func(at netip.AddrPort) { ok(t, sessions[at].roundTrip()) })
-	recordTimes(t, "A round trip on an open connection through two gateways", with, without)
-	result.Record(t, result.Row{Table: gatewayTable, What: "The latency that the two gateways add to it", Unit: result.Seconds, Value: (with - without).Seconds()})
-
-	cpuTime := func() time.Duration {
-		return performance.CPUTime(t, west.Cmd.Process.Pid) + performance.CPUTime(t, east.Cmd.Process.Pid)
+	pathsTo := func(set *catalog.EndpointSet, lane uint16) []proxyPair {
+		server := netip.MustParseAddrPort(set.Endpoints[0].ID)
+		return []proxyPair{
+			throughGateways: {at: west.port(lane), envoys: []*testenvoy.Process{west.Process, east.Process}},
+			throughMinimal:  n.minimalPair(t, server),
+			directly:        {at: server},
+		}
 	}
-	connections, cpuBefore := result.Size(2000, 20), cpuTime()
-	with, without = medianTimes(connections, toEcho, direct(echo), func(at netip.AddrPort) {
+	toSink := pathsTo(sink, lanes[0])
+	toEcho := pathsTo(echo, lanes[1])
+	record := func(what string, gateways, minimal time.Duration) {
+		result.Record(t, result.Row{
+			Table: gatewayTable, What: what, Unit: result.Seconds, Value: gateways.Seconds(), Baseline: minimal.Seconds(), BaselineName: minimalName,
+		})
+	}
+
+	sessions := map[netip.AddrPort]*session{}
+	for _, path := range toEcho {
+		sessions[path.at] = awaitSession(t, path.at, "")
+	}
+	times := medianTimes(result.Size(10_000, 100), toEcho, func(at netip.AddrPort) { ok(t, sessions[at].roundTrip()) })
+	record("A round trip on an open connection through two gateways", times[throughGateways], times[throughMinimal])
+	record("The latency that the two gateways add to it", times[throughGateways]-times[directly], times[throughMinimal]-times[directly])
+
+	connect := func(at netip.AddrPort) error {
 		s, err := openSession(t, at, "")
-		ok(t, err)
-		ok(t, s.Close())
-	})
-	recordTimes(t, "A new connection and its first round trip", with, without)
-	result.Record(t, result.Row{
-		Table: gatewayTable, What: "The CPU time that the two gateways need for it", Unit: result.Seconds,
-		Value: (cpuTime() - cpuBefore).Seconds() / float64(connections),
-	})
+		if err != nil {
+			return err
+		}
+		return s.Close()
+	}
+	connections := result.Size(1000, 20)
+	gatewaysBefore := toEcho[throughGateways].cpuTime(t)
+	minimalBefore := toEcho[throughMinimal].cpuTime(t)
+	times = medianTimes(connections, toEcho, func(at netip.AddrPort) { ok(t, connect(at)) })
+	record("A new connection and its first round trip", times[throughGateways], times[throughMinimal])
+	record("The CPU time that the two gateways need for it",
+		(toEcho[throughGateways].cpuTime(t)-gatewaysBefore)/time.Duration(connections),
+		(toEcho[throughMinimal].cpuTime(t)-minimalBefore)/time.Duration(connections))
 
 	// Each of these needs a handshake between the gateways, because there is only one spare connection.
 	const burst = 50
-	with, without = medianTimes(result.Size(20, 1), toEcho, direct(echo), func(at netip.AddrPort) {
+	times = medianTimes(result.Size(20, 1), toEcho, func(at netip.AddrPort) {
 		var clients errgroup.Group
 		for range burst {
-			clients.Go(func() error {
-				s, err := openSession(t, at, "")
-				if err != nil {
-					return err
-				}
-				return s.Close()
-			})
+			clients.Go(func() error { return connect(at) })
 		}
 		ok(t, clients.Wait())
 	})
-	recordTimes(t, fmt.Sprintf("%d new connections at once, and their first round trips", burst), with, without)
+	record(fmt.Sprintf("%d new connections at once, and their first round trips", burst), times[throughGateways], times[throughMinimal])
 
-	mebibytes := result.Size(1024, 8)
-	with, without = medianTimes(result.Size(5, 1), toSink, direct(sink), func(at netip.AddrPort) { upload(t, at, mebibytes) })
+	mebibytes := result.Size(256, 8)
+	times = medianTimes(result.Size(9, 1), toSink[:directly], func(at netip.AddrPort) { upload(t, at, mebibytes) })
 	result.Record(t, result.Row{
-		Table: gatewayTable, What: "Throughput of one connection", Unit: "MiB/s",
-		Value: float64(mebibytes) / with.Seconds(), Baseline: float64(mebibytes) / without.Seconds(), BaselineName: "direct",
+		Table: gatewayTable, What: "Throughput of one connection", Unit: "MiB/s", Value: float64(mebibytes) / times[throughGateways].Seconds(),
+		Baseline: float64(mebibytes) / times[throughMinimal].Seconds(), BaselineName: minimalName, MinRatio: 0.9,
 	})
 }
 
-// medianTimes times an operation at two addresses in turns.
-func medianTimes(repeats int, one, other netip.AddrPort, operation func(netip.AddrPort)) (time.Duration, time.Duration) {
-	times := map[netip.AddrPort][]time.Duration{}
+// medianTimes times an operation on some paths in turns.
+func medianTimes(repeats int, paths []proxyPair, operation func(netip.AddrPort)) (medians []time.Duration) {
+	times := make([][]time.Duration, len(paths))
 	for range repeats {
-		for _, at := range []netip.AddrPort{one, other} {
+		for i, path := range paths {
 			began := time.Now()
-			operation(at)
-			times[at] = append(times[at], time.Since(began))
+			operation(path.at)
+			times[i] = append(times[i], time.Since(began))
 		}
 	}
-	return result.Median(times[one]), result.Median(times[other])
-}
-
-func recordTimes(t *testing.T, what string, with, without time.Duration) {
-	result.Record(t, result.Row{Table: gatewayTable, What: what, Unit: result.Seconds, Value: with.Seconds(), Baseline: without.Seconds(), BaselineName: "direct"})
+	for _, ofPath := range times {
+		medians = append(medians, result.Median(ofPath))
+	}
+	return medians
 }
 
 // upload returns when the server has read everything and closed the connection.

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -99,6 +100,8 @@ type gateway struct {
 	server *xdsserver.Server
 	svid   string
 	admin  netip.AddrPort
+	// older makes its bootstrap ask for what that of release 0.4.0 does.
+	older bool
 }
 
 func (g *gateway) port(number uint16) netip.AddrPort { return netip.AddrPortFrom(g.Address, number) }
@@ -118,7 +121,13 @@ func (g *gateway) launch(t testing.TB, flags []string) {
 	for name, text := range b.EnvoySecrets() {
 		ok(t, os.WriteFile(filepath.Join(b.SVID, name), text, 0o600))
 	}
-	g.Process = runEnvoyWith(t, asJSON(t, b.Gateway(g.Gateway, b.SVID, g.admin)), g.admin, flags...)
+	document := b.Gateway(g.Gateway, b.SVID, g.admin)
+	text := asJSON(t, document)
+	if g.older {
+		delete(document, "bootstrap_extensions")
+		text = strings.Replace(asJSON(t, document), `,"internalListeners":true`, "", 1)
+	}
+	g.Process = runEnvoyWith(t, text, g.admin, flags...)
 }
 
 // start runs gateways, and registers them when their servers list them.

@@ -34,6 +34,8 @@ type Node struct {
 	// Secrets is the directory of the files of [bootstrap.Config.EnvoySecrets].
 	Secrets   string `json:"secrets"`
 	AdminPort uint16 `json:"adminPort"`
+	// InternalListeners says that the bootstrap enables them. Those of release 0.4.0 do not.
+	InternalListeners bool `json:"internalListeners,omitempty"`
 }
 
 // Validate reports the first mistake.

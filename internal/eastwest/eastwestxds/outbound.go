@@ -108,7 +108,7 @@ func RegionClusters(g Host, region string, pool ir.RemotePool, trustDomain strin
 	all := []*translate.Resource{translate.Encode(tunnels.GetName(), tunnels), translate.Encode(probes.GetName(), probes)}
 	all[0].MTLS, all[1].MTLS = true, true
 	for _, r := range relaysTo(region) {
-		all = append(all, translate.Encode(r.from, r.cluster(g.Address)))
+		all = append(all, translate.Encode(r.from, r.cluster(g)))
 	}
 	return all
 }

@@ -31,7 +31,15 @@ import (
 // connection, or a reset with CONNECT_ERROR, it closes as if the transfer were complete. A relay reports a lost
 // connection with CONNECT_ERROR, as the remote gateway does for a server's reset, and it reports any reset with
 // an ordinary code. So it takes two relays until both kinds of failure reach the client.
+//
+// Each relay listens twice. The clusters lead to its internal listener, which needs no system calls, if the bootstrap
+// enables those. Otherwise they lead to its Unix socket. Replicas of release 0.4.0 know only the socket, and a gateway that
+// comes from one of them keeps its open tunnels there.
 const relayPrefix, relayStats = "relay/", "relay"
+
+// RelayBufferKiB is the size of the buffers of an internal connection to a relay. They hold no more than the windows allow, and
+// Envoy's work for each byte falls with their size.
+const RelayBufferKiB = 1024
 
 // relayWindow is well above what the buffers between two relays hold; see [DownloadWindow].
 const relayWindow = 8 << 20
@@ -52,22 +60,29 @@ func relaysTo(region string) []relay {
 	}
 }
 
-// address is an abstract Unix socket, because the bootstraps of gateways enable no internal listeners.
-// It gives a local process no more access than the lanes and the admin interface do.
+func (r relay) internalName() string { return r.name + "/internal" }
+
+// address is an abstract Unix socket. It gives a local process no more access than the lanes and the admin interface do.
 func (r relay) address(gateway netip.Addr) *corev3.Address {
 	name := "@federator/" + relayPrefix + ir.Digest(gateway.String(), r.name) // the name of a socket has at most 107 bytes
 	return &corev3.Address{Address: &corev3.Address_Pipe{Pipe: &corev3.Pipe{Path: name}}}
 }
 
-func (r relay) cluster(gateway netip.Addr) *clusterv3.Cluster {
-	c := envoy.ListenerCluster(r.from, &endpointv3.Endpoint{Address: r.address(gateway)})
+func (r relay) cluster(g Host) *clusterv3.Cluster {
+	c := envoy.ListenerCluster(r.from, &endpointv3.Endpoint{Address: r.address(g.Address)})
+	if g.InternalListeners {
+		c = envoy.InternalCluster(r.internalName())
+		c.Name = r.from
+		c.LoadAssignment.ClusterName = r.from
+		c.PerConnectionBufferLimitBytes = wrapperspb.UInt32(RelayBufferKiB << 10)
+	}
 	c.AltStatName = relayStats
 	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(ConnectionPerTunnel(TunnelHTTP2(r.window)))
 	return c
 }
 
 // relayListeners returns the relays that some lanes need.
-func relayListeners(gateway netip.Addr, lanes []ir.LaneSpec) (out []*translate.Resource) {
+func relayListeners(g Host, lanes []ir.LaneSpec) (out []*translate.Resource) {
 	regions := map[string]bool{}
 	for _, lane := range lanes {
 		if lane.Region != "" {
@@ -76,21 +91,46 @@ func relayListeners(gateway netip.Addr, lanes []ir.LaneSpec) (out []*translate.R
 	}
 	for _, region := range slices.Sorted(maps.Keys(regions)) {
 		for _, r := range relaysTo(region) {
-			encoded := translate.Encode(r.name, r.listener(gateway))
-			encoded.Clusters = []string{r.to}
-			out = append(out, encoded)
+			listeners := []*listenerv3.Listener{r.socketListener(g.Address)}
+			if g.InternalListeners {
+				listeners = append(listeners, r.internalListener())
+			}
+			for _, l := range listeners {
+				encoded := translate.Encode(l.GetName(), l)
+				encoded.Clusters = []string{r.to}
+				out = append(out, encoded)
+			}
 		}
 	}
 	return out
 }
 
-// listener does not retry, because the lane counts the attempts.
-func (r relay) listener(gateway netip.Addr) *listenerv3.Listener {
+func (r relay) socketListener(gateway netip.Addr) *listenerv3.Listener {
+	return &listenerv3.Listener{
+		Name:            r.name,
+		Address:         r.address(gateway),
+		StatPrefix:      relayStats,
+		EnableReusePort: wrapperspb.Bool(false),
+		DrainType:       listenerv3.Listener_MODIFY_ONLY,
+		FilterChains:    translate.Chain(r.manager(), nil),
+	}
+}
+
+func (r relay) internalListener() *listenerv3.Listener {
+	l := envoy.InternalListener(r.internalName(), translate.Chain(r.manager(), nil))
+	l.StatPrefix = relayStats
+	l.DrainType = listenerv3.Listener_MODIFY_ONLY
+	l.PerConnectionBufferLimitBytes = wrapperspb.UInt32(RelayBufferKiB << 10)
+	return l
+}
+
+// manager does not retry, because the lane counts the attempts.
+func (r relay) manager() *hcmv3.HttpConnectionManager {
 	action := translate.ToCluster(r.to)
 	action.Timeout = durationpb.New(0)
 	routes := translate.ForAnyHost(r.name, &routev3.Route{Match: connectMatch(), Action: &routev3.Route_Route{Route: action}})
 	routes.ValidateClusters = wrapperspb.Bool(false) // a region has no cluster while it has no gateways
-	manager := &hcmv3.HttpConnectionManager{
+	return &hcmv3.HttpConnectionManager{
 		StatPrefix:           relayStats,
 		CodecType:            hcmv3.HttpConnectionManager_HTTP2,
 		RouteSpecifier:       &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes},
@@ -100,13 +140,5 @@ func (r relay) listener(gateway netip.Addr) *listenerv3.Listener {
 		DelayedCloseTimeout:  durationpb.New(0),
 		GenerateRequestId:    wrapperspb.Bool(false),
 		UpgradeConfigs:       []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: http.MethodConnect}},
-	}
-	return &listenerv3.Listener{
-		Name:            r.name,
-		Address:         r.address(gateway),
-		StatPrefix:      relayStats,
-		EnableReusePort: wrapperspb.Bool(false),
-		DrainType:       listenerv3.Listener_MODIFY_ONLY,
-		FilterChains:    translate.Chain(manager, nil),
 	}
 }

@@ -21,11 +21,13 @@ type Host struct {
 	Address   netip.Addr
 	Secrets   string
 	AdminPort uint16
+	// InternalListeners is [Node.InternalListeners].
+	InternalListeners bool
 }
 
 // New returns the translator for a gateway.
 func New(g *Node) Translator {
-	return Translator{Host: Host{Address: g.Address, Secrets: g.Secrets, AdminPort: g.AdminPort}}
+	return Translator{Host: Host{Address: g.Address, Secrets: g.Secrets, AdminPort: g.AdminPort, InternalListeners: g.InternalListeners}}
 }
 
 func (Translator) Traits() translate.Traits {
@@ -131,7 +133,7 @@ func (b listenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Reso
 		r.Clusters = []string{TunnelClusterPrefix + lane.Region}
 		return r
 	})
-	out := append(relayListeners(b.host.Address, listening), ofLanes...)
+	out := append(relayListeners(b.host, listening), ofLanes...)
 	out = append(out, translate.Encode(TunnelName, tunnelListener(b.host, v.TrustDomain)), translate.Encode(ProbeName, probeListener(b.host, v.TrustDomain)))
 	if b.configured {
 		out = append(out, translate.Encode(StatusName, StatusListener(netip.AddrPortFrom(b.host.Address, catalog.GatewayStatusPort))))

@@ -15,8 +15,13 @@ import (
 // Gateway returns the bootstrap of an east-west gateway. secrets is the absolute path of the directory
 // with the files of [Config.EnvoySecrets]. admin must be on loopback.
 func (b *Config) Gateway(g eastwestxds.Gateway, secrets string, admin netip.AddrPort) Document {
-	metadata := Document{eastwestxds.MetadataKey: eastwestxds.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port()}}
-	return b.tunnelGateway(g.Name, metadata, secrets, admin, gatewayStats())
+	node := eastwestxds.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port(), InternalListeners: true}
+	out := b.tunnelGateway(g.Name, Document{eastwestxds.MetadataKey: node}, secrets, admin, gatewayStats())
+	extension := internalListenerExtension()
+	extension["typed_config"].(Document)["buffer_size_kb"] = eastwestxds.RelayBufferKiB
+	out["bootstrap_extensions"] = []Document{extension}
+	staticRuntime(out)["envoy.reloadable_features.enable_send_rst_on_user_space_socket"] = false // see envoyRuntime
+	return out
 }
 
 // tunnelGateway returns what the gateways between networks and those for egress share. It adds to the metadata.

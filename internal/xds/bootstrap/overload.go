@@ -46,7 +46,12 @@ func LimitMemory(bootstrap Document, limit string) Document {
 		"buffer_factory_config": Document{"minimum_account_to_track_power_of_two": 18},
 	}
 	// By default the heap includes freed memory that the allocator keeps, so Envoy could go on refusing when it is idle.
-	layers := bootstrap["layered_runtime"].(Document)["layers"].([]Document)
-	layers[0]["static_layer"].(Document)["envoy.reloadable_features.fixed_heap_use_allocated"] = true
+	staticRuntime(bootstrap)["envoy.reloadable_features.fixed_heap_use_allocated"] = true
 	return bootstrap
+}
+
+// staticRuntime returns the runtime settings of a bootstrap.
+func staticRuntime(bootstrap Document) Document {
+	layers := bootstrap["layered_runtime"].(Document)["layers"].([]Document)
+	return layers[0]["static_layer"].(Document)
 }
