@@ -22,8 +22,6 @@ import (
 const (
 	logDir   = "bin/release-check"
 	pagePath = "test/release/RECORD.md"
-	// stepLimit ends a step that takes too long. Split such a step.
-	stepLimit = 30 * time.Minute
 )
 
 func main() {
@@ -83,8 +81,10 @@ func (c check) run(ctx context.Context, only, skip []string) error {
 	if err := rec.save(c.page, c.steps); err != nil {
 		return err
 	}
-	if err := c.runQueues(ctx, due, rec); err != nil {
-		return err
+	for _, phase := range phases(due) {
+		if err := c.runQueues(ctx, phase, rec); err != nil {
+			return err
+		}
 	}
 	var failures []string
 	for _, s := range due {
@@ -142,7 +142,7 @@ func (c check) runStep(ctx context.Context, s step, last result) (result, error)
 	defer log.Close()
 	fmt.Fprintf(c.out, "== %s: started at %s, log in %s\n", s.name, time.Now().Format(time.TimeOnly), path)
 
-	limited, cancel := context.WithTimeout(ctx, stepLimit)
+	limited, cancel := context.WithTimeout(ctx, s.limit())
 	defer cancel()
 	began := time.Now()
 	err = c.execute(limited, s, log)
@@ -150,7 +150,7 @@ func (c check) runStep(ctx context.Context, s step, last result) (result, error)
 	case ctx.Err() != nil:
 		return result{}, fmt.Errorf("interrupted during %s; run the command again to resume", s.name)
 	case err != nil && limited.Err() != nil:
-		err = fmt.Errorf("it did not end within %s", stepLimit)
+		err = fmt.Errorf("it did not end within %s", s.limit())
 	case err == nil:
 		err = checkLog(path, s)
 	}

@@ -64,13 +64,15 @@ func TestTheCheckResumesRepeatsAndSkips(t *testing.T) {
 	}
 }
 
-func TestAStepThatWaitsRunsBesideTheOthers(t *testing.T) {
+func TestAStepThatWaitsRunsBesideTheOthersAndOneThatMeasuresAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		page := filepath.Join(t.TempDir(), "page.md")
 		if err := os.WriteFile(page, []byte(tableHeader), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		steps := []step{{name: "a"}, {name: "b", waits: true}, {name: "c"}, {name: "d", waits: true}, {name: "e", waits: true}}
+		steps := []step{
+			{name: "a"}, {name: "b", waits: true}, {name: "c"}, {name: "d", waits: true}, {name: "e", waits: true}, {name: "f", measures: true},
+		}
 		began := time.Now()
 		err := check{
 			steps:  steps,
@@ -86,14 +88,14 @@ func TestAStepThatWaitsRunsBesideTheOthers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took != 3*time.Minute {
-			t.Errorf("queues of two and three steps of a minute took %s", took)
+		if took := time.Since(began); took != 4*time.Minute {
+			t.Errorf("queues of two and three steps of a minute, and one more, took %s", took)
 		}
 		rec, err := loadRecord(page)
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := "5 of 5 steps have passed\nthe recorded steps take 3m0s, which is the longer of the two queues\n"
+		want := "6 of 6 steps have passed\nthe recorded steps take 4m0s: the longer of the two queues, and the measurements\n"
 		if got := rec.summary(steps); got != want {
 			t.Errorf("got the summary %q, want %q", got, want)
 		}

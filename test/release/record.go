@@ -122,11 +122,15 @@ func (r record) summary(steps []step) string {
 			text += fmt.Sprintf("%s: %s\n", o, strings.Join(byOutcome[o], ", "))
 		}
 	}
-	var durations []time.Duration
-	for _, queue := range queues(steps) {
-		durations = append(durations, r.duration(queue))
+	var total time.Duration
+	for _, phase := range phases(steps) {
+		var durations []time.Duration
+		for _, queue := range queues(phase) {
+			durations = append(durations, r.duration(queue))
+		}
+		total += slices.Max(durations)
 	}
-	return text + fmt.Sprintf("the recorded steps take %s, which is the longer of the two queues\n", slices.Max(durations))
+	return text + fmt.Sprintf("the recorded steps take %s: the longer of the two queues, and the measurements\n", total)
 }
 
 // duration returns how long the steps took together.

@@ -3,11 +3,12 @@ package main
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// step is a part of the release check that ends within stepLimit. It has either a command or suites.
+// step is a part of the release check that ends within its limit. It has either a command or suites.
 type step struct {
 	name string
 	// command is a program and its arguments, separated by spaces.
@@ -22,8 +23,39 @@ type step struct {
 	race bool
 	// waits says that the step spends most of its time waiting for timers, so that it can run beside another step.
 	waits bool
+	// measures says that the step measures speed. It runs when all others have ended, and may take measurementLimit.
+	measures bool
 	// needs are keys of debianPackages.
 	needs []string
+}
+
+// previousRelease is the commit of the latest release in CHANGELOG.md.
+const previousRelease = "32392591"
+
+const (
+	// stepLimit ends a step that takes too long. Split such a step.
+	stepLimit        = 30 * time.Minute
+	measurementLimit = 4 * time.Hour
+)
+
+func (s step) limit() time.Duration {
+	if s.measures {
+		return measurementLimit
+	}
+	return stepLimit
+}
+
+// phases divides steps into those that share the machine, and those that follow them alone.
+func phases(steps []step) [][]step {
+	var shared, alone []step
+	for _, s := range steps {
+		if s.measures {
+			alone = append(alone, s)
+		} else {
+			shared = append(shared, s)
+		}
+	}
+	return [][]step{shared, alone}
 }
 
 // queues divides steps into those that wait and the others. The two queues run at the same time, each in its order.
@@ -107,13 +139,14 @@ var debianPackages = map[string]string{
 // steps returns the steps in the order in which each queue runs them.
 func steps() []step {
 	var (
-		tools    = []string{"pip3", "npm"}
-		network  = slices.Concat(tools, []string{"ip", "nft", "iptables", "curl"})
-		nodes    = slices.Concat(network, []string{"containerd", "runc", "/usr/lib/cni/ptp", "pgrep"})
-		packages = slices.Concat(network, []string{"chromium", "openssl", "prometheus", "systemd-analyze", "javac"})
-		ingress  = slices.Concat(network, []string{"nginx", "haproxy"})
-		acme     = []string{"pebble", "lego", "nsupdate", "/usr/lib/python3/dist-packages/certbot_dns_rfc2136"}
-		servers  = slices.Concat(network, []string{"openssl", "nginx", "haproxy", "prometheus", "javac", "mvn", "/usr/lib/postgresql/*/bin/initdb"})
+		tools     = []string{"pip3", "npm"}
+		network   = slices.Concat(tools, []string{"ip", "nft", "iptables", "curl"})
+		nodes     = slices.Concat(network, []string{"containerd", "runc", "/usr/lib/cni/ptp", "pgrep"})
+		packages  = slices.Concat(network, []string{"chromium", "openssl", "prometheus", "systemd-analyze", "javac"})
+		ingress   = slices.Concat(network, []string{"nginx", "haproxy"})
+		measuring = slices.Concat(nodes, []string{"nsd", "dnsperf", "nginx"})
+		acme      = []string{"pebble", "lego", "nsupdate", "/usr/lib/python3/dist-packages/certbot_dns_rfc2136"}
+		servers   = slices.Concat(network, []string{"openssl", "nginx", "haproxy", "prometheus", "javac", "mvn", "/usr/lib/postgresql/*/bin/initdb"})
 	)
 	const (
 		withSidecars = "^Test(SidecarCluster|Programs)"
@@ -138,7 +171,7 @@ func steps() []step {
 		{name: "signals", suites: "monitoring percentiles", serial: true, needs: slices.Concat(tools, []string{"prometheus"})},
 		{name: "incidents", suites: "incidents", waits: true, needs: slices.Concat(network, []string{"prometheus"})},
 		{name: "ui", suites: "ui", needs: slices.Concat(tools, []string{"chromium"})},
-		{name: "packages", suites: "packages", waits: true, needs: slices.Concat(tools, []string{"debootstrap", "rpm"})},
+		{name: "packages", suites: "packages", waits: true, needs: slices.Concat(tools, []string{"debootstrap", "rpm", "ip"})},
 		{name: "image", command: "env FEDERATOR_SUITES=full go test -C tools -count=1 -timeout 30m -v ./image", needs: nodes},
 
 		{name: "clusters-federation", suites: "clusters", skip: withSidecars + "|" + conformance + "|" + ownClusters, needs: nodes},
@@ -166,6 +199,7 @@ func steps() []step {
 		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(ingress, []string{"gcc"})},
 		{name: "fuzz", command: "make fuzz"},
 		{name: "bench", command: "make tools bench BENCHTIME=1x", needs: slices.Concat(network, []string{"chromium"})},
-		{name: "bench-report", command: "make bench-report SMALL=1", needs: slices.Concat(nodes, []string{"nsd", "dnsperf"})},
+		{name: "bench-report", command: "make bench-report SMALL=1", needs: measuring},
+		{name: "regressions", command: "make bench-report AGAINST=" + previousRelease, measures: true, needs: measuring},
 	}
 }

@@ -85,3 +85,10 @@ func TestThePageHasARowForEveryStep(t *testing.T) {
 		t.Errorf("expected the rows %v in %s, found %v; a new step is \"not run\"", want, pagePath, found)
 	}
 }
+
+func TestRegressionsAreMeasuredAgainstTheLatestRelease(t *testing.T) {
+	latest := regexp.MustCompile(`(?m)^## \S+ \(commit (\w+)\)`).FindStringSubmatch(read(t, "../../CHANGELOG.md"))
+	if latest == nil || latest[1] != previousRelease {
+		t.Errorf("expected previousRelease in steps.go to be the commit of %q, found %s", latest, previousRelease)
+	}
+}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,70 +19,87 @@ const (
 	maxTurns = 3
 )
 
-// compare runs each measurement for an earlier commit and for the working tree in turns, and fails if a row has become worse.
+// earlierCommit is a clone of the commit that the working tree is compared with.
 //
-// The earlier commit runs its own tests, because many measurements link the code that they measure. So the rows of both are
-// matched by their tables and texts, and a test that changes its method must change the text of its row.
-func compare(commit, only string, small bool) error {
-	measurements, err := findMeasurements(".", only)
-	if err != nil {
-		return err
-	}
-	dir, err := os.MkdirTemp("", "federator-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	earlier, earlierMeasurements, err := checkOut(commit, dir, small)
-	if err != nil {
-		return err
-	}
-	current, err := prepare(small)
-	if err != nil {
-		return err
-	}
-	var all []comparison
-	var failures []error
-	for _, m := range measurements {
-		i := slices.IndexFunc(earlierMeasurements, func(other measurement) bool { return other.name == m.name })
-		if i < 0 {
-			fmt.Printf("%s has no measurement %s\n", commit, m.name)
-			continue
-		}
-		rows, err := inTurns(
-			func() ([]result.Entry, error) { return earlier.run(earlierMeasurements[i]) },
-			func() ([]result.Entry, error) { return current.run(m) })
-		if err != nil {
-			failures = append(failures, fmt.Errorf("%s is not compared: %w", m.name, err))
-		}
-		all = append(all, rows...)
-	}
-	fmt.Print("\n", tableOf(all, commit).Markdown(), "\n")
-	for _, c := range all {
-		if c.isWorse() {
-			failures = append(failures, fmt.Errorf("%.0f %% worse than %s: %s", 100*(c.ratio()-1), commit, c.what))
-		}
-	}
-	return errors.Join(failures...)
+// It runs its own tests, because many measurements link the code that they measure. So the rows of both are matched by their
+// tables and texts, and a test that changes its method must change the text of its row.
+type earlierCommit struct {
+	tree
+	name         string
+	measurements []measurement
+	rows         []comparison
+	failures     []error
 }
 
-// checkOut clones a commit into an empty directory, and builds it.
-func checkOut(commit, dir string, small bool) (tree, []measurement, error) {
-	for _, args := range [][]string{{"clone", "--quiet", "--shared", "--no-checkout", ".", dir}, {"-C", dir, "checkout", "--quiet", commit}} {
+// checkOut clones a commit into a temporary directory, and builds it.
+func checkOut(commit string, small bool) (*earlierCommit, error) {
+	dir, err := os.MkdirTemp("", "federator-")
+	if err != nil {
+		return nil, err
+	}
+	e := &earlierCommit{tree: tree{root: dir}, name: commit}
+	if err := e.build(small); err != nil {
+		e.remove()
+		return nil, err
+	}
+	return e, nil
+}
+
+func (e *earlierCommit) build(small bool) (err error) {
+	clone := []string{"clone", "--quiet", "--shared", "--no-checkout", ".", e.root}
+	for _, args := range [][]string{clone, {"-C", e.root, "checkout", "--quiet", e.name}} {
 		if out, err := exec.Command("git", args...).CombinedOutput(); err != nil {
-			return tree{}, nil, fmt.Errorf("check out %s: %w: %s", commit, err, out)
+			return fmt.Errorf("check out %s: %w: %s", e.name, err, out)
 		}
 	}
-	measurements, err := findMeasurements(dir, "")
-	if err != nil {
-		return tree{}, nil, err
+	if e.measurements, err = findMeasurements(e.root, ""); err != nil {
+		return err
 	}
-	binary := filepath.Join(dir, "federator")
-	if err := fleet.Build(context.Background(), dir, binary); err != nil {
-		return tree{}, nil, err
+	binary := filepath.Join(e.root, "federator")
+	if err := fleet.Build(context.Background(), e.root, binary); err != nil {
+		return err
 	}
-	t, err := newTree(dir, binary, small)
-	return t, measurements, err
+	built, err := newTree(e.root, binary, small)
+	if err == nil {
+		e.tree = built
+	}
+	return err
+}
+
+func (e *earlierCommit) remove() { _ = os.RemoveAll(e.root) }
+
+// runBeside runs a measurement for the commit and for the working tree in turns. It returns the tree's last results.
+func (e *earlierCommit) runBeside(current tree, m measurement) ([]result.Entry, error) {
+	i := slices.IndexFunc(e.measurements, func(other measurement) bool { return other.name == m.name })
+	if i < 0 {
+		fmt.Printf("%s has no measurement %s\n", e.name, m.name)
+		return current.run(m)
+	}
+	var last []result.Entry
+	var failure error
+	rows, err := inTurns(
+		func() ([]result.Entry, error) { return e.run(e.measurements[i]) },
+		func() ([]result.Entry, error) {
+			last, failure = current.run(m)
+			return last, failure
+		})
+	if err != nil && failure == nil {
+		e.failures = append(e.failures, fmt.Errorf("%s is not compared: %w", m.name, err))
+	}
+	e.rows = append(e.rows, rows...)
+	return last, failure
+}
+
+// report prints all rows, and returns an error for each that has become worse.
+func (e *earlierCommit) report() []error {
+	fmt.Print("\n", tableOf(e.rows, e.name).Markdown(), "\n")
+	failures := e.failures
+	for _, c := range e.rows {
+		if c.isWorse() {
+			failures = append(failures, fmt.Errorf("%.0f %% worse than %s: %s", 100*(c.ratio()-1), e.name, c.what))
+		}
+	}
+	return failures
 }
 
 // comparison has the values of one row in each turn.
@@ -127,13 +143,13 @@ func inTurns(earlier, latest func() ([]result.Entry, error)) (all []comparison, 
 		}
 	}
 	for turn := 0; turn == 0 || turn < maxTurns && slices.ContainsFunc(all, comparison.isWorse); turn++ {
-		before, err := earlier()
-		if err != nil {
-			return nil, fmt.Errorf("at the earlier commit, %w", err)
-		}
 		after, err := latest()
 		if err != nil {
 			return nil, err
+		}
+		before, err := earlier()
+		if err != nil {
+			return nil, fmt.Errorf("at the earlier commit, %w", err)
 		}
 		add(before, func(c *comparison) *[]float64 { return &c.earlier })
 		add(after, func(c *comparison) *[]float64 { return &c.latest })

@@ -28,15 +28,9 @@ const (
 func main() {
 	only := flag.String("only", "", "run only the measurements whose whole name matches this regular expression, such as 'Edit|Idle'")
 	small := flag.Bool("small", false, "run at a small size, and write a copy of the page into "+resultsDir)
-	against := flag.String("against", "", "compare the results with those of this commit, and leave the page as it is")
+	against := flag.String("against", "", "also measure this commit, in turns, and fail if a row has become worse")
 	flag.Parse()
-	var err error
-	if *against != "" {
-		err = compare(*against, *only, *small)
-	} else {
-		err = run(*only, *small)
-	}
-	if err != nil {
+	if err := run(*only, *against, *small); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -45,7 +39,7 @@ func main() {
 // measurement is a test function. Its name is without testPrefix.
 type measurement struct{ name, dir string }
 
-func run(only string, small bool) error {
+func run(only, against string, small bool) error {
 	measurements, err := findMeasurements(".", only)
 	if err != nil {
 		return err
@@ -62,9 +56,18 @@ func run(only string, small bool) error {
 	if err != nil {
 		return err
 	}
+	measure := current.run
+	var earlier *earlierCommit
+	if against != "" {
+		if earlier, err = checkOut(against, small); err != nil {
+			return err
+		}
+		defer earlier.remove()
+		measure = func(m measurement) ([]result.Entry, error) { return earlier.runBeside(current, m) }
+	}
 	var failures []error
 	for _, m := range measurements {
-		updated, err := current.updatePage(m, page)
+		updated, err := updatePage(measure, m, page)
 		if err == nil {
 			page = updated
 			err = os.WriteFile(output, []byte(page), 0o644)
@@ -74,6 +77,9 @@ func run(only string, small bool) error {
 		}
 	}
 	fmt.Printf("wrote %d of %d measurements to %s\n", len(measurements)-len(failures), len(measurements), output)
+	if earlier != nil {
+		failures = append(failures, earlier.report()...)
+	}
 	return errors.Join(failures...)
 }
 
@@ -159,8 +165,8 @@ func (t tree) run(m measurement) ([]result.Entry, error) {
 }
 
 // updatePage runs a test, and returns the page with its results.
-func (t tree) updatePage(m measurement, page string) (string, error) {
-	entries, err := t.run(m)
+func updatePage(measure func(measurement) ([]result.Entry, error), m measurement, page string) (string, error) {
+	entries, err := measure(m)
 	if err != nil {
 		return "", err
 	}
