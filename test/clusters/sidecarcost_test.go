@@ -13,34 +13,42 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/federator/federator/test/performance/result"
 )
 
 // startSamples is how many pods of each kind are started.
 const startSamples = 5
 
+// idleSidecars are as many native sidecars as an injected pod has. They do nothing, so they show what the kubelet needs.
+const idleSidecars = `initContainers: [
+  {name: one, $image, args: [idle], restartPolicy: Always}, {name: two, $image, args: [idle], restartPolicy: Always}], `
+
 // measure logs how much later a program starts with a sidecar, and the sidecar's memory. It asserts neither,
 // because both depend on the machine.
 func (s podSuite) measure() {
-	var plain, injected []time.Duration
+	const notInjected = "labels: {federator.dev/inject: disabled}"
+	kinds := []struct{ name, metadata, sidecars string }{{"plain", notInjected, ""}, {"idle", notInjected, idleSidecars}, {"injected", "", ""}}
+	times := map[string][]time.Duration{}
 	for i := range startSamples {
-		plain = append(plain, s.timeToStart(fmt.Sprint("plain-", i), "labels: {federator.dev/inject: disabled}"))
-		// The kubelet looks at containers once a second, and has just done so. Spread the samples over that period.
-		time.Sleep(time.Duration(i) * time.Second / startSamples)
-		injected = append(injected, s.timeToStart(fmt.Sprint("injected-", i), ""))
+		for _, kind := range kinds {
+			// The kubelet looks at containers once a second, and has just done so. Spread the samples over that period.
+			time.Sleep(time.Duration(i) * time.Second / startSamples)
+			times[kind.name] = append(times[kind.name], s.timeToStart(fmt.Sprint(kind.name, "-", i), kind.metadata, kind.sidecars))
+		}
 	}
-	slices.Sort(plain)
-	slices.Sort(injected)
-	s.Logf("from creating a pod to the start of its program: without a sidecar %v, with one %v; the median is %s later",
-		plain, injected, injected[startSamples/2]-plain[startSamples/2])
+	for _, kind := range kinds {
+		s.Logf("from creating a pod to the start of its program, %s: %v, median %s", kind.name, times[kind.name], result.Median(times[kind.name]))
+	}
 	s.gets("server", "http://"+s.serverIP, "server")
 	for _, c := range s.ready("server").Status.InitContainerStatuses {
 		s.Logf("memory of %s: %s", c.Name, memoryOf(c))
 	}
 }
 
-func (s podSuite) timeToStart(name, metadata string) time.Duration {
+func (s podSuite) timeToStart(name, metadata, sidecars string) time.Duration {
 	pod := &corev1.Pod{}
-	ok(s.T, yaml.Unmarshal([]byte(podYAML(name, metadata, `restartPolicy: Never, containers: [{$app, args: [read, /]}]`)), pod))
+	ok(s.T, yaml.Unmarshal([]byte(podYAML(name, metadata, sidecars+`restartPolicy: Never, containers: [{$app, args: [read, /]}]`)), pod))
 	began := time.Now()
 	_, err := s.Core.CoreV1().Pods(s.namespace).Create(s.Context(), pod, metav1.CreateOptions{})
 	ok(s.T, err)

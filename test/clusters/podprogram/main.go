@@ -53,6 +53,11 @@ func run(args []string) error {
 	switch args[0] {
 	case "serve":
 		return serve(args[1])
+	case "idle":
+		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+		defer stop()
+		<-ctx.Done()
+		return nil
 	case "app":
 		return app(args[1])
 	case "get":
@@ -64,7 +69,7 @@ func run(args []string) error {
 	case "read":
 		return read(args[1])
 	}
-	return fmt.Errorf("expected serve, app, get, upload, kill or read, found %q", args[0])
+	return fmt.Errorf("expected serve, idle, app, get, upload, kill or read, found %q", args[0])
 }
 
 // fetch makes one attempt on a new connection.
