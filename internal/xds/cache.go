@@ -34,6 +34,8 @@ type entry struct {
 	topics   []ir.Topic      // guarded by cache.mu
 	watchers map[*inbox]bool // guarded by cache.mu
 	fresh    atomic.Bool
+	// standby is the last result of [entry.withStandbyRoutes].
+	standby atomic.Pointer[standbyListener]
 
 	mu        sync.Mutex
 	memo      translate.Memo

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 
 // client is one stream. Several may have the same node: gRPC opens one for each target.
@@ -44,6 +45,7 @@ type client struct {
 	locatedWith      *catalog.Conditions // nil before its first request
 	placedBy         string
 	subscriptions    [translate.Kinds]subscription
+	weights          weightsLayer
 	revocations      revocations
 	resumeDeadline   time.Time   // see [resumeTimeout]; zero if the listeners do not wait
 	timer            *time.Timer // set while the [sequencer] holds an update back
@@ -74,6 +76,7 @@ func (c *client) handle(r request) (routine bool, err error) {
 		}
 	}
 	if r.url == runtimeURL {
+		c.subscribeToWeights(r)
 		return c.runtime.subscribe(r), nil
 	}
 	k, served := translate.KindOf(r.url)
@@ -285,21 +288,25 @@ func (c *client) newRound() *sequencer {
 func (c *client) finishRound(order *sequencer, kinds []translate.Kind) (out []response, err error) {
 	for _, k := range kinds {
 		s := &c.subscriptions[k]
-		if stale := c.inbox.take(k); len(stale)+len(s.delayed)+len(s.kept) > 0 || s.responseDue {
+		stale := c.inbox.take(k)
+		if k == translate.RDS && stale[envoy.HTTPName] && c.overrideWeights() {
+			delete(stale, envoy.HTTPName)
+		}
+		if len(stale)+len(s.delayed)+len(s.kept) > 0 || s.responseDue {
 			out = append(out, c.responses(k, stale, order)...)
 		}
 	}
 	order.wakeAtDeadline()
-	return out, c.charge(0)
+	return append(out, c.weightResponses()...), c.charge(0)
 }
 
 func (c *client) responses(k translate.Kind, stale map[string]bool, order *sequencer) (out []response) {
 	s := &c.subscriptions[k]
 	stage := func(name string, latest *translate.Resource) *translate.Resource { return order.stage(k, name, latest) }
-	var all, changed []*translate.Resource
+	var changed []*translate.Resource
 	var removed []string
-	if k.Complete() {
-		all, changed, removed = s.compareAll(stage)
+	if k.Complete() && (c.traits.Wildcards || c.delta) {
+		changed, removed = s.compareAll(stage)
 	} else {
 		changed, removed = s.compare(stale, stage)
 	}
@@ -315,7 +322,7 @@ func (c *client) responses(k translate.Kind, stale map[string]bool, order *seque
 	case k.Complete() && !c.delta && len(s.kept) > 0: // a response would delete them
 		return nil
 	case k.Complete() && !c.delta:
-		return []response{s.respond(k, all, nil)}
+		return []response{s.respond(k, s.heldWith(changed), nil)}
 	}
 	slices.SortStableFunc(changed, aloneLast)
 	for len(out) == 0 || len(changed) > 0 {

@@ -14,5 +14,5 @@
 // that differs for sidecars, ingress gateways and east-west gateways. A subscription (subscription.go)
 // tracks what the client has, and computes the difference. The sequencer (order.go) delays a change
 // until the client has its dependencies. revocation.go changes a listener when its open connections
-// are no longer allowed.
+// are no longer allowed. weights.go gives an explicit Envoy new weights without its routes.
 package xds

@@ -165,12 +165,12 @@ func (q *sequencer) beforeRemoval(held, latest *translate.Resource) *translate.R
 	if held == nil || held.Obsolete || latest != nil && !latest.Obsolete {
 		return latest
 	}
-	if q.subscriptions[translate.LDS].unanswered() || q.subscriptions[translate.RDS].unanswered() || q.routesTo(held.Name) {
-		return held
-	}
 	// gRPC acknowledges routes before it applies them, and unsubscribes from a cluster when its
 	// last call has left. If its listener was deleted instead, its calls have to fail now.
 	if listeners := &q.subscriptions[translate.LDS]; !q.traits.Wildcards && len(listeners.held) > 0 && len(listeners.held) == len(listeners.watched) {
+		return held
+	}
+	if q.subscriptions[translate.LDS].unanswered() || q.subscriptions[translate.RDS].unanswered() || q.routesTo(held.Name) {
 		return held
 	}
 	return latest
@@ -202,16 +202,31 @@ func (q *sequencer) beforeRouting(s *subscription, latest *translate.Resource) *
 	if current == nil || current.Version == latest.Version || len(latest.Clusters) == 0 {
 		return latest
 	}
-	if !q.traits.Wildcards {
-		missing := slices.DeleteFunc(slices.Clone(latest.Clusters), current.Names)
-		if len(missing) > 0 {
-			return grpc.WithStandbyRoutes(current, missing)
-		}
+	if !q.traits.Wildcards && slices.ContainsFunc(latest.Clusters, func(name string) bool { return !current.Names(name) }) {
+		return s.watched[latest.Name].withStandbyRoutes(current, latest)
 	}
 	if slices.ContainsFunc(latest.Clusters, func(name string) bool { return !q.usable(name) }) {
 		return current
 	}
 	return latest
+}
+
+// standbyListener leads gRPC clients from one version of a listener to another.
+type standbyListener struct {
+	from, to string
+	resource *translate.Resource
+}
+
+// withStandbyRoutes returns the current listener with a standby route to each new cluster of the latest one. Most
+// clients have the same current version, and share the result.
+func (e *entry) withStandbyRoutes(current, latest *translate.Resource) *translate.Resource {
+	last := e.standby.Load()
+	if last == nil || last.from != current.Version || last.to != latest.Version {
+		missing := slices.DeleteFunc(slices.Clone(latest.Clusters), current.Names)
+		last = &standbyListener{from: current.Version, to: latest.Version, resource: grpc.WithStandbyRoutes(current, missing)}
+		e.standby.Store(last)
+	}
+	return last.resource
 }
 
 // usable reports whether the client has replied to a cluster and to its endpoints. It does not

@@ -51,7 +51,16 @@ func (r *replica) service0() *ir.Service {
 
 // settle plays a client that subscribes to the clusters of its routes and acknowledges everything.
 // It returns the kinds of the responses.
-func (r *replica) settle(c *client) (sent []string) {
+func (r *replica) settle(c *client) (kinds []string) {
+	r.t.Helper()
+	for _, response := range r.exchange(c) {
+		kinds = append(kinds, response.kind.String())
+	}
+	return kinds
+}
+
+// exchange is [replica.settle], and returns the responses.
+func (r *replica) exchange(c *client) (sent []response) {
 	r.t.Helper()
 	for {
 		responses, err := c.due()
@@ -63,8 +72,12 @@ func (r *replica) settle(c *client) (sent []string) {
 		}
 		for _, response := range responses {
 			valid(r.t, response)
-			sent = append(sent, response.kind.String())
-			_, _ = c.handle(ack(c, response.kind)) // nothing exceeds a limit
+			sent = append(sent, response)
+			reply := ack(c, response.kind)
+			if response.runtime {
+				reply = request{url: runtimeURL, nonce: response.nonce}
+			}
+			_, _ = c.handle(reply) // nothing exceeds a limit
 		}
 		clusters := slices.Collect(maps.Keys(c.subscriptions[translate.CDS].held))
 		if !c.traits.Wildcards {

@@ -68,7 +68,7 @@ func (c *client) describe() *pb.XDSClient {
 			one.State, one.Affected = "stalled", firstOf(unsubscribed)
 		case len(s.kept) > 0:
 			one.State, one.Affected = "kept", firstOf(s.keptNames())
-		case s.responseDue || s.unanswered() || len(s.delayed) > 0:
+		case s.responseDue || s.unanswered() || len(s.delayed) > 0 || k == translate.RDS && c.weights.unanswered != 0:
 			one.State = "pending"
 		}
 		out.Subscriptions = append(out.Subscriptions, one)

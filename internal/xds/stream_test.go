@@ -227,7 +227,7 @@ func valid(t testing.TB, r response) {
 		if err == nil {
 			err = m.(interface{ Validate() error }).Validate()
 		}
-		if err != nil || one.Body.GetTypeUrl() != r.kind.URL() {
+		if err != nil || one.Body.GetTypeUrl() != r.url() {
 			t.Errorf("%s %q: found a %s, %v", r.kind, one.Name, one.Body.GetTypeUrl(), err)
 		}
 	}

@@ -80,9 +80,8 @@ type stageFunc func(name string, latest *translate.Resource) *translate.Resource
 // keepInherited is the result of a [stageFunc] that leaves the client with its inherited copy.
 var keepInherited = &translate.Resource{}
 
-// compareAll returns all that the client should hold, what of it differs from what it does
-// hold, and what it has to drop.
-func (s *subscription) compareAll(stage stageFunc) (all, changed []*translate.Resource, removed []string) {
+// compareAll returns what the client should hold and does not, and what it has to drop.
+func (s *subscription) compareAll(stage stageFunc) (changed []*translate.Resource, removed []string) {
 	latest := s.current()
 	for name := range s.held {
 		if latest[name] == nil {
@@ -93,22 +92,19 @@ func (s *subscription) compareAll(stage stageFunc) (all, changed []*translate.Re
 		r, have := stage(name, latest[name]), s.held[name]
 		switch {
 		case r == keepInherited:
-			continue
 		case r == nil:
 			removed = append(removed, name)
-			continue
 		case r.Version != have.version:
 			changed = append(changed, r)
 		case r != have.resource:
 			have.resource = r
 			s.held[name] = have
 		}
-		all = append(all, r)
 	}
-	return all, changed, removed
+	return changed, removed
 }
 
-// compare is compareAll for the stale and the delayed names of a kind without wildcards.
+// compare is compareAll for the stale and the delayed names of a subscription without wildcards.
 func (s *subscription) compare(stale map[string]bool, stage stageFunc) (changed []*translate.Resource, removed []string) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(stale)), maps.Keys(s.delayed))
 	names = append(names, s.keptNames()...)
@@ -131,6 +127,18 @@ func (s *subscription) compare(stale map[string]bool, stage stageFunc) (changed 
 		}
 	}
 	return changed, removed
+}
+
+// heldWith returns all that the client holds once it has some changed resources, which are in order.
+func (s *subscription) heldWith(changed []*translate.Resource) []*translate.Resource {
+	all := append(make([]*translate.Resource, 0, len(s.held)+len(changed)), changed...)
+	compare := func(r *translate.Resource, name string) int { return strings.Compare(r.Name, name) }
+	for name, have := range s.held {
+		if _, replaced := slices.BinarySearchFunc(changed, name, compare); !replaced && have.resource != nil {
+			all = append(all, have.resource)
+		}
+	}
+	return byName(all)
 }
 
 func byName(resources []*translate.Resource) []*translate.Resource {

@@ -27,7 +27,8 @@ const maxTapBytes = 256 << 10
 type runtimeLayer struct {
 	wanted atomic.Bool
 	// due is woken when the layer may have changed.
-	due   *inbox
+	due *inbox
+	// nonce also counts the responses of the [weightsLayer].
 	nonce atomic.Uint64
 	// version is the last one sent. Only the goroutine that sends uses it.
 	version string
@@ -46,16 +47,20 @@ func (l *runtimeLayer) subscribe(r request) (routine bool) {
 // runtimeResponses returns the client's layer, unless it has that already.
 func (c *client) runtimeResponses() []response {
 	_, namespace := ir.WorkloadName(c.Identity)
-	layer := &structpb.Struct{Fields: map[string]*structpb.Value{}}
-	for key, rate := range c.server.Taps.Layer(namespace) {
-		layer.Fields[key] = structpb.NewNumberValue(float64(rate))
-	}
-	resource := translate.Encode(ir.TapLayer, &runtimev3.Runtime{Name: ir.TapLayer, Layer: layer})
+	resource := encodeLayer(ir.TapLayer, c.server.Taps.Layer(namespace))
 	if resource.Version == c.runtime.version {
 		return nil
 	}
 	c.runtime.version = resource.Version
 	return []response{{runtime: true, nonce: c.runtime.nonce.Add(1), resources: []*translate.Resource{resource}}}
+}
+
+func encodeLayer(name string, values map[string]uint32) *translate.Resource {
+	layer := &structpb.Struct{Fields: map[string]*structpb.Value{}}
+	for key, value := range values {
+		layer.Fields[key] = structpb.NewNumberValue(float64(value))
+	}
+	return translate.Encode(name, &runtimev3.Runtime{Name: name, Layer: layer})
 }
 
 func (r response) url() string {

@@ -98,6 +98,34 @@ func changeRoutesUnderLoad(t *testing.T, s *xdsserver.Server, mtls bool, connect
 	}
 }
 
+func TestClientsFollowNewWeightsAlsoAtTheirNextReplica(t *testing.T) {
+	eachDataPlane(t, func(t *testing.T, first *xdsserver.Server, connect connect) {
+		second := xdsserver.In(t, first.Domain, first.Catalog)
+		secondAddress := freePort(t).String()
+		exportVersions(t, first, false, "checkout", "v1", "v2")
+		favor := func(version string, more ...traffic.RouteRule) {
+			weights := map[string]uint32{"v1": 1, "v2": 1}
+			weights[version] = 999_999
+			routeCheckout(first, append(more, ruleFor(everyCall, weighted("v1", weights["v1"]), weighted("v2", weights["v2"])))...)
+		}
+		favor("v1")
+		c := connect(atReplicas(first.Bootstrap("shop/frontend"), first.Address, secondAddress), "checkout.shop")
+		c.reaches(t, "v1")
+		defer failNoCall(t, c)()
+		favor("v2")
+		c.reaches(t, "v2")
+		favor("v1", ruleFor(otherCalls, weighted("v2", 1)))
+		c.reaches(t, "v1")
+		favor("v2", ruleFor(otherCalls, weighted("v2", 1)))
+		c.reaches(t, "v2")
+
+		first.Stop()
+		favor("v1", ruleFor(otherCalls, weighted("v2", 1)))
+		appearAt(t, secondAddress, second)
+		c.reaches(t, "v1")
+	})
+}
+
 // failNoCall keeps two callers busy until the returned function is called.
 func failNoCall(t *testing.T, c client) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())

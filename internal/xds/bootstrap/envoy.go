@@ -38,6 +38,10 @@ func (b *Config) Envoy(p envoy.Proxy, admin netip.AddrPort) Document {
 	p = b.withCapabilities(p)
 	p.LoadReports = true
 	toReplicas := []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}}
+	var layers []string
+	if p.Listen.IsValid() {
+		layers = append(layers, ir.WeightsLayer)
+	}
 	out := Document{
 		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{ir.MetadataKey: p}},
 		"dynamic_resources": Document{
@@ -45,7 +49,7 @@ func (b *Config) Envoy(p envoy.Proxy, admin netip.AddrPort) Document {
 			"cds_config": translate.EnvoyJSON(translate.OverADS()), "lds_config": translate.EnvoyJSON(translate.OverADS()),
 		},
 		"cluster_manager": Document{"load_stats_config": Document{"api_type": "GRPC", "grpc_services": toReplicas}},
-		"layered_runtime": envoyRuntime(),
+		"layered_runtime": envoyRuntime(layers...),
 	}
 	static := Document{}
 	if p.Metrics.Listen.IsValid() {
@@ -159,16 +163,20 @@ func internalListenerExtension() Document {
 // It also makes the end of a connection from an internal listener an ordinary one. Envoy 1.40 takes
 // it for a reset, and drops the data that it has not passed on yet.
 //
-// A further layer turns taps on. Envoy waits for it at its start, but only briefly, because older replicas send none.
-func envoyRuntime() Document {
-	taps := translate.OverADS()
-	taps.InitialFetchTimeout = durationpb.New(time.Second)
-	return Document{"layers": []Document{
+// The layer that turns taps on comes from the replicas, as do those in more. Envoy waits for them at its start, but only
+// briefly, because older replicas send none.
+func envoyRuntime(more ...string) Document {
+	source := translate.OverADS()
+	source.InitialFetchTimeout = durationpb.New(time.Second)
+	layers := []Document{
 		{"name": "federator", "static_layer": Document{
 			"envoy.reloadable_features.filter_chain_drain_uses_configured_strategy": false,
 			"envoy.reloadable_features.enable_send_rst_on_user_space_socket":        false,
 		}},
-		{"name": ir.TapLayer, "rtds_layer": Document{"name": ir.TapLayer, "rtds_config": translate.EnvoyJSON(taps)}},
-		{"name": "admin", "admin_layer": Document{}}, // present by default only without other layers
-	}}
+	}
+	for _, name := range append([]string{ir.TapLayer}, more...) {
+		layers = append(layers, Document{"name": name, "rtds_layer": Document{"name": name, "rtds_config": translate.EnvoyJSON(source)}})
+	}
+	admin := Document{"name": "admin", "admin_layer": Document{}} // present by default only without other layers
+	return Document{"layers": append(layers, admin)}
 }

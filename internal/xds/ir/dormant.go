@@ -32,7 +32,8 @@ func (v *View) keepDormant(name catalog.ServiceName, in locality.Input, changed 
 		return false
 	}
 	if _, known := v.dormant[name]; !known { // a client may be waiting for it
-		changed[Topic{Aspect: EndpointsOf, Service: name}], changed[Topic{Aspect: ConfigOf, Service: name}], changed[Topic{Aspect: AnyConfig}] = true, true, true
+		changed[Topic{Aspect: EndpointsOf, Service: name}] = true
+		v.reshape(name, changed)
 	}
 	v.dormant[name] = dormantService{in.Service, in.Conditions}
 	return true

@@ -48,11 +48,29 @@ func (s *Service) ListEndpoints(cluster string, in locality.Input, trustDomain s
 	l.addPriorities(resolution.Priorities, everyEndpoint, everyEndpoint)
 	if spec.shareOf == "" {
 		l.own, l.mixed = len(l.listed), len(resolution.Versions) > 1
+	} else {
+		l.scaleBackups()
 	}
 	if l.ring {
 		WeighEndpointsForRing(l.Out)
 	}
 	return l
+}
+
+// scaleBackups makes the weights of each backup priority add up to about the same total. Clients use only their ratios.
+// Their sizes follow those of the shares, so each change of a split would otherwise send its endpoints too.
+func (l *PriorityList) scaleBackups() {
+	const total = 1000
+	sums := map[uint32]float64{}
+	for _, group := range l.Out {
+		sums[group.GetPriority()] += float64(group.GetLoadBalancingWeight().GetValue())
+	}
+	for _, group := range l.Out {
+		if group.GetPriority() > 0 {
+			part := float64(group.GetLoadBalancingWeight().GetValue()) / sums[group.GetPriority()]
+			group.LoadBalancingWeight = wrapperspb.UInt32(uint32(max(1, math.Round(total*part))))
+		}
+	}
 }
 
 // EnvoyPolicy tells Envoy how ejected endpoints move traffic between priorities, and may give the endpoints

@@ -3,7 +3,6 @@ package ir
 import (
 	"maps"
 	"net/netip"
-	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -27,7 +26,8 @@ type Aspect int
 const (
 	EndpointsOf Aspect = iota + 1 // one service
 	ConfigOf                      // one service
-	AnyConfig
+	AnyConfig                     // any service, in more than its weights
+	AnyWeights
 	AnyInbound
 	AnyTelemetry   // the services with telemetry, their servers and their collectors
 	exportOf       // the endpoints of one export of the gateways; see [ExportTopic]
@@ -59,6 +59,9 @@ type View struct {
 	revisions uint64
 	services  map[catalog.ServiceName]*Service
 	dormant   map[catalog.ServiceName]dormantService // none of them is in services
+	// shape counts the changes of more than weights, and reweighted has the services that have changed since the last.
+	shape      uint64
+	reweighted map[catalog.ServiceName]bool
 	inboundView
 }
 
@@ -136,19 +139,21 @@ func (v *View) updateService(name catalog.ServiceName, in locality.Input, now ti
 		next = nextService(in, old, "", v.TrustDomain, now)
 		expires = next.expires
 	}
-	same := old != nil && next != nil && reflect.DeepEqual(&old.Config, &next.Config)
+	sameShape := old != nil && next != nil && sameExceptWeights(old.Config, next.Config)
 	changed[Topic{Aspect: EndpointsOf, Service: name}] = true
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch {
-	case same:
+	case sameShape && maps.EqualFunc(old.shares, next.shares, slices.Equal):
 		next.Revision = old.Revision
+	case sameShape:
+		v.reweigh(name, changed)
 	case old != next:
-		changed[Topic{Aspect: ConfigOf, Service: name}], changed[Topic{Aspect: AnyConfig}] = true, true
+		v.reshape(name, changed)
+	}
+	if next != nil && next.Revision == 0 {
 		v.revisions++
-		if next != nil {
-			next.Revision = v.revisions
-		}
+		next.Revision = v.revisions
 	}
 	Put(v.services, name, next)
 	return expires

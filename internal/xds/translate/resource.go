@@ -14,6 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/internal/xds/ir"
 )
 
 // Kind is a type of resource.
@@ -98,6 +100,18 @@ type Resource struct {
 	// resumeToken is set on a stream's own version of such a listener.
 	Revocable   *Revocable
 	ResumeToken string
+	// Splits is set on routes whose weights a runtime layer can override.
+	Splits *Splits
+}
+
+// Splits lets an Envoy keep a route configuration while only its weights change.
+type Splits struct {
+	// Builder has built the routes from a view with this [ir.View.Shape].
+	Builder Builder
+	Shape   uint64
+	// Overrides returns the runtime keys that make the routes follow the result of [ir.View.Reweighted]. ok is false if
+	// the routes themselves have to change. It is safe for concurrent use.
+	Overrides func(reweighted []*ir.Service) (weights map[string]uint32, ok bool)
 }
 
 // Names reports whether a listener or route configuration uses a cluster.

@@ -123,19 +123,31 @@ type routesBuilder struct {
 
 func (b routesBuilder) Topics() []ir.Topic {
 	proxy := b.ports.Value()
-	return configTopics(proxy.routed())
+	topics := configTopics(proxy.routed())
+	if slices.Contains(topics, ir.Topic{Aspect: ir.AnyConfig}) {
+		topics = append(topics, ir.Topic{Aspect: ir.AnyWeights})
+	}
+	return topics
 }
 
 func (b routesBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 	proxy := b.ports.Value()
-	byService := translate.Reuse(m, v.Matching(proxy.routed()), revisionOf, func(s *ir.Service) *translate.Resource {
+	routesOf := func(s *ir.Service) *serviceRoutes {
 		hosts := b.caller.hosts(s)
 		if proxy.observes(s) {
 			viaObservedListener(&s.Config, hosts)
 		}
-		return translate.EncodeRoutes(&routev3.RouteConfiguration{VirtualHosts: hosts})
-	})
-	return []*translate.Resource{translate.JoinRoutes(translate.EncodeRoutes(otherHosts()), byService)}
+		return encodeServiceRoutes(s.Name, hosts)
+	}
+	shape := v.Shape() // before the services, which must not be older
+	byService := translate.Reuse(m, v.Matching(proxy.routed()), revisionOf, routesOf)
+	var parts []*translate.Resource
+	for _, part := range byService {
+		parts = append(parts, part.routes)
+	}
+	r := translate.JoinRoutes(translate.EncodeRoutes(otherHosts()), parts)
+	r.Splits = &translate.Splits{Builder: b, Shape: shape, Overrides: (&overrides{held: byService, translate: routesOf}).of}
+	return []*translate.Resource{r}
 }
 
 // listenersBuilder builds all listeners.

@@ -1839,7 +1839,7 @@ endpoints:
               hostname: west/west-1
             health_status: HEALTHY
             metadata: {filter_metadata: {federator: {at: west/west-1, region: west}}}
-        load_balancing_weight: 800000
+        load_balancing_weight: 1000
         priority: 1
       - locality: {region: east, zone: a, sub_zone: east-1}
         lb_endpoints:
@@ -1848,7 +1848,7 @@ endpoints:
               hostname: east/east-1
             health_status: HEALTHY
             metadata: {filter_metadata: {federator: {at: east/east-1, region: east}}}
-        load_balancing_weight: 1000000
+        load_balancing_weight: 1000
         priority: 2
     policy: {overprovisioning_factor: 1000000}
   - cluster_name: checkout.shop:8080/split-to-checkout.shop/ingress-http2
@@ -1873,7 +1873,7 @@ endpoints:
               hostname: east/east-1
             health_status: HEALTHY
             metadata: {filter_metadata: {federator: {at: east/east-1, region: east}}}
-        load_balancing_weight: 1000000
+        load_balancing_weight: 1000
         priority: 1
       - locality: {region: west, zone: a, sub_zone: west-1@shop/checkout-v2}
         lb_endpoints:
@@ -1883,6 +1883,6 @@ endpoints:
             health_status: HEALTHY
             metadata:
               filter_metadata: {federator: {at: west/west-1/shop/checkout-v2, region: west}}
-        load_balancing_weight: 200000
+        load_balancing_weight: 1000
         priority: 2
     policy: {overprovisioning_factor: 1000000}

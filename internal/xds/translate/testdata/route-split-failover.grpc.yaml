@@ -57,7 +57,7 @@ endpoints:
         lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.2.0.11, port_value: 8080}}}
             health_status: HEALTHY
-        load_balancing_weight: 900000
+        load_balancing_weight: 1000
         priority: 1
     policy: {overprovisioning_factor: 1000000}
   - cluster_name: checkout.shop:8080/split-to-checkout.shop
@@ -71,6 +71,6 @@ endpoints:
         lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.1.0.21, port_value: 8080}}}
             health_status: HEALTHY
-        load_balancing_weight: 100000
+        load_balancing_weight: 1000
         priority: 1
     policy: {overprovisioning_factor: 1000000}

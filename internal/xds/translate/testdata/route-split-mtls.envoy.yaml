@@ -187,6 +187,7 @@ routes:
                 clusters:
                   - {name: 'checkout.shop:8080/split-to-checkout.shop', weight: 90000000}
                   - {name: 'checkout.shop:8080/split-to-checkout-v2.shop', weight: 10000000}
+                runtime_key_prefix: split.23f470ad676977a5
               timeout: 0s
               retry_policy:
                 retry_on: connect-failure,refused-stream,reset-before-request
@@ -429,13 +430,13 @@ endpoints:
             health_status: HEALTHY
           - endpoint: {address: {socket_address: {address: 10.1.0.12, port_value: 8080}}}
             health_status: HEALTHY
-        load_balancing_weight: 900000
+        load_balancing_weight: 1000
         priority: 1
       - locality: {region: east, zone: a, sub_zone: east-1}
         lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.2.0.11, port_value: 8080}}}
             health_status: HEALTHY
-        load_balancing_weight: 1000000
+        load_balancing_weight: 1000
         priority: 2
     policy: {overprovisioning_factor: 1000000}
   - cluster_name: checkout.shop:8080/split-to-checkout.shop
@@ -451,12 +452,12 @@ endpoints:
         lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.2.0.11, port_value: 8080}}}
             health_status: HEALTHY
-        load_balancing_weight: 1000000
+        load_balancing_weight: 1000
         priority: 1
       - locality: {region: west, zone: a, sub_zone: west-1@shop/checkout-v2}
         lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.1.0.21, port_value: 8080}}}
             health_status: HEALTHY
-        load_balancing_weight: 100000
+        load_balancing_weight: 1000
         priority: 2
     policy: {overprovisioning_factor: 1000000}

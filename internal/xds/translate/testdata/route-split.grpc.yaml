@@ -59,13 +59,13 @@ endpoints:
             health_status: HEALTHY
           - endpoint: {address: {socket_address: {address: 10.1.0.12, port_value: 8080}}}
             health_status: HEALTHY
-        load_balancing_weight: 900000
+        load_balancing_weight: 1000
         priority: 1
       - locality: {region: east, zone: a, sub_zone: east-1}
         lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.2.0.11, port_value: 8080}}}
             health_status: HEALTHY
-        load_balancing_weight: 1000000
+        load_balancing_weight: 1000
         priority: 2
     policy: {overprovisioning_factor: 1000000}
   - cluster_name: checkout.shop:8080/split-to-checkout.shop
@@ -81,12 +81,12 @@ endpoints:
         lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.2.0.11, port_value: 8080}}}
             health_status: HEALTHY
-        load_balancing_weight: 1000000
+        load_balancing_weight: 1000
         priority: 1
       - locality: {region: west, zone: a, sub_zone: west-1@shop/checkout-v2}
         lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.1.0.21, port_value: 8080}}}
             health_status: HEALTHY
-        load_balancing_weight: 100000
+        load_balancing_weight: 1000
         priority: 2
     policy: {overprovisioning_factor: 1000000}
