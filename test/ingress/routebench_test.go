@@ -48,13 +48,18 @@ type routedGateway struct {
 	client  client
 }
 
-func newRoutedGateway(t *testing.T, f *fleet.Fleet, l layout, routes int, backend string) *routedGateway {
+// tenServices returns a services file with shop/s0 to shop/s9, which all have one endpoint.
+func tenServices(backend string) string {
 	host, port, _ := strings.Cut(backend, ":")
 	services := "services:\n"
 	for n := range 10 {
 		services += fmt.Sprintf("  - {name: shop/s%d, ports: [{name: http, port: %s}], endpoints: [{address: %s}]}\n", n, port, host)
 	}
-	f.Serve("west", services)
+	return services
+}
+
+func newRoutedGateway(t *testing.T, f *fleet.Fleet, l layout, routes int, backend string) *routedGateway {
+	f.Serve("west", tenServices(backend))
 	g := &routedGateway{t: t, layout: l, routes: routes, agent: f.Init("west")}
 	conn, err := grpc.NewClient("unix:"+g.agent.Sock, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	ok(t, err)

@@ -5,237 +5,194 @@ package xds
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
-	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/testcatalog"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/test/performance"
+	"github.com/federator/federator/test/performance/result"
 )
 
-const (
-	listenersURL = "type.googleapis.com/envoy.config.listener.v3.Listener"
-	clustersURL  = "type.googleapis.com/envoy.config.cluster.v3.Cluster"
-)
+const routeChangesTable = "routes"
 
-// routeBench is a catalog whose first services have a route each, and one xDS server.
-type routeBench struct {
-	*xdsserver.Server
-	routes, changes int
-}
-
-// BenchmarkRouteChange measures from a route change in the catalog until the last client has it.
-// Every route has a split and a header rule. The simulated gRPC clients run in this process, and
-// each watches the listeners, clusters and endpoints of ten services, including the changed one.
-func BenchmarkRouteChange(b *testing.B) {
-	sizes := []int{50, 5000}
-	if testing.Short() {
-		sizes = sizes[:1]
-	}
-	for _, routes := range sizes {
-		b.Run(fmt.Sprint(routes, " routes"), func(b *testing.B) {
-			r := newRouteBench(b, routes)
-			b.Run("gRPC", r.grpcClients)
-			b.Run("Envoy with all services", r.envoy)
-		})
-	}
-}
-
-// The services after those with routes are the backends of all routes.
+// The services after those with routes are the backends of all routes. The first two have the split.
 const benchBackends = 4
 
-func newRouteBench(b *testing.B, routes int) *routeBench {
-	r := &routeBench{Server: xdsserver.Over(b, testcatalog.Region(b, routes+benchBackends, benchEndpoints)), routes: routes}
+// routeBench is one xDS server, whose first services have a route with a split and a header rule.
+type routeBench struct {
+	*xdsserver.Server
+	t               *testing.T
+	routes, changes int
+	// favored is the backend of service 0 that has nearly all weight, and canary that of its header rule.
+	favored, canary int
+}
+
+func newRouteBench(t *testing.T, routes, endpoints int) *routeBench {
+	r := &routeBench{Server: xdsserver.Over(t, testcatalog.Region(t, routes+benchBackends, endpoints)), t: t, routes: routes, canary: 2}
 	var records []catalog.Record
 	for service := range routes {
-		records = append(records, r.route(b, service, 10, 2))
+		records = append(records, r.route(service))
 	}
-	r.store(b, records...)
+	r.store(records...)
 	return r
 }
 
-func (r *routeBench) route(b *testing.B, service int, weight uint32, canary int) catalog.Record {
-	backend := func(n int, weight uint32) traffic.Backend {
-		return traffic.Backend{Service: traffic.Name(nameOf(r.routes + n)), Weight: weight}
+func (r *routeBench) route(service int) catalog.Record {
+	backend := func(n int) traffic.Backend {
+		b := traffic.Backend{Service: traffic.Name(nameOf(r.routes + n)), Weight: 1}
+		if n == r.favored {
+			b.Weight = 9999
+		}
+		return b
 	}
 	spec, err := json.Marshal(traffic.Route{Parents: []traffic.Parent{{Service: traffic.Name(nameOf(service))}}, Rules: []traffic.RouteRule{
-		ruleFor(everyCall, backend(0, 100-weight), backend(1, weight)),
-		ruleFor(traffic.Match{Headers: []traffic.ValueMatch{{Name: "x-canary", Value: "yes"}}}, backend(canary, 1)),
+		ruleFor(everyCall, backend(0), backend(1)),
+		ruleFor(traffic.Match{Headers: []traffic.ValueMatch{{Name: "x-canary", Value: "yes"}}}, backend(r.canary)),
 	}})
-	ok(b, err)
+	ok(r.t, err)
 	r.changes++
 	return catalog.Record{Object: &catalog.Object{
 		ObjectKey: catalog.ObjectKey{Kind: catalog.ObjectKind(traffic.HTTPRoute.StoredAs()), Name: nameOf(service).String()},
-		Spec:      spec, Version: catalog.ObjectVersion{Generation: uint64(r.changes), Region: "r"},
+		Spec:      spec,
+		Version:   catalog.ObjectVersion{Generation: uint64(r.changes), Region: "r"},
 	}}
 }
 
-func (r *routeBench) store(b *testing.B, records ...catalog.Record) {
+func (r *routeBench) store(records ...catalog.Record) {
 	version := r.Catalog.Version("r")
 	version.Seq++
-	ok(b, r.Catalog.Apply(catalog.Delta{Region: "r", Version: version, Upserts: records}, time.Now()))
+	ok(r.t, r.Catalog.Apply(catalog.Delta{Region: "r", Version: version, Upserts: records}, time.Now()))
 }
 
-// measure changes the weights of service 0, and then the backend of its header rule. arrived returns
-// when all clients have the change.
-func (r *routeBench) measure(b *testing.B, arrived func(*testing.B)) {
-	weight, canary := uint32(10), 2
-	b.Run("weights", func(b *testing.B) {
-		for b.Loop() {
-			weight = 30 - weight
-			r.store(b, r.route(b, 0, weight, canary))
-			arrived(b)
-		}
-	})
-	b.Run("new backend", func(b *testing.B) {
-		for b.Loop() {
-			canary = 5 - canary
-			r.store(b, r.route(b, 0, weight, canary))
-			arrived(b)
-		}
-	})
-	r.store(b, r.route(b, 0, 10, 2))
+// The two changes of the route of service 0.
+func (r *routeBench) swapWeights() { r.favored = 1 - r.favored }
+func (r *routeBench) moveRule()    { r.canary = 5 - r.canary }
+
+// timeChange returns the seconds from storing a change until arrived returns. It starts when the clients have
+// acknowledged everything.
+func (r *routeBench) timeChange(change func(*routeBench), arrived func()) float64 {
+	performance.Poll(r.t, "the clients to acknowledge everything", r.allAcknowledged)
+	change(r)
+	record := r.route(0)
+	began := time.Now()
+	r.store(record)
+	arrived()
+	return time.Since(began).Seconds()
 }
 
-func (r *routeBench) grpcClients(b *testing.B) {
-	events := make(chan benchEvent, 100*benchClients())
-	awaitEvents := func(b *testing.B, clients int, want benchEvent) {
-		for clients > 0 {
-			event := <-events
-			if ok(b, event.err); event == want {
-				clients--
+func (r *routeBench) allAcknowledged() error {
+	for _, c := range r.Clients() {
+		for _, s := range c.GetSubscriptions() {
+			if s.GetState() != "acknowledged" {
+				return fmt.Errorf("client %s has %v", c.GetId(), s)
 			}
 		}
 	}
-	creds := showing(r.SVID("shop/frontend", time.Now()))
-	for i := range benchClients() {
+	return nil
+}
+
+func TestPerformanceRouteChangeForGRPC(t *testing.T) {
+	result.Require(t)
+	clients := result.Size(1000, 20)
+	r := newRouteBench(t, result.Size(5000, 50), benchEndpoints)
+	simulation := newGRPCSimulation(t, r.Server, clients)
+	for i := range clients {
 		targets := []string{clusterOf(0)}
 		for j := range 9 {
 			targets = append(targets, clusterOf(1+(9*i+j)%(r.routes-1)))
 		}
-		r.simulateGRPC(b, creds, targets, events)
-		awaitEvents(b, 1, benchEvent{url: endpointsURL})
+		simulation.connect(targets)
 	}
-	r.measure(b, func(b *testing.B) { // with a new backend, the first listener only has a standby route to its cluster
-		awaitEvents(b, benchClients(), benchEvent{url: listenersURL, final: true})
-	})
-}
-
-// benchEvent is a response that a client has received.
-type benchEvent struct {
-	url   string
-	final bool // it has listeners without a standby route
-	err   error
-}
-
-// simulateGRPC subscribes to listeners, to the clusters of their routes and to their endpoints.
-func (r *routeBench) simulateGRPC(b *testing.B, creds credentials.TransportCredentials, targets []string, events chan<- benchEvent) {
-	conn := channel(b, r.Address, creds, grpc.WithReadBufferSize(0))
-	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).StreamAggregatedResources(b.Context(), grpc.WaitForReady(true))
-	ok(b, err)
-	requests := map[string]*discoveryv3.DiscoveryRequest{clustersURL: {TypeUrl: clustersURL}, endpointsURL: {TypeUrl: endpointsURL}}
-	requests[listenersURL] = &discoveryv3.DiscoveryRequest{TypeUrl: listenersURL, ResourceNames: targets, Node: &corev3.Node{Id: "bench"}}
-	send := func(url string) { _ = stream.Send(requests[url]) } // Recv reports a failure
-	send(listenersURL)
-	go func() {
-		for {
-			response, err := stream.Recv()
-			if err != nil {
-				select {
-				case events <- benchEvent{err: err}:
-				default: // the benchmark has ended
-				}
-				return
-			}
-			url := response.GetTypeUrl()
-			requests[url].VersionInfo, requests[url].ResponseNonce = response.GetVersionInfo(), response.GetNonce()
-			send(url)
-			next, names := dependencies(response)
-			if next != "" && !slices.Equal(names, requests[next].GetResourceNames()) {
-				requests[next].ResourceNames = names
-				send(next)
-			}
-			events <- benchEvent{url: url, final: url == listenersURL && len(names) == 3*len(targets)}
+	measure := func(what string, change func(*routeBench), target float64) {
+		var seconds []float64
+		for range result.Size(15, 3) {
+			seconds = append(seconds, r.timeChange(change, func() { simulation.await(clients, gotFinalRoutes) }))
 		}
-	}()
-}
-
-// dependencies returns the type and the names of the resources that a response refers to.
-func dependencies(response *discoveryv3.DiscoveryResponse) (url string, names []string) {
-	for _, body := range response.GetResources() {
-		var listener listenerv3.Listener
-		var manager hcmv3.HttpConnectionManager
-		var cluster clusterv3.Cluster
-		switch {
-		case body.MessageIs(&listener) && body.UnmarshalTo(&listener) == nil && listener.GetApiListener().GetApiListener().UnmarshalTo(&manager) == nil:
-			for _, route := range manager.GetRouteConfig().GetVirtualHosts()[0].GetRoutes() {
-				url = clustersURL
-				if name := route.GetRoute().GetCluster(); name != "" {
-					names = append(names, name)
-				}
-				for _, version := range route.GetRoute().GetWeightedClusters().GetClusters() {
-					names = append(names, version.GetName())
-				}
-			}
-		case body.MessageIs(&cluster) && body.UnmarshalTo(&cluster) == nil:
-			url, names = endpointsURL, append(names, cluster.GetName())
-		}
+		result.Record(t, result.Row{Table: routeChangesTable, What: what, Unit: result.Seconds, Value: result.Median(seconds), Max: target})
 	}
-	return url, names
+	measure("New weights reach "+result.Thousands(clients)+" gRPC clients", (*routeBench).swapWeights, 0.08)
+	measure("A rule moves to a new backend, for the same clients", (*routeBench).moveRule, 0.25)
 }
 
-// envoy measures until a real Envoy has acknowledged the change, which includes its own work.
-func (r *routeBench) envoy(b *testing.B) {
-	envoy(b, r.Bootstrap("shop/proxy"), xdsenvoy.Proxy{}, delta)
-	sent := func(kind string) (n float64) {
-		families, err := r.Registry.Gather()
-		ok(b, err)
-		for _, family := range families {
-			for _, m := range family.GetMetric() {
-				if family.GetName() == "federator_xds_resources_sent_total" && m.GetLabel()[0].GetValue() == kind {
-					n += m.GetCounter().GetValue()
-				}
-			}
-		}
-		return n
-	}
-	await.Until(b, patience, "Envoy to get its routes", func() error {
-		if sent("RDS") == 0 {
-			return fmt.Errorf("found %v", r.Clients())
-		}
-		return nil
-	})
-	acknowledged(b, r.Server)
-	last := sent("RDS")
-	r.measure(b, func(b *testing.B) {
-		for deadline := time.Now().Add(patience); sent("RDS") == last || !r.allAcknowledged(); time.Sleep(time.Millisecond) {
-			if time.Now().After(deadline) {
-				b.Fatalf("Envoy did not acknowledge the change: %v", r.Clients())
-			}
-		}
-		last = sent("RDS")
-	})
+// routedEnvoy is an Envoy with all services of a [routeBench], whose backends answer with their numbers.
+type routedEnvoy struct {
+	*routeBench
+	port netip.AddrPort
+	web  *http.Client
 }
 
-func (r *routeBench) allAcknowledged() bool {
-	for _, c := range r.Clients() {
-		for _, s := range c.GetSubscriptions() {
-			if s.GetState() != "acknowledged" {
-				return false
-			}
+func newRoutedEnvoy(t *testing.T, routes int) *routedEnvoy {
+	e := &routedEnvoy{routeBench: newRouteBench(t, routes, 0), web: &http.Client{Timeout: patience, Transport: &http.Transport{}}}
+	t.Cleanup(e.web.CloseIdleConnections)
+	var records []catalog.Record
+	for n := range benchBackends {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, n) }))
+		t.Cleanup(server.Close)
+		at := netip.MustParseAddrPort(server.Listener.Addr().String())
+		set := *e.Catalog.Service(nameOf(routes + n)).Backends[0].Set
+		set.Endpoints = []catalog.Endpoint{
+			{ID: "e", Address: at.Addr(), Ports: map[string]uint16{"http": at.Port()}, Weight: 1, Health: catalog.Healthy},
 		}
+		records = append(records, catalog.Record{Set: &set})
 	}
-	return true
+	e.store(records...)
+	e.port = envoy(t, e.Bootstrap("shop/proxy"), xdsenvoy.Proxy{}, delta)
+	e.awaitBackends()
+	return e
+}
+
+// awaitBackends returns when both rules of service 0 lead to their latest backends.
+func (e *routedEnvoy) awaitBackends() {
+	performance.Poll(e.t, "Envoy to follow the split", func() error { return e.reaches("no", e.favored) })
+	performance.Poll(e.t, "Envoy to follow the header rule", func() error { return e.reaches("yes", e.canary) })
+}
+
+func (e *routedEnvoy) reaches(canary string, backend int) error {
+	request, err := http.NewRequest(http.MethodGet, "http://"+e.port.String(), nil)
+	ok(e.t, err)
+	request.Host = clusterOf(0)
+	request.Header.Set("X-Canary", canary)
+	response, err := e.web.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if !slices.Equal(body, fmt.Append(nil, backend)) {
+		return fmt.Errorf("expected backend %d, found %s %q, %v", backend, response.Status, body, err)
+	}
+	return nil
+}
+
+func TestPerformanceRouteChangeForEnvoy(t *testing.T) {
+	result.Require(t)
+	const few = 50
+	many := result.Size(5000, 100)
+	small := newRoutedEnvoy(t, few)
+	large := newRoutedEnvoy(t, many)
+	measure := func(row result.Row, rounds int, change func(*routeBench)) {
+		var amongFew, amongMany []float64
+		for range rounds {
+			amongFew = append(amongFew, small.timeChange(change, small.awaitBackends))
+			amongMany = append(amongMany, large.timeChange(change, large.awaitBackends))
+		}
+		row.Table = routeChangesTable
+		row.Unit = result.Seconds
+		row.Value = result.Median(amongMany)
+		row.Baseline = result.Median(amongFew)
+		row.BaselineName = fmt.Sprint(few, " services")
+		result.Record(t, row)
+	}
+	weights := result.Row{What: "New weights reach an Envoy with " + result.Thousands(many) + " services", MaxRatio: 2}
+	measure(weights, result.Size(21, 3), (*routeBench).swapWeights)
+	measure(result.Row{What: "A rule moves to a new backend, for the same Envoy"}, 3, (*routeBench).moveRule)
 }
