@@ -18,7 +18,7 @@ type Node struct {
 	raft       *raft.Raft
 	machine    *machine
 	disk       *disk
-	transport  *voteTransport
+	transport  *idleTransport
 	stream     *trackedStream
 	diskErrors *diskErrors
 	metrics    *metrics
@@ -66,10 +66,11 @@ func (n *Node) start() error {
 	// Send one request at a time to each follower. With pipelining, a rejected request (as on
 	// a full disk) can block hashicorp/raft 1.7 forever if two more were sent after it. The
 	// follower then receives nothing until the leader changes.
-	n.transport = newVoteTransport(n.opts.RaftID, raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	votes := newVoteTransport(n.opts.RaftID, raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		ServerAddressProvider: addresses(n.opts.AddressOf), Stream: n.stream,
 		MaxPool: 3, MaxRPCsInFlight: 1, Timeout: max(n.opts.Timing.Apply, n.opts.Timing.Heartbeat), Logger: newRaftLogger(n.opts.Logger),
 	}))
+	n.transport = newIdleTransport(votes)
 	notify := make(chan bool, 8)
 	if err := n.startRaft(notify); err != nil {
 		return err
@@ -78,6 +79,8 @@ func (n *Node) start() error {
 		return errors.Join(err, n.raft.Shutdown().Error())
 	}
 	n.wg.Go(func() { n.transport.pass(n.configuration, n.closing) })
+	leadership, _ := n.leading.subscribe() // for the life of the node
+	n.wg.Go(func() { n.transport.followLeadership(leadership, n.IsLeader, n.closing) })
 	n.wg.Go(func() { n.leading.follow(notify, n.closing) })
 	n.wg.Go(func() { n.watchHalt(halt) })
 	n.wg.Go(n.limitReplay)
@@ -96,7 +99,8 @@ func (n *Node) startRaft(notify chan<- bool) (err error) {
 		}
 	}()
 	stable := &watchedStable{StableStore: n.disk.log, diskErrors: n.diskErrors, closed: n.closing}
-	logs := &watchedLog{LogStore: &keptTail{LogStore: n.disk.log}, diskErrors: n.diskErrors}
+	announced := announcedLog{LogStore: &keptTail{LogStore: n.disk.log}, grows: n.transport.setEnd}
+	logs := &watchedLog{LogStore: announced, diskErrors: n.diskErrors}
 	snaps := &watchedSnapshots{SnapshotStore: n.disk.snaps, diskErrors: n.diskErrors, configured: n.machine.noteConfiguration}
 	n.raft, err = raft.NewRaft(n.opts.raftConfig(notify), n.machine, logs, stable, snaps, n.transport)
 	if halted := n.machine.haltedErr(); err != nil && halted != nil {

@@ -1,0 +1,172 @@
+package state
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// heartbeatOverdue is a little more than the longest pause between two heartbeats with the default [Timing].
+	heartbeatOverdue = 75 * time.Millisecond
+	// maxHold is the longest time for which a request is held back.
+	maxHold = time.Second
+)
+
+// idleTransport holds back the requests that would tell a follower nothing.
+//
+// Apart from its heartbeats, hashicorp/raft sends the commit index to each follower every 50 to 100 ms, whether it has
+// changed or not. A longer CommitTimeout would delay every write on the followers. So once a follower has confirmed that
+// the whole log is committed, the next such request waits here. It is sent in the end, so that a leader sees only real answers.
+//
+// The wait must end as soon as any of these happens:
+//   - The log grows. Raft replicates the new entries on the goroutine that waits here.
+//   - A heartbeat is overdue. The follower may have restarted, and then needs the commit index. Or the heartbeat's
+//     connection has lost a packet, and the request prevents an election because it takes another connection.
+//   - The leadership ends. Raft stops its heartbeats only when that goroutine has returned.
+type idleTransport struct {
+	*voteTransport
+
+	mu sync.Mutex
+	// end is the last index of the log, or 0 after the leadership has ended.
+	end       uint64
+	followers map[raft.ServerID]*contact
+}
+
+// contact is what a follower has answered.
+type contact struct {
+	// term and committed are those of the last request, if it had no entries and the follower has accepted it.
+	term, committed uint64
+	// heard is when it last accepted a heartbeat. overdue fires heartbeatOverdue later.
+	heard   time.Time
+	overdue *time.Timer
+	// release is closed to end the wait of a request. It is nil while none waits.
+	release chan struct{}
+}
+
+func newIdleTransport(t *voteTransport) *idleTransport {
+	return &idleTransport{voteTransport: t, followers: map[raft.ServerID]*contact{}}
+}
+
+// AppendEntries sends entries, the commit index or a heartbeat; see raft.Transport.
+func (t *idleTransport) AppendEntries(
+	id raft.ServerID, target raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse,
+) error {
+	if t.hold(id, request) && t.hasEnded() {
+		// Repeat the follower's last answer. Raft would log a rejection or an error, and has no use for either.
+		*response = raft.AppendEntriesResponse{Term: request.Term, LastLog: request.PrevLogEntry, Success: true}
+		return nil
+	}
+	err := t.voteTransport.AppendEntries(id, target, request, response)
+	t.note(id, request, err == nil && response.Success)
+	return err
+}
+
+func isHeartbeat(r *raft.AppendEntriesRequest) bool {
+	return r.PrevLogEntry == 0 && r.LeaderCommitIndex == 0 && len(r.Entries) == 0
+}
+
+// isOnlyCommit reports whether a request says no more than that the follower's whole log is committed.
+func isOnlyCommit(r *raft.AppendEntriesRequest) bool {
+	return r.PrevLogEntry > 0 && r.LeaderCommitIndex == r.PrevLogEntry && len(r.Entries) == 0
+}
+
+// hold waits while a request is of no use to the follower, and reports whether it has waited.
+func (t *idleTransport) hold(id raft.ServerID, r *raft.AppendEntriesRequest) bool {
+	t.mu.Lock()
+	c := t.followers[id]
+	repeats := c != nil && isOnlyCommit(r) && r.Term == c.term && r.PrevLogEntry == c.committed
+	if !repeats || r.PrevLogEntry != t.end || time.Since(c.heard) >= heartbeatOverdue {
+		t.mu.Unlock()
+		return false
+	}
+	release := make(chan struct{})
+	c.release = release
+	t.mu.Unlock()
+	select {
+	case <-release:
+	case <-c.overdue.C:
+	case <-time.After(maxHold):
+	}
+	return true
+}
+
+func (t *idleTransport) hasEnded() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.end == 0
+}
+
+// note records the outcome of a request.
+func (t *idleTransport) note(id raft.ServerID, r *raft.AppendEntriesRequest, accepted bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := t.followers[id]
+	if c == nil {
+		c = &contact{overdue: time.NewTimer(heartbeatOverdue)}
+		t.followers[id] = c
+	}
+	switch {
+	case accepted && isHeartbeat(r):
+		c.heard = time.Now()
+		c.overdue.Reset(heartbeatOverdue)
+	case accepted && isOnlyCommit(r):
+		c.term = r.Term
+		c.committed = r.PrevLogEntry
+	default:
+		c.forget()
+	}
+}
+
+// forget ends the wait of a request, and lets the next one pass.
+func (c *contact) forget() {
+	c.committed = 0
+	if c.release != nil {
+		close(c.release)
+		c.release = nil
+	}
+}
+
+// setEnd records the last index of the log, and ends all waits.
+func (t *idleTransport) setEnd(index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.end = index
+	for _, c := range t.followers {
+		c.forget()
+	}
+	clear(t.followers)
+}
+
+// followLeadership ends all waits when the leadership ends, and when done is closed. It then returns.
+func (t *idleTransport) followLeadership(changes <-chan struct{}, isLeader func() bool, done <-chan struct{}) {
+	defer t.setEnd(0)
+	for {
+		select {
+		case <-changes:
+			if !isLeader() {
+				t.setEnd(0)
+			}
+		case <-done:
+			return
+		}
+	}
+}
+
+// announcedLog reports new entries before it stores them, so that a request that has waited travels while the disk works.
+type announcedLog struct {
+	raft.LogStore
+	grows func(last uint64)
+}
+
+// StoreLog stores one entry.
+func (l announcedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+
+// StoreLogs stores entries.
+func (l announcedLog) StoreLogs(entries []*raft.Log) error {
+	if len(entries) > 0 {
+		l.grows(entries[len(entries)-1].Index)
+	}
+	return l.LogStore.StoreLogs(entries)
+}

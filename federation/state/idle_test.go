@@ -1,0 +1,153 @@
+package state
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// pipes connects Raft's transports in memory, so that a test can run in virtual time.
+type pipes struct {
+	accepted chan net.Conn
+	closed   chan struct{}
+	close    func()
+	peer     *pipes
+	requests atomic.Int64
+	// stalls makes the next request take two seconds, as if its packets were lost.
+	stalls atomic.Bool
+}
+
+func newPipes() *pipes {
+	p := &pipes{accepted: make(chan net.Conn), closed: make(chan struct{})}
+	p.close = sync.OnceFunc(func() { close(p.closed) })
+	return p
+}
+
+func (p *pipes) Addr() net.Addr { return &net.TCPAddr{} }
+
+func (p *pipes) Close() error {
+	p.close()
+	return nil
+}
+
+func (p *pipes) Accept() (net.Conn, error) {
+	select {
+	case c := <-p.accepted:
+		return c, nil
+	case <-p.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (p *pipes) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
+	near, far := net.Pipe()
+	select {
+	case p.peer.accepted <- far:
+		return countedConn{near, p}, nil
+	case <-p.peer.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// countedConn counts the requests that a transport sends, each of which is one write.
+type countedConn struct {
+	net.Conn
+	of *pipes
+}
+
+func (c countedConn) Write(b []byte) (int, error) {
+	c.of.requests.Add(1)
+	if c.of.stalls.CompareAndSwap(true, false) {
+		time.Sleep(2 * time.Second)
+	}
+	return c.Conn.Write(b)
+}
+
+// idlePair is a leader and a follower that have nothing to do.
+type idlePair struct {
+	*testing.T
+	leader, follower *Node
+	sent             *pipes
+}
+
+func withIdlePair(t *testing.T, test func(idlePair)) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newPipes(), newPipes()
+		a.peer, b.peer = b, a
+		open := func(id string, stream *pipes) *Node {
+			addressOf := func(id string) (string, bool) { return id, true }
+			n, err := Open(Options{Dir: t.TempDir(), RaftID: id, Stream: stream, AddressOf: addressOf, Bootstrap: stream == a})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = n.Shutdown() })
+			return n
+		}
+		p := idlePair{t, open("a.da", a), open("b.db", b), a}
+		time.Sleep(time.Second)
+		if err := p.leader.raft.AddVoter("b.db", "b.db", 0, 0).Error(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		test(p)
+	})
+}
+
+func TestAnIdleLeaderSendsLittleMoreThanItsHeartbeats(t *testing.T) {
+	withIdlePair(t, func(p idlePair) {
+		before := p.sent.requests.Load()
+		time.Sleep(time.Minute)
+		// Heartbeats are 22 a second, and Raft would send the commit index 13 times.
+		if rate := (p.sent.requests.Load() - before) / 60; rate < 20 || rate > 25 {
+			p.Errorf("expected about 23 requests a second, found %d", rate)
+		}
+	})
+}
+
+func TestAWriteDoesNotWaitForARequestThatIsHeldBack(t *testing.T) {
+	withIdlePair(t, func(p idlePair) {
+		for i := range 20 {
+			time.Sleep(time.Duration(i) * 70 * time.Millisecond)
+			began := time.Now()
+			if _, err := p.leader.Barrier(p.Context()); err != nil || time.Since(began) > 0 {
+				p.Fatalf("a write took %s of virtual time: %v", time.Since(began), err)
+			}
+			time.Sleep(100 * time.Millisecond)
+			if got, want := p.follower.raft.CommitIndex(), p.leader.raft.CommitIndex(); got != want {
+				p.Fatalf("expected the follower to know the commit index %d, found %d", want, got)
+			}
+		}
+	})
+}
+
+func TestAHeartbeatThatIsStuckCausesNoElection(t *testing.T) {
+	withIdlePair(t, func(p idlePair) {
+		term := p.leader.raft.CurrentTerm()
+		for i := range 20 {
+			time.Sleep(time.Duration(i) * 70 * time.Millisecond)
+			p.sent.stalls.Store(true)
+			time.Sleep(3 * time.Second)
+		}
+		if !p.leader.IsLeader() || p.leader.raft.CurrentTerm() != term {
+			p.Errorf("expected the term %d to last, found %d", term, p.leader.raft.CurrentTerm())
+		}
+	})
+}
+
+// A replica that halts shuts down Raft, but not the node.
+func TestTheEndOfALeadershipDoesNotWaitForARequestThatIsHeldBack(t *testing.T) {
+	withIdlePair(t, func(p idlePair) {
+		began, before := time.Now(), p.sent.requests.Load()
+		if err := p.leader.raft.Shutdown().Error(); err != nil || time.Since(began) > 0 {
+			p.Errorf("Raft took %s of virtual time to end: %v", time.Since(began), err)
+		}
+		if late := p.sent.requests.Load() - before; late > 0 {
+			p.Errorf("expected a former leader to send nothing, found %d requests", late)
+		}
+	})
+}
