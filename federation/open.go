@@ -194,7 +194,7 @@ const callWorkers = 24
 func (r *Replica) openServers() (err error) {
 	access := &rpc.Access{TrustDomain: r.info.TrustDomain, Region: r.info.Replica.Region, Role: r.members.OperatorRole, Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note, Log: r.log}
 	intercept := grpc.ChainUnaryInterceptor(r.region.MarkStaleReads, hide.FromViewers(access.RequireRole))
-	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept}
+	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept, grpc.ChainStreamInterceptor(onSchedule(&r.schedule))}
 	if r.servers, err = rpc.NewServersWith(access, r.metrics, options...); err != nil {
 		return err
 	}

@@ -48,6 +48,7 @@ import (
 	"github.com/federator/federator/internal/rollout/rolloutrun"
 	"github.com/federator/federator/internal/signals/loadreport"
 	"github.com/federator/federator/internal/ui/live"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/replication"
@@ -68,6 +69,8 @@ type Replica struct {
 	clock   *clock.Clock
 	lock    *datadir.Lock
 	unsaved error // why the card on disk has an older address; nil if it has not
+
+	schedule wait.Schedule // of its loops and streams
 
 	wallClock func() time.Time // the machine's; nil means time.Now
 

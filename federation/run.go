@@ -12,7 +12,6 @@ import (
 	"github.com/federator/federator/federation/internal/ca/rotator"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/region/consensus"
-	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/rpc"
@@ -21,7 +20,7 @@ import (
 // run runs all components until ctx ends or an essential component fails.
 func (r *Replica) run(ctx context.Context) error {
 	r.log.Info("replica starts", "cluster", r.info.Replica.Cluster, "peer", r.port.Addr(), "build", r.info.Replica.Build)
-	g, ctx := errgroup.WithContext(wait.WithSchedule(ctx))
+	g, ctx := errgroup.WithContext(r.schedule.In(ctx))
 	for _, task := range r.tasks() { // before the record of this replica is brought up to date
 		g.Go(func() error {
 			task.Repeat(ctx, r.log)

@@ -81,6 +81,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("gossip: %w", err), g.transport.Shutdown())
 	}
+	wait.Realign(ctx) // with the tickers that memberlist has just started
 	g.list.Store(list)
 	var work sync.WaitGroup
 	for _, loop := range []func(context.Context){g.observe, g.keepDirectory, g.join, g.pull, g.keepTunnels} {

@@ -13,11 +13,6 @@ import (
 )
 
 const (
-	// tickPeriod is how often heartbeats are sent. It must be well below the gap that counts
-	// as a pause of the process.
-	tickPeriod = 40 * time.Millisecond
-	// idleTickPeriod replaces tickPeriod while no other replica is known.
-	idleTickPeriod = 100 * time.Millisecond
 	// judgePeriod is how often failure detection runs.
 	judgePeriod = 120 * time.Millisecond
 	// maxSources limits the senders that are answered per second, and maxPerSource the replies
@@ -28,12 +23,10 @@ const (
 
 // observe sends heartbeats and runs failure detection until ctx is done.
 func (g *Gossip) observe(ctx context.Context) {
-	tick := time.NewTicker(tickPeriod)
-	defer tick.Stop()
 	var dials sync.WaitGroup
 	defer dials.Wait()
 	var judged time.Duration
-	for g.nextTick(ctx, tick) {
+	for wait.Poll(ctx, g.observer.nextTick()) {
 		now, clock := g.moment()
 		g.sendHeartbeats(now, clock)
 		if now-judged >= judgePeriod {
@@ -41,20 +34,6 @@ func (g *Gossip) observe(ctx context.Context) {
 			g.judge(now)
 			g.dialSuspects(ctx, now, &dials)
 		}
-	}
-}
-
-// nextTick waits for the ticker, and reports whether ctx is still active. A replica without peers has
-// nothing to send, so it wakes up only when the rest of the process does.
-func (g *Gossip) nextTick(ctx context.Context, tick *time.Ticker) bool {
-	if !g.observer.hasPeers() {
-		return wait.Poll(ctx, idleTickPeriod)
-	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-tick.C:
-		return true
 	}
 }
 

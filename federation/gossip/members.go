@@ -133,13 +133,6 @@ func (o *observer) peersLocked() []*peer {
 	return list
 }
 
-// hasPeers reports whether any other replica is known.
-func (o *observer) hasPeers() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return len(o.regions)+len(o.siblings) > 0
-}
-
 // unanswered returns the replicas that have not replied to recent heartbeats.
 func (o *observer) unanswered(now time.Duration) (list []target) {
 	o.mu.Lock()

@@ -27,8 +27,9 @@ const (
 	// A smoothed round-trip time is published when it moved by a fifth, but not
 	// more often than every rttPeriod.
 	rttPeriod = time.Second
-	// maxBurst bounds what one tick sends to a region, after a pause for example.
-	maxBurst = 2.0
+	// maxBurst bounds what one tick sends to a region, after a pause for example. That is two heartbeats,
+	// and the fraction keeps a long tick from lowering the rate.
+	maxBurst = 2.5
 )
 
 // Reach is the verdict of this replica on the other regions.
@@ -55,6 +56,7 @@ type observer struct {
 	names    []string            // of regions, in order
 	siblings map[string]*sibling // by name
 	tick     time.Duration       // the last
+	period   time.Duration       // until the next
 	paused   time.Duration       // when the last pause ended
 	pauses   [verdict.MaxPauses]verdict.Pause
 	reach    Reach
@@ -107,6 +109,7 @@ func newObserver(self NodeName, rules verdict.Rules, nonce func() uint64) *obser
 		self:     self,
 		rules:    rules,
 		nonce:    nonce,
+		period:   tickPeriod,
 		regions:  map[string]*region{},
 		siblings: map[string]*sibling{},
 		reach:    Reach{Silent: map[string]bool{}},
@@ -177,16 +180,17 @@ func (o *observer) prune() {
 	}
 }
 
-// due returns the heartbeats to send now. It must be called every few tens of milliseconds. A
-// longer gap is reported as a pause of the process.
+// due returns the heartbeats to send now. It must be called as often as [observer.nextTick] says. A
+// much longer gap is reported as a pause of the process.
 func (o *observer) due(now time.Duration, clock int64) (list []dispatch, paused bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	passed := now - o.tick
-	if paused = passed > o.rules.MaxPause; paused {
+	if paused = o.isPause(passed); paused {
 		o.pause(verdict.Pause{From: o.tick, To: now})
 	}
 	o.tick = now
+	o.period = o.periodAt(now)
 	others, fit := o.liveLocalReplicas(now), len(o.siblings) == 0 || o.summariesFit()
 	for _, r := range o.regions {
 		if !fit {

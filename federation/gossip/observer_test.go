@@ -32,6 +32,9 @@ type packet struct {
 
 const oneWay = 40 * time.Millisecond
 
+// step divides both periods of the ticks.
+const step = 20 * time.Millisecond
+
 func newFabric(seed uint64, regions []string, replicas int) *fabric {
 	f := &fabric{
 		rng:       rand.New(rand.NewPCG(seed, 1)),
@@ -65,13 +68,15 @@ func (f *fabric) send(from, to NodeName, plain []byte) {
 // run lets time pass in ticks.
 func (f *fabric) run(t *testing.T, d time.Duration) {
 	t.Helper()
-	for end := f.now + d; f.now < end; f.now += tickPeriod {
+	for end := f.now + d; f.now < end; f.now += step {
 		for len(f.flight) > 0 && f.flight[0].at <= f.now {
 			f.deliver(t, f.flight[0])
 			f.flight = f.flight[1:]
 		}
 		for _, n := range f.names() {
-			f.tick(n)
+			if o := f.observers[n]; f.now-o.tick >= o.nextTick() {
+				f.tick(n)
+			}
 		}
 	}
 }
@@ -224,7 +229,7 @@ func TestEvidenceOfAStreamCountsUntilItIsTakenBack(t *testing.T) {
 		t.Fatalf("while its stream brings bytes to a, only c should find b silent, found %v", f.verdicts)
 	}
 	f.stream = func(NodeName, string) time.Duration { return verdict.Never }
-	f.run(t, tickPeriod)
+	f.run(t, idleTickPeriod)
 	if len(f.verdicts) != 2 || f.verdicts[1] != "a/r0 finds b silent" {
 		t.Errorf("when that no longer counts, a should at once find b silent, found %v", f.verdicts)
 	}

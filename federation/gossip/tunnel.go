@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // Many firewalls allow TCP but block UDP. The packets between two replicas are then also sent
@@ -199,9 +201,7 @@ func (g *Gossip) keepTunnels(ctx context.Context) {
 	var open sync.WaitGroup
 	defer open.Wait()
 	due := map[NodeName]time.Duration{} // when to try again
-	tick := time.NewTicker(tickPeriod)
-	defer tick.Stop()
-	for g.nextTick(ctx, tick) {
+	for wait.Poll(ctx, g.observer.nextTick()) {
 		now, _ := g.moment()
 		for _, t := range g.dueTunnels(now, due) {
 			open.Go(func() {

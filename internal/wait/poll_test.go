@@ -44,3 +44,16 @@ func TestLoopsOnOneScheduleWakeUpTogether(t *testing.T) {
 		t.Errorf("got %d wake-ups without a schedule, want those of every loop", got)
 	}
 }
+
+func TestARealignedScheduleWakesUpWithATicker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := WithSchedule(t.Context())
+		time.Sleep(37 * time.Millisecond)
+		ticker := time.NewTicker(100 * time.Millisecond)
+		Realign(ctx)
+		time.Sleep(time.Millisecond)
+		if polled, ticked := <-NextPoll(ctx, 100*time.Millisecond), <-ticker.C; !polled.Equal(ticked) {
+			t.Errorf("the poll is %s after the tick", polled.Sub(ticked))
+		}
+	})
+}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -157,8 +158,7 @@ func (s *Server) guard(ctx context.Context, w *watch) error {
 	go func() { done <- w.run(ctx) }()
 	ticker := time.NewTicker(s.cfg.SendTimeout)
 	defer ticker.Stop()
-	listen := time.NewTicker(reachabilityCheckInterval)
-	defer listen.Stop()
+	listen := wait.NextPoll(ctx, reachabilityCheckInterval)
 	// A region that was unreachable when it opened the stream is recovering.
 	unheard := s.unheard(w.caller)
 	for before := int64(-1); ; {
@@ -167,7 +167,8 @@ func (s *Server) guard(ctx context.Context, w *watch) error {
 			return err
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
-		case <-listen.C:
+		case <-listen:
+			listen = wait.NextPoll(ctx, reachabilityCheckInterval)
 			was := unheard
 			if unheard = s.unheard(w.caller); unheard && !was {
 				return status.Error(codeUnheard, errUnheard.Error())

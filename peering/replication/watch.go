@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -39,8 +40,7 @@ func (w *watch) run(ctx context.Context) error {
 	if err := w.hello(); err != nil {
 		return err
 	}
-	tick := time.NewTicker(w.server.cfg.Heartbeat)
-	defer tick.Stop()
+	tick := wait.NextPoll(ctx, w.server.cfg.Heartbeat)
 	for beat := true; ; {
 		changed := w.server.cfg.Exports.Changed(w.region)
 		if err := w.catchUp(ctx); err != nil {
@@ -59,7 +59,8 @@ func (w *watch) run(ctx context.Context) error {
 			return ctx.Err()
 		case <-changed:
 			beat = false
-		case <-tick.C:
+		case <-tick:
+			tick = wait.NextPoll(ctx, w.server.cfg.Heartbeat)
 			beat = true
 		}
 	}
