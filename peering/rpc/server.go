@@ -39,6 +39,7 @@ func NewServersWith(a *Access, r prometheus.Registerer, more ...grpc.ServerOptio
 type limits struct {
 	message   int
 	streams   uint32
+	window    int32 // of a stream, and of the connection
 	keepalive keepalive.ServerParameters
 }
 
@@ -58,11 +59,11 @@ const (
 var (
 	// An open connection is never verified again, so it ends after an hour; long
 	// streams resume.
-	mainLimits = limits{message: MaxMessage, streams: 1024, keepalive: keepalive.ServerParameters{
+	mainLimits = limits{message: MaxMessage, streams: 1024, window: 1 << 20, keepalive: keepalive.ServerParameters{
 		MaxConnectionAge: time.Hour, MaxConnectionAgeGrace: 5 * time.Minute,
 		Time: pingAfter, Timeout: pingTimeout,
 	}}
-	enrollLimits = limits{message: MaxEnrollMessage, streams: 4, keepalive: keepalive.ServerParameters{
+	enrollLimits = limits{message: MaxEnrollMessage, streams: 4, window: 64 << 10, keepalive: keepalive.ServerParameters{
 		MaxConnectionIdle: 30 * time.Second, MaxConnectionAge: 2 * time.Minute, MaxConnectionAgeGrace: 10 * time.Second,
 		Time: pingAfter, Timeout: pingTimeout,
 	}}
@@ -77,6 +78,9 @@ func newServer(around *interceptors, l limits, more ...grpc.ServerOption) *grpc.
 		grpc.MaxRecvMsgSize(l.message),
 		grpc.MaxSendMsgSize(MaxMessage),
 		grpc.MaxConcurrentStreams(l.streams),
+		// To size its windows dynamically, gRPC would answer every request with a ping.
+		grpc.StaticStreamWindowSize(l.window),
+		grpc.StaticConnWindowSize(l.window),
 		grpc.MaxHeaderListSize(16 << 10),
 		grpc.ConnectionTimeout(5 * time.Second),
 		grpc.KeepaliveParams(l.keepalive),

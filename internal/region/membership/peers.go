@@ -45,6 +45,9 @@ type client struct {
 // because replicas move.
 const clientIdle = 5 * time.Minute
 
+// sharedWindow is the flow control window of a shared connection. To size it dynamically, gRPC would answer every response with a ping.
+const sharedWindow = 1 << 20
+
 // NewPeers returns peers that connect through the dialer. inner returns a replica's second
 // address, inside its cluster; "" if it has none.
 func NewPeers(trustDomain string, dialer *port.Dialer, inner func(region, name string) string) *Peers {
@@ -57,10 +60,10 @@ func (p *Peers) Dial(_ context.Context, r catalog.Replica) (grpc.ClientConnInter
 	return c, c, err
 }
 
-func (p *Peers) open(r catalog.Replica) (*grpc.ClientConn, error) {
+func (p *Peers) open(r catalog.Replica, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return rpc.Client(func(ctx context.Context) (net.Conn, error) {
 		return p.Reach(ctx, port.GRPC, r.Region, r.Name, r.PeerAddress)
-	})
+	}, options...)
 }
 
 // headStart is how long a connection to one address of a replica may take before
@@ -168,7 +171,7 @@ func (p *Peers) Client(r catalog.Replica) (*grpc.ClientConn, error) {
 		return c.ClientConn, nil
 	}
 	p.closeIdle()
-	c, err := p.open(r)
+	c, err := p.open(r, grpc.WithStaticStreamWindowSize(sharedWindow), grpc.WithStaticConnWindowSize(sharedWindow))
 	if err != nil {
 		return nil, err
 	}
