@@ -15,8 +15,8 @@
 // peer is no longer trusted.
 //
 // The resources that unauthenticated clients can use are limited: connections,
-// concurrent handshakes in total and per address, the duration of a handshake, and the
-// rate of enrolment.
+// concurrent and waiting handshakes in total and per address, the duration of a handshake,
+// and the rate of enrolment.
 //
 // [ListenLocal] opens the replica's Unix socket, where the kernel identifies the caller.
 package port

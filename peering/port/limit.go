@@ -1,10 +1,13 @@
 package port
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"sync"
+	"time"
 
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/throttle"
 )
 
@@ -14,10 +17,11 @@ type limiter struct {
 	max, each int
 	total     int
 	by        map[netip.Addr]int
+	freed     chan struct{}
 }
 
 func newLimiter(limit, each int) *limiter {
-	return &limiter{max: limit, each: each, by: map[netip.Addr]int{}}
+	return &limiter{max: limit, each: each, by: map[netip.Addr]int{}, freed: make(chan struct{}, 1)}
 }
 
 // take counts a connection from the address, or reports that the limit is reached.
@@ -39,6 +43,36 @@ func (l *limiter) give(a netip.Addr) {
 	if l.by[a]--; l.by[a] <= 0 {
 		delete(l.by, a)
 	}
+	wait.Wake(l.freed)
+}
+
+// await is like take, but waits until a deadline for other addresses to free a place. Only one goroutine may call it.
+func (l *limiter) await(ctx context.Context, a netip.Addr, deadline time.Time) bool {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	for ctx.Err() == nil && !l.isUsedUpBy(a) {
+		if l.take(a) {
+			return true
+		}
+		select {
+		case <-l.freed:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
+// isUsedUpBy reports whether an address has reached its own limit.
+func (l *limiter) isUsedUpBy(a netip.Addr) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.by[a] >= l.each
+}
+
+func (l *limiter) isEmpty() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.total == 0
 }
 
 // remote returns the address by which limits are counted.

@@ -54,6 +54,7 @@ type Options struct {
 	HandshakeTimeout time.Duration
 	// MaxConnections and MaxHandshakes limit the open connections and the concurrent
 	// handshakes, by default to 4096 and 256. One address can use at most half of either.
+	// Unless the port is for workloads, eight times as many connections may wait briefly for a handshake.
 	MaxConnections, MaxHandshakes int
 	// MaxEnroll bounds the connections of one address to [Enroll]; 16.
 	MaxEnroll int
@@ -87,6 +88,7 @@ type Port struct {
 	connections, handshakes, enrolling *limiter
 	machines                           *limiter
 	reserve                            *reserve
+	backlog                            *backlog
 	enrolls, workloads                 *throttle.Table
 	warnings                           *rate.Limiter
 	work                               sync.WaitGroup
@@ -99,14 +101,16 @@ func Listen(opt Options) (*Port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", opt.Address, err)
 	}
+	waiting := backlogPerHandshake * opt.MaxHandshakes
 	p := &Port{
 		opt: opt, tcp: tcp,
 		listeners:   map[string]*listener{},
 		connections: newLimiter(opt.MaxConnections, max(opt.MaxConnections/2, 1)),
 		handshakes:  newLimiter(opt.MaxHandshakes, max(opt.MaxHandshakes/2, 1)),
 		enrolling:   newLimiter(opt.MaxConnections, opt.MaxEnroll),
-		machines:    newLimiter(machineLimit(opt.MaxConnections), maxMachines/2),
+		machines:    newLimiter(machineLimit(opt.MaxConnections+waiting), maxMachines/2),
 		reserve:     newReserve(opt.MaxHandshakes),
+		backlog:     newBacklog(waiting, max(opt.MaxHandshakes/2, 1)),
 		enrolls:     throttle.New(opt.EnrollRate, opt.EnrollBurst, 4096, time.Now),
 		warnings:    rate.NewLimiter(rate.Every(10*time.Second), 10),
 	}
@@ -162,7 +166,9 @@ func (p *Port) Run(ctx context.Context) error {
 		cancel()
 		_ = p.Close()
 		p.work.Wait()
+		p.backlog.close()
 	}()
+	p.work.Go(func() { p.serveBacklog(ctx) })
 	for {
 		c, err := p.tcp.Accept()
 		switch {
@@ -177,21 +183,28 @@ func (p *Port) Run(ctx context.Context) error {
 	}
 }
 
-// take counts the connection and starts its handshake, or drops it.
+// take starts the handshake of a connection, or lets it wait, or drops it.
 func (p *Port) take(ctx context.Context, raw net.Conn) {
 	from := remote(raw.RemoteAddr())
-	if p.opt.Workloads && !p.workloads.Allow(from) || !p.connections.take(from) {
+	switch {
+	case p.opt.Workloads && !p.workloads.Allow(from):
+		p.refuse(raw, "connections")
+	case p.backlog.places.isEmpty() && p.handshakes.take(from):
+		p.start(ctx, raw, p.handshakes)
+	case p.reserve.take(from):
+		p.start(ctx, raw, p.reserve.places)
+	case p.opt.Workloads || p.handshakes.isUsedUpBy(from) || !p.backlog.add(raw, from):
+		p.refuse(raw, "handshakes")
+	}
+}
+
+// start counts a connection that has a place for its handshake and starts that, or drops the connection.
+func (p *Port) start(ctx context.Context, raw net.Conn, place *limiter) {
+	from := remote(raw.RemoteAddr())
+	if !p.connections.take(from) {
+		place.give(from)
 		p.refuse(raw, "connections")
 		return
-	}
-	place := p.handshakes
-	if !place.take(from) {
-		place = p.reserve.places
-		if !p.reserve.take(from) {
-			p.connections.give(from)
-			p.refuse(raw, "handshakes")
-			return
-		}
 	}
 	release := sync.OnceFunc(func() { p.connections.give(from) })
 	p.work.Go(func() { p.serve(ctx, raw, place, release) })

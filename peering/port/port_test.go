@@ -270,7 +270,7 @@ func TestAKnownReplicaGetsInWhileStrangersHoldAllHandshakes(t *testing.T) {
 	call()
 
 	var stranger net.Conn
-	for host := range byte(3) {
+	for host := range byte(2 + 16 + 1) { // the handshakes, the backlog, and one more
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2+host)}}
 		c, err := dialer.Dial("tcp", p.Addr().String())
 		if err != nil {
@@ -281,9 +281,42 @@ func TestAKnownReplicaGetsInWhileStrangersHoldAllHandshakes(t *testing.T) {
 	}
 	_ = stranger.SetDeadline(time.Now().Add(patience))
 	if _, err := stranger.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatalf("expected the third stranger to be dropped, found %v", err)
+		t.Fatalf("expected the last stranger to be dropped, found %v", err)
 	}
 	call()
+}
+
+func TestAClientWaitsForAHandshakeUntilAnotherOneEnds(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs more loopback addresses than 127.0.0.1")
+	}
+	d := peertest.New(t)
+	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) {
+		o.HandshakeTimeout, o.MaxHandshakes = time.Hour, 2
+	})
+	dial := func(host byte) net.Conn {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}
+		c, err := dialer.Dial("tcp", p.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		_ = c.SetDeadline(time.Now().Add(patience))
+		return c
+	}
+	silent := dial(2)
+	dial(3)
+	waiting := dial(4)
+	// The port takes connections in order, so the others are in their places when it drops these.
+	for host, c := range map[int]net.Conn{2: dial(2), 4: dial(4)} {
+		if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("expected the second connection of host %d to be dropped, found %v", host, err)
+		}
+	}
+	_ = silent.Close()
+	if err := tls.Client(waiting, pins(d).ClientTLS(port.Lease)).Handshake(); err != nil {
+		t.Errorf("expected the waiting client to get its handshake, found %v", err)
+	}
 }
 
 func TestGarbageNeverReachesAListener(t *testing.T) {
