@@ -22,11 +22,18 @@ import (
 )
 
 // The pause between two updates batches the changes. Raft stores a changed service whole, so the pause grows with its size.
+// It also grows with the new endpoints, because many of them mean that more are about to come.
 const (
 	minBatchPause    = 20 * time.Millisecond
 	maxBatchPause    = 400 * time.Millisecond
 	pausePerEndpoint = 40 * time.Microsecond
+	pausePerArrival  = 4 * time.Millisecond
 )
+
+// batchPause returns the pause after an update. endpoints counts all those of its services, and arrivals the new ones.
+func batchPause(endpoints, arrivals int) time.Duration {
+	return min(minBatchPause+time.Duration(endpoints)*pausePerEndpoint+time.Duration(arrivals)*pausePerArrival, maxBatchPause)
+}
 
 // Tokens decides about machines. Its errors are those of package enroll. With a context that has ended, it uses only local state.
 type Tokens interface {
@@ -99,13 +106,15 @@ func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 		running.Go(func() { k.followTokens(ctx, t) })
 	})
 	var sweep, paused <-chan time.Time
+	size := 0 // of the table at the last update
 	for {
 		var updates []source.Update
 		var endpoints int
 		k.mu.Lock()
 		if paused == nil && len(t.changedServices) > 0 {
 			updates, endpoints = t.updates(time.Now())
-			paused = time.After(min(minBatchPause+time.Duration(endpoints)*pausePerEndpoint, maxBatchPause))
+			paused = time.After(batchPause(endpoints, max(t.size-size, 0)))
+			size = t.size
 		}
 		t.report()
 		stop, targets := t.probes()

@@ -379,3 +379,18 @@ func TestTheTableConverges(t *testing.T) {
 		r.expectEmpty()
 	})
 }
+
+func TestManyArrivalsArePublishedInFewBatches(t *testing.T) {
+	const perSecond, all = 500, 2000
+	batches := 0
+	for size, arrivals := 0, 1; size < all; batches++ {
+		size += arrivals
+		arrivals = int(batchPause(size, arrivals).Seconds() * perSecond)
+	}
+	if batches > 15 {
+		t.Errorf("expected at most 15 batches in four seconds, found %d", batches)
+	}
+	if pause := batchPause(100, 1); pause > 30*time.Millisecond {
+		t.Errorf("expected a short pause after one arrival, found %s", pause)
+	}
+}
