@@ -60,7 +60,9 @@ func (h *Histogram) cover(first, last int) {
 		h.first = first
 	}
 	if missing := last + 1 - h.first - len(h.counts); missing > 0 {
-		h.counts = append(h.counts, make([]uint64, missing)...)
+		had := len(h.counts)
+		h.counts = slices.Grow(h.counts, missing)[:had+missing]
+		clear(h.counts[had:])
 	}
 }
 

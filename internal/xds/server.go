@@ -208,7 +208,8 @@ func (s *Server) newGRPC() *grpc.Server {
 		grpc.ForceServerCodecV2(portCodec{encoding.GetCodecV2(protocodec.Name)}),
 		grpc.ReadBufferSize(0), // TLS below has one
 		// To size its windows dynamically, gRPC would answer every load report with a ping.
-		grpc.StaticStreamWindowSize(64<<10), grpc.StaticConnWindowSize(1<<20),
+		// It also sends an update after each quarter of a stream's window, so a whole report of golden signals must fit into that.
+		grpc.StaticStreamWindowSize(256<<10), grpc.StaticConnWindowSize(1<<20),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second, MaxConnectionAge: maxConnectionAge, MaxConnectionAgeGrace: 10 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	)

@@ -128,6 +128,9 @@ func (f federation) measure(r *fleet.Replica, period time.Duration) usage {
 		defer response.Body.Close()
 		page, err := io.ReadAll(response.Body)
 		f.must(err)
+		if response.StatusCode != http.StatusOK {
+			f.Fatalf("scraping the metrics: %s: %s", response.Status, page)
+		}
 		value, err := strconv.ParseFloat(string(regexp.MustCompile(`(?m)^` + name + ` (\S+)`).FindSubmatch(page)[1]), 64)
 		f.must(err)
 		return value
@@ -195,7 +198,7 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 	const table, baseline = "signals", "without their reports"
 	result.Record(t, result.Row{
 		Table: table, What: "Share of one core in a replica with " + result.Thousands(sidecars) + " reporting sidecars", Unit: result.Percent,
-		Value: loaded.percentOfCore, Baseline: silent.percentOfCore, BaselineName: baseline, Max: 10,
+		Value: loaded.percentOfCore, Baseline: silent.percentOfCore, BaselineName: baseline, Max: 7,
 	})
 	result.Record(t, result.Row{
 		Table: table, What: "Its resident memory", Unit: result.Bytes,

@@ -58,9 +58,12 @@ func (e *Ending) hasFlag(flags ...string) bool {
 // Code returns the gRPC status, or false if there is none. Envoy reports UNKNOWN for a stream that its caller has ended
 // before the status.
 func (e *Ending) Code() (codes.Code, bool) {
+	if e.GRPCStatus == "" {
+		return codes.OK, false
+	}
 	number, err := strconv.ParseUint(e.GRPCStatus, 10, 32)
 	switch {
-	case e.GRPCStatus == "", codes.Code(number) == codes.Unknown && e.hasFlag("DC", "DR"):
+	case codes.Code(number) == codes.Unknown && e.hasFlag("DC", "DR"):
 		return codes.OK, false
 	case err != nil:
 		return codes.Unknown, true

@@ -22,6 +22,9 @@ const (
 	maxLatency = time.Hour
 )
 
+// A histogram with the buckets of a bootstrap takes about histogramBytes of a message, and Envoy sends at most 20 in one.
+const histogramBytes, maxExpectedRows = 2500, 20
+
 // Reader reads the messages of all Envoys of one replica.
 type Reader struct {
 	destinations destinations
@@ -43,6 +46,8 @@ type reading struct {
 	gateway *ingress.Gateway
 	// route is set while a series is read for the figures of a rule.
 	route string
+	// pending has the latencies of the series that is being read, until they are added to a row.
+	pending signals.Counts
 	// rows has the index of each row of the report.
 	rows map[signals.Key]int
 	// clusters has the TCP traffic by the result of [statisticsName].
@@ -56,13 +61,14 @@ type reading struct {
 
 // Read returns the report of an encoded ExportMetricsServiceRequest from an authenticated caller, which is a SPIFFE ID.
 func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
+	expected := min(len(message)/histogramBytes+1, maxExpectedRows)
 	m := &reading{
-		Report:       signals.Report{Caller: caller, ClientRegion: clientRegion},
+		Report:       signals.Report{Caller: caller, ClientRegion: clientRegion, Rows: make([]signals.Row, 0, expected)},
 		destinations: &r.destinations,
 		now:          now,
 		gateways:     r.gateways,
 		gateway:      r.gateways.GatewayOf(caller),
-		rows:         map[signals.Key]int{},
+		rows:         make(map[signals.Key]int, expected),
 		clusters:     map[string]*clusterTraffic{},
 		pools:        map[string]pool{},
 		denials:      map[cause.Call]denial{},
@@ -181,17 +187,29 @@ func (m *reading) readRequests(s *series, histogram *metric) bool {
 		}
 		latency := time.Duration(min(middleOf(histogram.bounds, bucket)*float64(unit), float64(maxLatency)))
 		if waitedLong := e.Class == "" && latency >= patience; row < 0 || waitedLong != e.WaitedLong {
+			m.addPending(row, s, e)
 			e.WaitedLong = waitedLong
 			if row, ok = m.row(s, signals.HTTP, m.verdictOf(s, e, e.Cause())); !ok {
 				return false
 			}
 		}
-		countRequests(&m.Rows[row], e, n)
-		if !s.isUpgrade() { // for which Envoy has measured the whole session
-			m.Rows[row].Latency.Add(latency, n)
-		}
+		m.pending.Latency.Add(latency, n)
 	}
+	m.addPending(row, s, e)
 	return true
+}
+
+// addPending moves the pending requests, which all have one ending, to a row.
+func (m *reading) addPending(row int, s *series, e *cause.Ending) {
+	n := m.pending.Latency.Count()
+	if n == 0 {
+		return
+	}
+	countRequests(&m.Rows[row], e, n)
+	if !s.isUpgrade() { // for which Envoy has measured the whole session
+		m.Rows[row].Latency.Merge(m.pending.Latency)
+	}
+	m.pending.Reset()
 }
 
 // middleOf returns the value that stands for a bucket. To spread the requests over the bucket would double the greatest

@@ -250,3 +250,23 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestTheAllocationsForASeriesDoNotGrowWithItsBuckets(t *testing.T) {
+	r, _ := newReader(t)
+	allocations := func(buckets int) float64 {
+		bounds, counts := make([]float64, buckets), make([]uint64, buckets+1)
+		for i := range bounds {
+			bounds[i] = 100 * math.Pow(1.1, float64(i))
+			counts[i] = 1
+		}
+		var series []*metricsv1.Metric
+		for _, status := range []string{"2", "3", "4", "5"} {
+			series = append(series, xdsserver.Histogram("golden.answered.of."+inWest+status+"||-", bounds, counts))
+		}
+		encoded, _ := proto.Marshal(xdsserver.Metrics(series...))
+		return testing.AllocsPerRun(10, func() { _, _ = r.Read(encoded, caller, "west", time.Now()) })
+	}
+	if few, many := allocations(1), allocations(100); many > few+50 {
+		t.Errorf("expected no allocation for each bucket, found %.0f with one bucket and %.0f with 100", few, many)
+	}
+}

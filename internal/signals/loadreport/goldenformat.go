@@ -29,13 +29,6 @@ func (p *goldenFormat) volume(counts packed) uint64 {
 
 func (p packed) addTo(c *signals.Counts) { _ = c.AddPacked(p) }
 
-func (p packed) plus(o packed) packed {
-	var sum signals.Counts
-	p.addTo(&sum)
-	o.addTo(&sum)
-	return sum.AppendPacked(nil)
-}
-
 // volume returns the requests and connections of counts. Those of a connection that only
 // stays open count as one.
 func volume(c *signals.Counts) uint64 { return max(1, c.Requests()+c.Connections) }

@@ -132,5 +132,7 @@ func (rows Rows) entries() []entry[Key, Counts] {
 }
 
 func newGoldenJournal(a *arrivals) *journal[goldenKey, packed] {
-	return newJournal(a, packed.plus, func(k goldenKey, p packed) int { return 1 + (len(k.Caller)+len(p))/256 })
+	var format goldenFormat // under the journal's lock
+	merge := func(p, o packed) packed { return slices.Clone(format.merge(p, o)) }
+	return newJournal(a, merge, func(k goldenKey, p packed) int { return 1 + (len(k.Caller)+len(p))/256 })
 }
