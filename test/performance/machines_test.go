@@ -25,12 +25,8 @@ const machinesPerService = 100
 func TestPerformanceMachines(t *testing.T) {
 	result.Require(t)
 	count := result.Size(10_000, 200)
-	f := NewFleet(t)
-	f.Grow(1, "west", "east")
+	f := threeAndOne(t)
 	first, east := f.Replicas("west")[0], f.Replicas("east")[0]
-	f.Join(first, "west", "west-1")
-	f.Join(first, "west", "west-2")
-	f.Voters("west")
 	west := f.Replicas("west")
 	created, err := machines.NewToken(first, "shop")
 	if err != nil {
@@ -59,7 +55,7 @@ func TestPerformanceMachines(t *testing.T) {
 		t.Cleanup(clients[i].Kill)
 		return clients[i].Wait(ctx)
 	})
-	record(result.Row{What: many + " register at once, until all are published", Unit: result.Seconds, Value: registered.Seconds(), Max: 30})
+	record(result.Row{What: many + " register at once, until all are published", Unit: result.Seconds, Value: registered.Seconds(), Max: 20})
 
 	// The window includes one of the garbage collections that an idle Go program makes every two minutes.
 	time.Sleep(result.Size(15*time.Second, 0))
