@@ -82,6 +82,6 @@ func explain(doing string, err error) error {
 	case errors.Is(err, os.ErrPermission):
 		return fmt.Errorf("%s the nftables table %s: %w; run as root with the capability NET_ADMIN", doing, tableName, err)
 	}
-	return fmt.Errorf("%s the nftables table %s: %.300s; this requires Linux 5.2 or later with the modules "+
+	return fmt.Errorf("%s the nftables table %s: %.300s; this requires Linux 5.4 or later with the modules "+
 		"nf_tables, nft_ct, nft_nat, nft_redir, nft_fib_inet and nft_reject_inet", doing, tableName, err)
 }
