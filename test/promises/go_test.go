@@ -66,6 +66,7 @@ func list(t *testing.T, format string, args ...string) []string {
 	t.Helper()
 	cmd := exec.Command("go", append([]string{"list", "-f", format}, args...)...)
 	cmd.Dir, cmd.Stderr = root, os.Stderr
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // as for the program, so that -export compiles no dependency again
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%s: %v", cmd, err)
