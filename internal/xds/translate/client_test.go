@@ -133,6 +133,9 @@ func (c *goldenCase) node(t *testing.T, kind string, printed bootstrap.Document)
 	if !c.Signals {
 		delete(node.GetMetadata().GetFields(), ir.SignalsMetadataKey)
 	}
+	if c.released {
+		delete(node.GetMetadata().GetFields(), ir.BootstrapMetadataKey)
+	}
 	if kind == envoy {
 		fields := node.GetMetadata().GetFields()["federator"].GetStructValue().GetFields()
 		for _, name := range c.Without {

@@ -20,10 +20,11 @@ type instance struct {
 	proxy        *Proxy
 	zone, region string
 	signals      bool
+	saturation   bool
 }
 
 func (a *instance) observer() Observer {
-	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals}
+	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals, Saturation: a.saturation}
 }
 
 func revisionOf(s *ir.Service) uint64 { return s.Revision }
@@ -156,6 +157,7 @@ type listenersBuilder struct {
 	zone, region string
 	server       ir.Workload
 	signals      bool
+	saturation   bool
 }
 
 func (b listenersBuilder) Topics() []ir.Topic {
@@ -164,7 +166,9 @@ func (b listenersBuilder) Topics() []ir.Topic {
 }
 
 func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) (out []*translate.Resource) {
-	a := &instance{Workload: b.server, view: v, proxy: new(b.ports.Value()), zone: b.zone, region: b.region, signals: b.signals}
+	a := &instance{
+		Workload: b.server, view: v, proxy: new(b.ports.Value()), zone: b.zone, region: b.region, signals: b.signals, saturation: b.saturation,
+	}
 	if a.proxy.Listen.IsValid() {
 		out = append(out, a.httpListener())
 		out = append(out, a.observedListeners()...)
@@ -204,6 +208,7 @@ func (a *instance) serveListeners(at netip.AddrPort) []*translate.Resource {
 	policy.telemetry = a.serverTelemetry(at)
 	if a.signals {
 		policy.tappedAs = a.EndpointAt(at)
+		policy.countsPlaintext = a.observer().ExplainsConnections()
 	}
 	listeners := ServedPort{At: at}.Listeners(a.proxy, policy, a.view.TrustDomain)
 	public := drainOnRevocation(listeners[0], a.view.OwnIdentity(a.Workload, at))

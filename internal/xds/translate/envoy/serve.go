@@ -127,7 +127,7 @@ func (s ServedPort) tlsListener(secrets, trustDomain string, policy ServedPolicy
 		Name: s.tlsName(), Address: s.tlsAddress(), EnableReusePort: wrapperspb.Bool(false), FilterChains: chains,
 		PerConnectionBufferLimitBytes: wrapperspb.UInt32(InternalBufferKiB << 10),
 	}
-	if policy.tappedAs.IsValid() {
+	if policy.countsPlaintext {
 		inspector := &listenerv3.ListenerFilter_TypedConfig{TypedConfig: translate.Pack(&inspectorv3.TlsInspector{})}
 		l.ListenerFilters = []*listenerv3.ListenerFilter{{Name: "tls_inspector", ConfigType: inspector}}
 		l.ListenerFiltersTimeout = durationpb.New(HandshakeTimeout)
@@ -320,4 +320,6 @@ type ServedPolicy struct {
 	limited, regional bool
 	// tappedAs is the address of the port's endpoint, if the Envoy can be tapped.
 	tappedAs netip.AddrPort
+	// countsPlaintext is true if the callers that it refuses for lack of TLS are reported under that address.
+	countsPlaintext bool
 }

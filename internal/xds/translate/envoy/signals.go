@@ -100,6 +100,10 @@ func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
 	}
 }
 
+// ExplainsConnections reports whether TCP proxies record why connections fail or are refused. Those of an Envoy with a bootstrap of
+// release 0.4.0 do not, because adding that would close all their connections when the replicas are upgraded.
+func (a Observer) ExplainsConnections() bool { return a.Signals && a.Saturation }
+
 // CountConnections makes a TCP proxy of the calling side record golden signals. It must get its other access logs
 // first. target is a format string for the name of the cluster whose statistics have the bytes. passesTLS says that
 // Envoy has seen the client's own TLS on every connection.
@@ -129,6 +133,11 @@ func (a Observer) CountConnections(proxy *tcpv3.TcpProxy, target string, passesT
 	}
 	// These flags say that Envoy has given up. UF would remain after an attempt that a later one made up for.
 	gaveUp := withFlags("URX", "UH", "UO", "NC", "NR", "DF")
+	proxy.AccessLog = append(proxy.AccessLog, statsLog(LogType(logdatav3.AccessLogType_TcpUpstreamConnected), opened))
+	if !a.ExplainsConnections() {
+		proxy.AccessLog = append(proxy.AccessLog, counterLog(gaveUp, series(ir.FailedConnections, fields)))
+		return
+	}
 	// A TCP proxy has no text for a timeout, nor for a server that closes during the handshake. Their durations differ.
 	failed := func(duration *accesslogv3.AccessLogFilter, withoutText signals.Cause) *accesslogv3.AccessLog {
 		stat := series(ir.FailedConnections, []string{target, endpointField, ",%RESPONSE_FLAGS%"})
@@ -137,7 +146,6 @@ func (a Observer) CountConnections(proxy *tcpv3.TcpProxy, target string, passesT
 	silent := series(ir.FailedConnections, append(slices.Clone(fields), ir.ClosedField))
 	endedSoon := both(LogType(logdatav3.AccessLogType_TcpConnectionEnd), lasted(accesslogv3.ComparisonFilter_LE, maxSilence))
 	proxy.AccessLog = append(proxy.AccessLog,
-		statsLog(LogType(logdatav3.AccessLogType_TcpUpstreamConnected), opened),
 		failed(lasted(accesslogv3.ComparisonFilter_LE, minTimeouts-time.Millisecond), signals.Closed),
 		failed(lasted(accesslogv3.ComparisonFilter_GE, minTimeouts), signals.ConnectTimeout),
 		counterLog(endedSoon, withReason(silent, ir.SilenceFormat, ir.SilenceReasons, "")),
