@@ -116,6 +116,7 @@ func (s *site) tables(t *testing.T) {
 		s.http.expect(t, "b", fmt.Sprintf("http://app-%d.test:8080/", i))
 		s.http.expect(t, "h2c", fmt.Sprintf("http://app.test/pad/%d/x", i))
 	}
+	s.repeatsOnlyIdempotentRequests(t, "b", "http://app-25.test/")
 	s.http.expect(t, "404", "http://app-60.test/")
 	s.http.expect(t, "a", "http://app.test/pad/60")
 	s.http.expect(t, "b", "http://app-1.wild.test/")
@@ -188,6 +189,18 @@ func (s *site) timeoutsAndRetries(t *testing.T) {
 	s.http.expect(t, "a", "http://app.test/retry?fail=2")
 	s.http.expect(t, "503", "http://app.test/retry?fail=3")
 	s.http.expect(t, "503", "http://app.test/?fail=1", "x-envoy-retry-on: 5xx")
+	s.repeatsOnlyIdempotentRequests(t, "a", "http://app.test/")
+	s.repeatsOnlyIdempotentRequests(t, "b", "http://app.test/b/")
+	s.repeatsOnlyIdempotentRequests(t, "b", "http://x.y.wild.test/")
+}
+
+// repeatsOnlyIdempotentRequests lets the backend close the connection of each request's first attempt.
+func (s *site) repeatsOnlyIdempotentRequests(t *testing.T, backend, url string) {
+	t.Helper()
+	for method, want := range map[string]string{"GET": backend, "DELETE": backend, "POST": "503", "PATCH": "503"} {
+		s.http.expect(t, want, fmt.Sprintf("%s %s?reset&fail=1&id=%x", method, url, method+url))
+		s.http.must(t, url) // so that the backend is not ejected
+	}
 }
 
 func (s *site) cors(t *testing.T) {

@@ -86,6 +86,7 @@ func (b *backend) count(target string) int {
 }
 
 // ServeHTTP obeys the query: "hang" never answers, and "fail=N" answers the first N requests to its target with 503.
+// With "reset" it closes their connection instead.
 func (b *backend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.mu.Lock()
 	b.seen[r.RequestURI]++
@@ -107,6 +108,8 @@ func (b *backend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		echoAfterUpgrade(w)
 	case r.URL.Query().Has("hang"):
 		<-r.Context().Done()
+	case attempt <= failures && r.URL.Query().Has("reset"):
+		panic(http.ErrAbortHandler)
 	case attempt <= failures:
 		w.WriteHeader(http.StatusServiceUnavailable)
 	default:

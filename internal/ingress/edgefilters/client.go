@@ -3,6 +3,7 @@ package edgefilters
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -163,9 +164,10 @@ func Manager(g *ingress.Gateway, fromProxy bool, m *hcmv3.HttpConnectionManager)
 		}
 		m.LocalReplyConfig.Mappers = append(m.LocalReplyConfig.Mappers, explainUnknownClient())
 	}
-	mutations := append([]*mutationv3.HeaderMutation{removal(ownPrefix + "*")}, before...)
-	for _, name := range forgeable() {
-		mutations = append(mutations, removal(name))
+	mutations := []*mutationv3.HeaderMutation{removalOfAll(append(forgeable(), ownPrefix+"*"))}
+	if len(before) > 0 {
+		mutations = append([]*mutationv3.HeaderMutation{removal(ownPrefix + "*")}, before...)
+		mutations = append(mutations, removalOfAll(forgeable()))
 	}
 	if g.Edge.Preserve.HeadersWithUnderscores {
 		mutations = append(mutations, aliasRemovals(append(forgeable(), ownPrefix+"*", "content-length", "transfer-encoding"))...)
@@ -225,4 +227,13 @@ func removal(name string) *mutationv3.HeaderMutation {
 	}
 	match := &mutationv3.HeaderMutation_RemoveOnMatch{KeyMatcher: translate.Matcher(name)}
 	return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_RemoveOnMatch_{RemoveOnMatch: match}}
+}
+
+// removalOfAll is a [removal] for each of some names. Envoy then looks at each header of a request only once.
+func removalOfAll(names []string) *mutationv3.HeaderMutation {
+	var patterns []string
+	for _, name := range names {
+		patterns = append(patterns, strings.ReplaceAll(regexp.QuoteMeta(name), `\*`, `\C*`))
+	}
+	return removalByRegex(strings.Join(patterns, "|"))
 }

@@ -12,6 +12,7 @@ import (
 	filterstatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/set_filter_state/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/federator/federator/internal/ingress"
@@ -93,13 +94,13 @@ func tableFilters() (filters []*hcmv3.HttpFilter) {
 	return filters
 }
 
-// filterSet has a bit for each filter of [httpFilterChain] that is disabled by default.
+// filterSet has a bit for each filter of [httpFilterChain] that some routes configure.
 type filterSet uint64
 
 func (b *build) filtersOf(routes ...*routev3.Route) (set filterSet) {
 	for _, route := range routes {
 		for i, filter := range b.translator.filters {
-			if filter.GetDisabled() && route.GetTypedPerFilterConfig()[filter.GetName()] != nil {
+			if route.GetTypedPerFilterConfig()[filter.GetName()] != nil {
 				set |= 1 << i
 			}
 		}
@@ -107,11 +108,11 @@ func (b *build) filtersOf(routes ...*routev3.Route) (set filterSet) {
 	return set
 }
 
-// toTable returns the route that passes the requests with a prefix of their path on to a table.
+// toTable returns the route that passes the requests with a prefix of their path on to a table. It may change more headers.
 //
 // The first route of a request decides which filters exist, and the last one configures them. So this route enables
 // all that the table uses. A filter does nothing unless the last route configures it.
-func (b *build) toTable(step, prefix string, t *table) *routev3.Route {
+func (b *build) toTable(step, prefix string, t *table, more ...*mutationv3.HeaderMutation) *routev3.Route {
 	route := &routev3.Route{
 		Match:  &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: cmp.Or(prefix, "/")}},
 		Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{Status: http.StatusNotFound}},
@@ -121,10 +122,39 @@ func (b *build) toTable(step, prefix string, t *table) *routev3.Route {
 			translate.ConfigureFilter(&route.TypedPerFilterConfig, filter.GetName(), &routev3.FilterConfig{Config: &anypb.Any{}})
 		}
 	}
+	mutations := append([]*mutationv3.HeaderMutation{edgefilters.SetHeader(tableHeader, t.name)}, more...)
 	translate.ConfigureFilter(&route.TypedPerFilterConfig, step, &headermutationv3.HeaderMutationPerRoute{
-		Mutations: &headermutationv3.Mutations{RequestMutations: []*mutationv3.HeaderMutation{edgefilters.SetHeader(tableHeader, t.name)}},
+		Mutations: &headermutationv3.Mutations{RequestMutations: mutations},
 	})
 	return route
+}
+
+// toHosts returns the routes that pass all requests on to a table of hosts. If no route of that table configures a filter,
+// these also mark the idempotent requests, which saves the filter that would do so.
+func (b *build) toHosts(t *table) []*routev3.Route {
+	others := b.toTable(byHost, "", t)
+	if t.filters != 0 {
+		return []*routev3.Route{others}
+	}
+	idempotent := b.toTable(byHost, "", t, envoy.RetryOnReset()...)
+	idempotent.Match.Headers = []*routev3.HeaderMatcher{envoy.HasIdempotentMethod()}
+	envoy.DisableRetryResets(idempotent)
+	envoy.DisableRetryResets(others)
+	return []*routev3.Route{idempotent, others}
+}
+
+// splitByMethod applies [envoy.SplitByMethod] to some hosts, if they are few. That takes 8 KiB of Envoy's memory for each.
+func splitByMethod(hosts *part) *part {
+	if hosts.routes > 2*maxRoutes {
+		return hosts
+	}
+	var config routev3.RouteConfiguration
+	_ = proto.Unmarshal(hosts.encoded, &config) // it was encoded from one
+	for _, host := range config.GetVirtualHosts() {
+		host.Routes = envoy.SplitByMethod(host.GetRoutes())
+	}
+	hosts.encoded = translate.Pack(&config).GetValue()
+	return hosts
 }
 
 // tableName identifies a region of the hosts, or of one host's paths, and the filters that its requests have.
@@ -139,7 +169,7 @@ func (b *build) addRoutes(port *ingress.Port) string {
 		switch {
 		case r.table != nil:
 		case len(d.regions) == 1:
-			r.table = b.newTable(name, join(r.parts))
+			r.table = b.newTable(name, splitByMethod(join(r.parts)))
 		default:
 			hosts := join(r.parts)
 			r.table = b.newTable(tableName(port, "hosts", r, "", hosts.filters), hosts)
@@ -163,11 +193,16 @@ func (b *build) dividedByHost(name string, regions []*region) *table {
 	for _, r := range regions {
 		directory.tables = append(directory.tables, r.table.name)
 		config.VirtualHosts = append(config.VirtualHosts, &routev3.VirtualHost{
-			Name: r.prefix + "*", Domains: []string{r.prefix + "*"}, Routes: []*routev3.Route{b.toTable(byHost, "", r.table)},
+			Name: r.prefix + "*", Domains: []string{r.prefix + "*"}, Routes: b.toHosts(r.table),
 		})
 	}
 	directory.encoded = translate.Pack(config).GetValue()
 	return b.newTable(name, &directory)
+}
+
+// InternalHeaders returns the headers that only the gateway itself reads. Every table removes them.
+func InternalHeaders() []string {
+	return append([]string{tableHeader, listenerHeader}, edgefilters.InternalHeaders()...)
 }
 
 // newTable returns the table that has some virtual hosts.
@@ -175,7 +210,7 @@ func (b *build) newTable(name string, hosts *part) *table {
 	head := &routev3.RouteConfiguration{
 		Name:                     name,
 		IgnorePortInHostMatching: true,
-		RequestHeadersToRemove:   append([]string{tableHeader, listenerHeader}, edgefilters.InternalHeaders()...),
+		RequestHeadersToRemove:   InternalHeaders(),
 	}
 	edgefilters.Table(b.gateway, head)
 	routes := translate.EncodeBytes(translate.RDS, name, append(translate.Pack(head).GetValue(), hosts.encoded...))

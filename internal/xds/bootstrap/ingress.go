@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/ingress/ingressxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
@@ -70,7 +71,16 @@ func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
 		"bootstrap_extensions":  []Document{internalListenerExtension()},
 		"layered_runtime":       envoyRuntime(),
 		"deferred_stat_options": Document{"enable_deferred_creation_stats": true},
+		"inline_headers":        inlineHeaders(ingressxds.InternalHeaders()),
 	})
+}
+
+// inlineHeaders gives some request headers a fixed place. To find any other, Envoy first builds an index of the request's headers.
+func inlineHeaders(names []string) (headers []Document) {
+	for _, name := range names {
+		headers = append(headers, Document{"inline_header_name": name, "inline_header_type": "REQUEST_HEADER"})
+	}
+	return headers
 }
 
 // replicaCheck finds a replica that is frozen or cut off within a second. Without it, Envoy learns of that only from

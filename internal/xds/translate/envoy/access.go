@@ -106,9 +106,8 @@ func (s ServedPort) httpManager(t access.Table, callerFormat string) *hcmv3.Http
 	m := transparentHTTPManager("server")
 	markOwnAnswers(m)
 	m.CommonHttpProtocolOptions.IdleTimeout = durationpb.New(0)
-	m.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{
-		RouteConfig: translate.ForAnyHost(s.name(), &routev3.Route{Match: translate.AnyPath(), Action: &routev3.Route_Route{Route: action}}),
-	}
+	route := &routev3.Route{Match: translate.AnyPath(), Action: &routev3.Route_Route{Route: action}}
+	m.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: translate.ForAnyHost(s.name(), forIdempotent(route), route)}
 	if slices.ContainsFunc(t, func(c access.Class) bool { return c.DryRun != nil }) {
 		shadow := slices.Clone(t)
 		for i, class := range shadow {
@@ -121,7 +120,7 @@ func (s ServedPort) httpManager(t access.Table, callerFormat string) *hcmv3.Http
 		fields := map[string]string{"caller": callerFormat, "method": "%REQ(:METHOD)%", "path": "%PATH(NQ:PATH)%"}
 		m.AccessLog = s.dryRunLog(&accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_AndFilter{AndFilter: both}}, fields)
 	}
-	m.HttpFilters = []*hcmv3.HttpFilter{translate.HTTPFilter(translate.CallersFilter, rbac), retryResets(), translate.Router()}
+	m.HttpFilters = []*hcmv3.HttpFilter{translate.HTTPFilter(translate.CallersFilter, rbac), translate.Router()}
 	return m
 }
 

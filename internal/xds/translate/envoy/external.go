@@ -85,7 +85,7 @@ func ExternalRoutes(name string, hosts []*routev3.VirtualHost, others string, ex
 	for _, match := range []*routev3.RouteMatch{AnyTunnel(), translate.AnyPath()} {
 		route := forwarding(others)
 		route.Match = match
-		retryNoResets(route)
+		DisableRetryResets(route)
 		routes = append(routes, route)
 	}
 	config := translate.ForAnyHost(name, routes...)

@@ -112,7 +112,7 @@ func (a Observer) HopManager(s *ir.Service) *hcmv3.HttpConnectionManager {
 
 // HopRoutes returns the route configuration of such a listener for one rule.
 func (a Observer) HopRoutes(s *ir.Service, name string, r *ir.Rule) *routev3.RouteConfiguration {
-	config := translate.ForAnyHost(name, IngressRoutes(r, "http")...)
+	config := translate.ForAnyHost(name, SplitByMethod(IngressRoutes(r, "http"))...)
 	if s.Telemetry != nil {
 		nameSourceRegion(config, a.Region)
 	}
@@ -126,6 +126,8 @@ func HopCluster(o *ir.Config) *clusterv3.Cluster {
 		name += ".local"
 	}
 	c := InternalCluster(name)
+	// The gateway's signals read the name as an [ir.EndpointLabel]. This one has neither a region nor a cluster.
+	c.LoadAssignment.Endpoints[0].LbEndpoints[0].GetEndpoint().Hostname = "/"
 	c.TypedExtensionProtocolOptions = HTTPProtocolOptions(upstreamHTTP())
 	return c
 }

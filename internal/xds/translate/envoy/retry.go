@@ -19,6 +19,7 @@ import (
 	codecv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/upstream_codec/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/internal/policy/traffic"
@@ -40,14 +41,17 @@ const (
 // repeat the request then, but they would get a 503 from Envoy instead.
 //
 // A route has one retry policy for all methods, so the filter adds the condition in a header, which the
-// router removes.
+// router removes. [SplitByMethod] spares the most common routes that filter.
 func retryResets() *hcmv3.HttpFilter {
-	addCondition := &headermutationv3.Mutations{RequestMutations: appendHeader("x-envoy-retry-on", "reset")}
+	addCondition := &headermutationv3.Mutations{RequestMutations: RetryOnReset()}
 	return translate.HTTPFilter(retryResetsFilter, &matchingv3.ExtensionWithMatcher{
 		ExtensionConfig: &corev3.TypedExtensionConfig{Name: retryResetsFilter, TypedConfig: translate.Pack(&headermutationv3.HeaderMutation{Mutations: addCondition})},
 		XdsMatcher:      skipUnless(isIdempotent()),
 	})
 }
+
+// RetryOnReset returns the change of a request's headers that [retryResets] makes.
+func RetryOnReset() []*mutationv3.HeaderMutation { return appendHeader("x-envoy-retry-on", "reset") }
 
 // retryGRPCResets extends [retryResets] to the gRPC calls of a route.
 func retryGRPCResets(route *routev3.Route) {
@@ -58,16 +62,54 @@ func retryGRPCResets(route *routev3.Route) {
 	translate.ConfigureFilter(&route.TypedPerFilterConfig, retryResetsFilter, perRoute)
 }
 
-// retryNoResets turns [retryResets] off for a route.
-func retryNoResets(route *routev3.Route) {
+// DisableRetryResets turns [retryResets] off for a route.
+func DisableRetryResets(route *routev3.Route) {
 	translate.ConfigureFilter(&route.TypedPerFilterConfig, retryResetsFilter, &routev3.FilterConfig{Disabled: true})
+}
+
+// SplitByMethod replaces a last route that matches all requests by two that do without [retryResets].
+//
+// Other routes keep the filter. Envoy compares headers before paths, so every request that passes such a route would pay
+// for the test of its method. And two copies of a filter's configuration would each have their own rate limits.
+func SplitByMethod(routes []*routev3.Route) []*routev3.Route {
+	if len(routes) == 0 {
+		return nil
+	}
+	last := routes[len(routes)-1]
+	if last.GetRoute().GetRetryPolicy() == nil || len(last.GetTypedPerFilterConfig()) > 0 {
+		return routes
+	}
+	if !proto.Equal(last.GetMatch(), translate.AnyPath()) {
+		return routes
+	}
+	DisableRetryResets(last)
+	return slices.Insert(routes, len(routes)-1, forIdempotent(last))
+}
+
+// forIdempotent returns a copy of a route that matches only idempotent requests, and also repeats them after a reset.
+func forIdempotent(route *routev3.Route) *routev3.Route {
+	own := proto.CloneOf(route)
+	own.Match.Headers = append(own.Match.Headers, HasIdempotentMethod())
+	own.GetRoute().RetryPolicy.RetryOn += ",reset"
+	return own
+}
+
+// HasIdempotentMethod matches the requests that Envoy may repeat after a reset.
+func HasIdempotentMethod() *routev3.HeaderMatcher {
+	methods := &matcherv3.StringMatcher_SafeRegex{SafeRegex: translate.RouteRegex(strings.Join(idempotentMethods(), "|"))}
+	return translate.HasHeader(":method", &matcherv3.StringMatcher{MatchPattern: methods})
+}
+
+// idempotentMethods are those of RFC 9110.
+func idempotentMethods() []string {
+	return []string{"GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"}
 }
 
 type predicate = xdsmatcherv3.Matcher_MatcherList_Predicate
 
-// isIdempotent has a predicate for each idempotent method of RFC 9110.
+// isIdempotent has a predicate for each idempotent method.
 func isIdempotent() (alternatives []*predicate) {
-	for _, method := range []string{"GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"} {
+	for _, method := range idempotentMethods() {
 		exact := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: method}}
 		alternatives = append(alternatives, headerPredicate(":method", exact))
 	}
@@ -146,7 +188,7 @@ func applyEnvoyRetries(route *routev3.Route, policy traffic.Effective) {
 	action.RetryPolicy = envoyRetryPolicy(action.GetRetryPolicy(), r)
 	switch {
 	case r == nil && policy.Timeouts != nil && translate.DurationOr(policy.Timeouts.BackendRequest, 0).AsDuration() > 0:
-		retryNoResets(route) // Envoy treats a try that timed out as a reset, and only a retry policy may repeat that
+		DisableRetryResets(route) // Envoy treats a try that timed out as a reset, and only a retry policy may repeat that
 	case r != nil && slices.Contains(r.GRPCCodes, "UNAVAILABLE"):
 		retryGRPCResets(route) // the caller would get UNAVAILABLE
 	}

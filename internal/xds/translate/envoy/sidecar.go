@@ -106,6 +106,7 @@ func (a Observer) DialedRoutes(s *ir.Service, p catalog.Port, name, zone, cluste
 	names := hostNamesOf(&s.Config, zone)
 	names.dialed = true
 	host := virtualHost(s.SeenFrom(a.Region), p, []string{"*"}, names, cluster)
+	host.Routes = SplitByMethod(host.GetRoutes())
 	config := &routev3.RouteConfiguration{Name: name, VirtualHosts: []*routev3.VirtualHost{host}}
 	if s.Telemetry != nil {
 		nameSourceRegion(config, a.Region)

@@ -295,22 +295,11 @@ listeners:
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
                     mutations:
-                      - {remove_on_match: {key_matcher: {prefix: x-federator-}}}
-                      - {remove_on_match: {key_matcher: {prefix: x-forwarded}}}
-                      - {remove: forwarded}
-                      - {remove: forwarded-for}
-                      - {remove: x-original-forwarded-for}
-                      - {remove: x-real-ip}
-                      - {remove: client-ip}
-                      - {remove: x-client-ip}
-                      - {remove: x-cluster-client-ip}
-                      - {remove: true-client-ip}
-                      - {remove: cf-connecting-ip}
-                      - {remove: fastly-client-ip}
-                      - {remove: x-original-url}
-                      - {remove: x-rewrite-url}
-                      - {remove_on_match: {key_matcher: {prefix: x-envoy-}}}
-                      - {remove_on_match: {key_matcher: {prefix: x-verified-}}}
+                      - remove_on_match:
+                          key_matcher:
+                            safe_regex:
+                              google_re2: {max_program_size: 20000}
+                              regex: x-forwarded\C*|forwarded|forwarded-for|x-original-forwarded-for|x-real-ip|client-ip|x-client-ip|x-cluster-client-ip|true-client-ip|cf-connecting-ip|fastly-client-ip|x-original-url|x-rewrite-url|x-envoy-\C*|x-verified-\C*|x-federator-\C*
                 - name: headers
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
@@ -645,22 +634,11 @@ listeners:
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
                     mutations:
-                      - {remove_on_match: {key_matcher: {prefix: x-federator-}}}
-                      - {remove_on_match: {key_matcher: {prefix: x-forwarded}}}
-                      - {remove: forwarded}
-                      - {remove: forwarded-for}
-                      - {remove: x-original-forwarded-for}
-                      - {remove: x-real-ip}
-                      - {remove: client-ip}
-                      - {remove: x-client-ip}
-                      - {remove: x-cluster-client-ip}
-                      - {remove: true-client-ip}
-                      - {remove: cf-connecting-ip}
-                      - {remove: fastly-client-ip}
-                      - {remove: x-original-url}
-                      - {remove: x-rewrite-url}
-                      - {remove_on_match: {key_matcher: {prefix: x-envoy-}}}
-                      - {remove_on_match: {key_matcher: {prefix: x-verified-}}}
+                      - remove_on_match:
+                          key_matcher:
+                            safe_regex:
+                              google_re2: {max_program_size: 20000}
+                              regex: x-forwarded\C*|forwarded|forwarded-for|x-original-forwarded-for|x-real-ip|client-ip|x-client-ip|x-cluster-client-ip|true-client-ip|cf-connecting-ip|fastly-client-ip|x-original-url|x-rewrite-url|x-envoy-\C*|x-verified-\C*|x-federator-\C*
                 - name: headers
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
@@ -846,6 +824,35 @@ routes:
                 substitution: /new
               response_code: FOUND
           - name: rule 3 of httproute/shop/storefront
+            match:
+              prefix: /
+              headers:
+                - name: :method
+                  string_match:
+                    safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: GET|HEAD|OPTIONS|TRACE|PUT|DELETE
+            route:
+              cluster: checkout.shop:8080/ingress-http1
+              timeout: 0s
+              retry_policy:
+                retry_on: connect-failure,refused-stream,reset-before-request,reset
+                num_retries: 5
+                retry_priority:
+                  name: priorities
+                  typed_config:
+                    '@type': envoy.extensions.retry.priority.previous_priorities.v3.PreviousPrioritiesConfig
+                    update_frequency: 1
+                retry_host_predicate:
+                  - name: hosts
+                    typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                host_selection_retry_max_attempts: "6"
+              request_mirror_policies:
+                - cluster: checkout-v2.shop:8080/ingress-http1/mirror
+                  runtime_fraction: {default_value: {numerator: 1000000, denominator: MILLION}}
+                  disable_shadow_host_suffix_append: true
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
+          - name: rule 3 of httproute/shop/storefront
             match: {prefix: /}
             route:
               cluster: checkout.shop:8080/ingress-http1
@@ -866,6 +873,7 @@ routes:
                 - cluster: checkout-v2.shop:8080/ingress-http1/mirror
                   runtime_fraction: {default_value: {numerator: 1000000, denominator: MILLION}}
                   disable_shadow_host_suffix_append: true
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
     request_headers_to_remove:
       - x-federator-table
       - x-federator-listener

@@ -866,7 +866,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%'
+                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%'
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
@@ -894,7 +894,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%,externalAuth=%METADATA(ROUTE:federator.guards:externalAuth):120%'
+                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%,externalAuth=%METADATA(ROUTE:federator.guards:externalAuth):120%'
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -1176,7 +1176,7 @@ listeners:
                           name: other
                           tags:
                             - name: of
-                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%'
+                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%'
                         unit: Milliseconds
                         value_format: '%DURATION%'
                 - name: tap
@@ -1232,7 +1232,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
+                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
@@ -1260,7 +1260,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%,externalAuth=%METADATA(ROUTE:federator.guards:externalAuth):120%
+                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%,externalAuth=%METADATA(ROUTE:federator.guards:externalAuth):120%
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -1542,7 +1542,7 @@ listeners:
                           name: other
                           tags:
                             - name: of
-                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
+                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%
                         unit: Milliseconds
                         value_format: '%DURATION%'
               use_remote_address: true
@@ -1551,22 +1551,11 @@ listeners:
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
                     mutations:
-                      - {remove_on_match: {key_matcher: {prefix: x-federator-}}}
-                      - {remove_on_match: {key_matcher: {prefix: x-forwarded}}}
-                      - {remove: forwarded}
-                      - {remove: forwarded-for}
-                      - {remove: x-original-forwarded-for}
-                      - {remove: x-real-ip}
-                      - {remove: client-ip}
-                      - {remove: x-client-ip}
-                      - {remove: x-cluster-client-ip}
-                      - {remove: true-client-ip}
-                      - {remove: cf-connecting-ip}
-                      - {remove: fastly-client-ip}
-                      - {remove: x-original-url}
-                      - {remove: x-rewrite-url}
-                      - {remove_on_match: {key_matcher: {prefix: x-envoy-}}}
-                      - {remove_on_match: {key_matcher: {prefix: x-verified-}}}
+                      - remove_on_match:
+                          key_matcher:
+                            safe_regex:
+                              google_re2: {max_program_size: 20000}
+                              regex: x-forwarded\C*|forwarded|forwarded-for|x-original-forwarded-for|x-real-ip|client-ip|x-client-ip|x-cluster-client-ip|true-client-ip|cf-connecting-ip|fastly-client-ip|x-original-url|x-rewrite-url|x-envoy-\C*|x-verified-\C*|x-federator-\C*
                 - name: headers
                   typed_config:
                     '@type': envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
@@ -1602,6 +1591,36 @@ routes:
       - name: observed/checkout.shop/fd0a31d4453f4bd8
         domains: ['*']
         routes:
+          - match:
+              prefix: /
+              headers:
+                - name: :method
+                  string_match:
+                    safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: GET|HEAD|OPTIONS|TRACE|PUT|DELETE
+            route:
+              weighted_clusters:
+                clusters:
+                  - name: checkout.shop:8080/split-to-checkout.shop/ingress-http2
+                    weight: 80000000
+                  - name: checkout.shop:8080/split-to-checkout-v2.shop/ingress-http2
+                    weight: 20000000
+              timeout: 5s
+              retry_policy:
+                retry_on: connect-failure,refused-stream,reset-before-request,reset
+                num_retries: 5
+                retry_priority:
+                  name: priorities
+                  typed_config:
+                    '@type': envoy.extensions.retry.priority.previous_priorities.v3.PreviousPrioritiesConfig
+                    update_frequency: 1
+                retry_host_predicate:
+                  - name: hosts
+                    typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                host_selection_retry_max_attempts: "6"
+              max_stream_duration: {max_stream_duration: 5.100s}
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
           - match: {prefix: /}
             route:
               weighted_clusters:
@@ -1624,6 +1643,7 @@ routes:
                     typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
                 host_selection_retry_max_attempts: "6"
               max_stream_duration: {max_stream_duration: 5.100s}
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
     request_headers_to_add:
       - header: {key: x-federator-source-region, value: west}
         append_action: OVERWRITE_IF_EXISTS_OR_ADD
@@ -1651,6 +1671,35 @@ routes:
               status: 400
               body: {inline_string: "federator: the semicolon makes this path ambiguous\n"}
           - name: rule 1 of grpcroute/shop/calls
+            match:
+              prefix: /
+              headers:
+                - name: :method
+                  string_match:
+                    safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: GET|HEAD|OPTIONS|TRACE|PUT|DELETE
+            route:
+              cluster: observed/checkout.shop
+              timeout: 0s
+              retry_policy:
+                retry_on: connect-failure,refused-stream,reset-before-request,reset
+                num_retries: 5
+                retry_priority:
+                  name: priorities
+                  typed_config:
+                    '@type': envoy.extensions.retry.priority.previous_priorities.v3.PreviousPrioritiesConfig
+                    update_frequency: 1
+                retry_host_predicate:
+                  - name: hosts
+                    typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                host_selection_retry_max_attempts: "6"
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
+            request_headers_to_add:
+              - header: {key: x-federator-hop, value: observed/checkout.shop/fd0a31d4453f4bd8}
+                append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                keep_empty_value: true
+          - name: rule 1 of grpcroute/shop/calls
             match: {prefix: /}
             route:
               cluster: observed/checkout.shop
@@ -1667,6 +1716,7 @@ routes:
                   - name: hosts
                     typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
                 host_selection_retry_max_attempts: "6"
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
             request_headers_to_add:
               - header: {key: x-federator-hop, value: observed/checkout.shop/fd0a31d4453f4bd8}
                 append_action: OVERWRITE_IF_EXISTS_OR_ADD
@@ -1793,6 +1843,7 @@ clusters:
         - lb_endpoints:
             - endpoint:
                 address: {envoy_internal_address: {server_listener_name: observed/checkout.shop}}
+                hostname: /
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647

@@ -2176,6 +2176,30 @@ routes:
       - name: checkout.shop:8080
         domains: ['*']
         routes:
+          - match:
+              prefix: /
+              headers:
+                - name: :method
+                  string_match:
+                    safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: GET|HEAD|OPTIONS|TRACE|PUT|DELETE
+            route:
+              cluster: checkout.shop:8080
+              timeout: 0s
+              retry_policy:
+                retry_on: connect-failure,refused-stream,reset-before-request,reset
+                num_retries: 5
+                retry_priority:
+                  name: priorities
+                  typed_config:
+                    '@type': envoy.extensions.retry.priority.previous_priorities.v3.PreviousPrioritiesConfig
+                    update_frequency: 1
+                retry_host_predicate:
+                  - name: hosts
+                    typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                host_selection_retry_max_attempts: "6"
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
           - match: {prefix: /}
             route:
               cluster: checkout.shop:8080
@@ -2192,6 +2216,7 @@ routes:
                   - name: hosts
                     typed_config: {'@type': envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
                 host_selection_retry_max_attempts: "6"
+            typed_per_filter_config: {retry_resets: {'@type': envoy.config.route.v3.FilterConfig, disabled: true}}
         request_body_buffer_limit: "65536"
   - name: external/443
     virtual_hosts:

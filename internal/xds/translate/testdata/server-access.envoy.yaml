@@ -27,6 +27,18 @@ listeners:
                   - name: server/10.1.0.11:8080
                     domains: ['*']
                     routes:
+                      - match:
+                          prefix: /
+                          headers:
+                            - name: :method
+                              string_match:
+                                safe_regex:
+                                  google_re2: {max_program_size: 20000}
+                                  regex: GET|HEAD|OPTIONS|TRACE|PUT|DELETE
+                        route:
+                          cluster: server/10.1.0.11:8080
+                          timeout: 0s
+                          retry_policy: {retry_on: 'reset-before-request,reset', num_retries: 2}
                       - match: {prefix: /}
                         route:
                           cluster: server/10.1.0.11:8080
@@ -55,71 +67,6 @@ listeners:
                                               google_re2: {max_program_size: 100000}
                                               regex: (?:/|(?:/(?:\.|%20)*(?:[-A-Za-z0-9_~:@!$&'()*+,=\[\]|]|%(?:2[1246-9A-Ca-c]|3[AC-Eac-e]|[46]0|5[BDEbde]|7[B-Db-d]|[89ABD-Fabd-f][0-9A-Fa-f]|[Cc][2-9A-Fa-f]))(?:[-A-Za-z0-9._~:@!$&'()*+,=\[\]|]|%(?:2[0-246-9A-Ca-c]|3[AC-Eac-e]|[46]0|5[BDEbde]|7[B-Db-d]|[89ABD-Fabd-f][0-9A-Fa-f]|[Cc][2-9A-Fa-f]))*)+/?)(?:\?[^#]*)?
                           principals: [{any: true}]
-                - name: retry_resets
-                  typed_config:
-                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
-                    xds_matcher:
-                      matcher_list:
-                        matchers:
-                          - predicate:
-                              not_matcher:
-                                or_matcher:
-                                  predicate:
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: GET}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: HEAD}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: OPTIONS}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: TRACE}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: PUT}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: DELETE}
-                            on_match:
-                              action:
-                                name: skip
-                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
-                    extension_config:
-                      name: retry_resets
-                      typed_config:
-                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
-                        mutations:
-                          request_mutations:
-                            - append:
-                                header: {key: x-envoy-retry-on, value: reset}
-                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
                 - name: router
                   typed_config:
                     '@type': envoy.extensions.filters.http.router.v3.Router
@@ -200,6 +147,18 @@ listeners:
                   - name: server/10.1.0.11:8080
                     domains: ['*']
                     routes:
+                      - match:
+                          prefix: /
+                          headers:
+                            - name: :method
+                              string_match:
+                                safe_regex:
+                                  google_re2: {max_program_size: 20000}
+                                  regex: GET|HEAD|OPTIONS|TRACE|PUT|DELETE
+                        route:
+                          cluster: server/10.1.0.11:8080
+                          timeout: 0s
+                          retry_policy: {retry_on: 'reset-before-request,reset', num_retries: 2}
                       - match: {prefix: /}
                         route:
                           cluster: server/10.1.0.11:8080
@@ -259,71 +218,6 @@ listeners:
                                                             google_re2: {max_program_size: 100000}
                                                             regex: (?:/|(?:/(?:\.|%20)*(?:[-A-Za-z0-9_~:@!$&'()*+,=\[\]|]|%(?:2[1246-9A-Ca-c]|3[AC-Eac-e]|[46]0|5[BDEbde]|7[B-Db-d]|[89ABD-Fabd-f][0-9A-Fa-f]|[Cc][2-9A-Fa-f]))(?:[-A-Za-z0-9._~:@!$&'()*+,=\[\]|]|%(?:2[0-246-9A-Ca-c]|3[AC-Eac-e]|[46]0|5[BDEbde]|7[B-Db-d]|[89ABD-Fabd-f][0-9A-Fa-f]|[Cc][2-9A-Fa-f]))*)+/?)(?:\?[^#]*)?
                           principals: [{any: true}]
-                - name: retry_resets
-                  typed_config:
-                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
-                    xds_matcher:
-                      matcher_list:
-                        matchers:
-                          - predicate:
-                              not_matcher:
-                                or_matcher:
-                                  predicate:
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: GET}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: HEAD}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: OPTIONS}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: TRACE}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: PUT}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: DELETE}
-                            on_match:
-                              action:
-                                name: skip
-                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
-                    extension_config:
-                      name: retry_resets
-                      typed_config:
-                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
-                        mutations:
-                          request_mutations:
-                            - append:
-                                header: {key: x-envoy-retry-on, value: reset}
-                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
                 - name: router
                   typed_config:
                     '@type': envoy.extensions.filters.http.router.v3.Router
@@ -404,6 +298,18 @@ listeners:
                   - name: server/10.1.0.11:8080
                     domains: ['*']
                     routes:
+                      - match:
+                          prefix: /
+                          headers:
+                            - name: :method
+                              string_match:
+                                safe_regex:
+                                  google_re2: {max_program_size: 20000}
+                                  regex: GET|HEAD|OPTIONS|TRACE|PUT|DELETE
+                        route:
+                          cluster: server/10.1.0.11:8080
+                          timeout: 0s
+                          retry_policy: {retry_on: 'reset-before-request,reset', num_retries: 2}
                       - match: {prefix: /}
                         route:
                           cluster: server/10.1.0.11:8080
@@ -464,71 +370,6 @@ listeners:
                                                             regex: (?:/|(?:/(?:\.|%20)*(?:[-A-Za-z0-9_~:@!$&'()*+,=\[\]|]|%(?:2[1246-9A-Ca-c]|3[AC-Eac-e]|[46]0|5[BDEbde]|7[B-Db-d]|[89ABD-Fabd-f][0-9A-Fa-f]|[Cc][2-9A-Fa-f]))(?:[-A-Za-z0-9._~:@!$&'()*+,=\[\]|]|%(?:2[0-246-9A-Ca-c]|3[AC-Eac-e]|[46]0|5[BDEbde]|7[B-Db-d]|[89ABD-Fabd-f][0-9A-Fa-f]|[Cc][2-9A-Fa-f]))*)+/?)(?:\?[^#]*)?
                           principals: [{any: true}]
                     shadow_rules: {}
-                - name: retry_resets
-                  typed_config:
-                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
-                    xds_matcher:
-                      matcher_list:
-                        matchers:
-                          - predicate:
-                              not_matcher:
-                                or_matcher:
-                                  predicate:
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: GET}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: HEAD}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: OPTIONS}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: TRACE}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: PUT}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: DELETE}
-                            on_match:
-                              action:
-                                name: skip
-                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
-                    extension_config:
-                      name: retry_resets
-                      typed_config:
-                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
-                        mutations:
-                          request_mutations:
-                            - append:
-                                header: {key: x-envoy-retry-on, value: reset}
-                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
                 - name: router
                   typed_config:
                     '@type': envoy.extensions.filters.http.router.v3.Router
@@ -636,6 +477,18 @@ listeners:
                   - name: server/10.1.0.11:8080
                     domains: ['*']
                     routes:
+                      - match:
+                          prefix: /
+                          headers:
+                            - name: :method
+                              string_match:
+                                safe_regex:
+                                  google_re2: {max_program_size: 20000}
+                                  regex: GET|HEAD|OPTIONS|TRACE|PUT|DELETE
+                        route:
+                          cluster: server/10.1.0.11:8080
+                          timeout: 0s
+                          retry_policy: {retry_on: 'reset-before-request,reset', num_retries: 2}
                       - match: {prefix: /}
                         route:
                           cluster: server/10.1.0.11:8080
@@ -695,71 +548,6 @@ listeners:
                                                             google_re2: {max_program_size: 100000}
                                                             regex: (?:/|(?:/(?:\.|%20)*(?:[-A-Za-z0-9_~:@!$&'()*+,=\[\]|]|%(?:2[1246-9A-Ca-c]|3[AC-Eac-e]|[46]0|5[BDEbde]|7[B-Db-d]|[89ABD-Fabd-f][0-9A-Fa-f]|[Cc][2-9A-Fa-f]))(?:[-A-Za-z0-9._~:@!$&'()*+,=\[\]|]|%(?:2[0-246-9A-Ca-c]|3[AC-Eac-e]|[46]0|5[BDEbde]|7[B-Db-d]|[89ABD-Fabd-f][0-9A-Fa-f]|[Cc][2-9A-Fa-f]))*)+/?)(?:\?[^#]*)?
                           principals: [{any: true}]
-                - name: retry_resets
-                  typed_config:
-                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
-                    xds_matcher:
-                      matcher_list:
-                        matchers:
-                          - predicate:
-                              not_matcher:
-                                or_matcher:
-                                  predicate:
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: GET}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: HEAD}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: OPTIONS}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: TRACE}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: PUT}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: DELETE}
-                            on_match:
-                              action:
-                                name: skip
-                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
-                    extension_config:
-                      name: retry_resets
-                      typed_config:
-                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
-                        mutations:
-                          request_mutations:
-                            - append:
-                                header: {key: x-envoy-retry-on, value: reset}
-                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
                 - name: router
                   typed_config:
                     '@type': envoy.extensions.filters.http.router.v3.Router

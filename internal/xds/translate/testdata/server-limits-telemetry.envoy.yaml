@@ -29,71 +29,6 @@ listeners:
                   typed_config:
                     '@type': envoy.extensions.filters.http.rbac.v3.RBAC
                     rules: {policies: {anyone: {permissions: [{any: true}], principals: [{any: true}]}}}
-                - name: retry_resets
-                  typed_config:
-                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
-                    xds_matcher:
-                      matcher_list:
-                        matchers:
-                          - predicate:
-                              not_matcher:
-                                or_matcher:
-                                  predicate:
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: GET}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: HEAD}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: OPTIONS}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: TRACE}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: PUT}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: DELETE}
-                            on_match:
-                              action:
-                                name: skip
-                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
-                    extension_config:
-                      name: retry_resets
-                      typed_config:
-                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
-                        mutations:
-                          request_mutations:
-                            - append:
-                                header: {key: x-envoy-retry-on, value: reset}
-                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
                 - name: rate_limit
                   typed_config:
                     '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
@@ -190,71 +125,6 @@ listeners:
                   typed_config:
                     '@type': envoy.extensions.filters.http.rbac.v3.RBAC
                     rules: {policies: {anyone: {permissions: [{any: true}], principals: [{any: true}]}}}
-                - name: retry_resets
-                  typed_config:
-                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
-                    xds_matcher:
-                      matcher_list:
-                        matchers:
-                          - predicate:
-                              not_matcher:
-                                or_matcher:
-                                  predicate:
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: GET}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: HEAD}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: OPTIONS}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: TRACE}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: PUT}
-                                    - single_predicate:
-                                        input:
-                                          name: header
-                                          typed_config:
-                                            '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
-                                            header_name: :method
-                                        value_match: {exact: DELETE}
-                            on_match:
-                              action:
-                                name: skip
-                                typed_config: {'@type': envoy.extensions.filters.common.matcher.action.v3.SkipFilter}
-                    extension_config:
-                      name: retry_resets
-                      typed_config:
-                        '@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
-                        mutations:
-                          request_mutations:
-                            - append:
-                                header: {key: x-envoy-retry-on, value: reset}
-                                append_action: OVERWRITE_IF_EXISTS_OR_ADD
                 - name: rate_limit
                   typed_config:
                     '@type': envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
@@ -470,6 +340,18 @@ routes:
       - name: server/10.1.0.11:8080
         domains: ['*']
         routes:
+          - match:
+              prefix: /
+              headers:
+                - name: :method
+                  string_match:
+                    safe_regex:
+                      google_re2: {max_program_size: 20000}
+                      regex: GET|HEAD|OPTIONS|TRACE|PUT|DELETE
+            route:
+              cluster: server/10.1.0.11:8080
+              timeout: 0s
+              retry_policy: {retry_on: 'reset-before-request,reset', num_retries: 2}
           - match: {prefix: /}
             route:
               cluster: server/10.1.0.11:8080
