@@ -105,6 +105,95 @@ static_resources:
         cluster_name: backend
         endpoints: [{lb_endpoints: [{endpoint: {address: {socket_address: {address: $BACKEND_IP, port_value: $BACKEND_PORT}}}}]}]
 `
+	// envoyGatewayEnvoy has the settings that Envoy Gateway 1.9 gives an HTTP listener and an HTTPRoute without policies. Its
+	// default access log writes a line of JSON for each request to the standard output, which is a file here.
+	envoyGatewayEnvoy = `
+deferred_stat_options: {enable_deferred_creation_stats: true}
+overload_manager:
+  resource_monitors:
+    - name: envoy.resource_monitors.global_downstream_max_connections
+      typed_config:
+        "@type": type.googleapis.com/envoy.extensions.resource_monitors.downstream_connections.v3.DownstreamConnectionsConfig
+        max_active_downstream_connections: 50000
+static_resources:
+  listeners:
+    - address: {socket_address: {address: $IP, port_value: 8080}}
+      per_connection_buffer_limit_bytes: 32768
+      max_connections_to_accept_per_socket_event: 1
+      default_filter_chain:
+        filters:
+          - name: http
+            typed_config:
+              "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+              stat_prefix: http-8080
+              use_remote_address: true
+              normalize_path: true
+              merge_slashes: true
+              path_with_escaped_slashes_action: UNESCAPE_AND_REDIRECT
+              server_header_transformation: PASS_THROUGH
+              common_http_protocol_options: {headers_with_underscores_action: REJECT_REQUEST}
+              access_log:
+                - name: stdout
+                  typed_config:
+                    "@type": type.googleapis.com/envoy.extensions.access_loggers.file.v3.FileAccessLog
+                    path: /dev/stdout
+                    log_format:
+                      json_format:
+                        start_time: "%START_TIME%"
+                        duration: "%DURATION%"
+                        protocol: "%PROTOCOL%"
+                        method: "%REQ(:METHOD)%"
+                        ":authority": "%REQ(:AUTHORITY)%"
+                        x-envoy-origin-path: "%REQ(X-ENVOY-ORIGINAL-PATH?:PATH)%"
+                        user-agent: "%REQ(USER-AGENT)%"
+                        x-forwarded-for: "%REQ(X-FORWARDED-FOR)%"
+                        x-request-id: "%REQ(X-REQUEST-ID)%"
+                        x-envoy-upstream-service-time: "%RESP(X-ENVOY-UPSTREAM-SERVICE-TIME)%"
+                        bytes_received: "%BYTES_RECEIVED%"
+                        bytes_sent: "%BYTES_SENT%"
+                        response_code: "%RESPONSE_CODE%"
+                        response_code_details: "%RESPONSE_CODE_DETAILS%"
+                        response_flags: "%RESPONSE_FLAGS%"
+                        route_name: "%ROUTE_NAME%"
+                        requested_server_name: "%REQUESTED_SERVER_NAME%"
+                        connection_termination_details: "%CONNECTION_TERMINATION_DETAILS%"
+                        downstream_local_address: "%DOWNSTREAM_LOCAL_ADDRESS%"
+                        downstream_remote_address: "%DOWNSTREAM_REMOTE_ADDRESS%"
+                        upstream_cluster: "%UPSTREAM_CLUSTER%"
+                        upstream_host: "%UPSTREAM_HOST%"
+                        upstream_local_address: "%UPSTREAM_LOCAL_ADDRESS%"
+                        upstream_transport_failure_reason: "%UPSTREAM_TRANSPORT_FAILURE_REASON%"
+              route_config:
+                ignore_port_in_host_matching: true
+                virtual_hosts:
+                  - name: shop/edge/http/app-0_example_com
+                    domains: [app-0.example.com]
+                    routes:
+                      - name: httproute/shop/route-0/rule/0/match/0/app-0_example_com
+                        match: {prefix: /}
+                        route: {cluster: httproute/shop/route-0/rule/0, upgrade_configs: [{upgrade_type: websocket}]}
+              http_filters:
+                - name: router
+                  typed_config: {"@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router, suppress_envoy_headers: true}
+  clusters:
+    - name: httproute/shop/route-0/rule/0
+      connect_timeout: 10s
+      per_connection_buffer_limit_bytes: 32768
+      circuit_breakers: {thresholds: [{max_retries: 1024}]}
+      load_balancing_policy:
+        policies:
+          - typed_extension_config:
+              name: least_request
+              typed_config:
+                "@type": type.googleapis.com/envoy.extensions.load_balancing_policies.least_request.v3.LeastRequest
+                locality_lb_config: {locality_weighted_lb_config: {}}
+      load_assignment:
+        cluster_name: httproute/shop/route-0/rule/0
+        endpoints:
+          - locality: {region: httproute/shop/route-0/rule/0/backend/0}
+            load_balancing_weight: 1
+            lb_endpoints: [{endpoint: {address: {socket_address: {address: $BACKEND_IP, port_value: $BACKEND_PORT}}}}]
+`
 	minimalNginx = `
 daemon off; master_process off; pid $DIR/nginx.pid; error_log stderr;
 events {}
@@ -230,7 +319,9 @@ func TestPerformanceIngressThroughput(t *testing.T) {
 		return startContender(t, name, backend, config, cmd.Path, cmd.Args[1:]...)
 	}
 	minimal := envoyWith("a minimal Envoy", minimalEnvoy)
+	rival := envoyWith("an Envoy configured like Envoy Gateway's", envoyGatewayEnvoy)
 	others := slices.DeleteFunc([]*contender{
+		rival,
 		envoyWith("a hand-written Envoy with a gateway's defaults", equivalentEnvoy),
 		startContender(t, "nginx", backend, minimalNginx, "nginx", "-e", "stderr", "-c", "$CONFIG"),
 		startContender(t, "Traefik", backend, minimalTraefik, "traefik", "--entrypoints.web.address=$IP:8080",
@@ -261,7 +352,11 @@ func TestPerformanceIngressThroughput(t *testing.T) {
 	for _, c := range []*contender{small, large} {
 		result.Record(t, result.Row{
 			Table: ingressTable, What: "CPU for one request through " + c.name, Unit: result.Seconds,
-			Value: result.Median(c.cpu), Baseline: result.Median(minimal.cpu), BaselineName: minimal.name,
+			Value: result.Median(c.cpu), Baseline: result.Median(minimal.cpu), BaselineName: minimal.name, MaxRatio: 1.2,
 		})
 	}
+	result.Record(t, result.Row{
+		Table: ingressTable, What: "CPU for one request through " + small.name + ", beside Envoy Gateway's configuration", Unit: result.Seconds,
+		Value: result.Median(small.cpu), Baseline: result.Median(rival.cpu), BaselineName: "like Envoy Gateway", MaxRatio: 1,
+	})
 }
