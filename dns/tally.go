@@ -130,23 +130,30 @@ const maxCells = chunks * chunkSize
 // so that [Server.Tally], which runs every second, has few to read.
 type tallyIndex struct {
 	mu    sync.Mutex
-	ids   map[tallyKey]uint32
-	known []*tallyEntry // by id; only appended to
+	ids   map[tallyEntry]uint32
+	known []tallyEntry // by id; only appended to
+
+	// The entries share their parts, because a service has several, and most services are in the same places.
+	services map[catalog.ServiceName]*catalog.ServiceName
+	areas    map[areaKey]*tallyArea
 
 	regionSetIDs map[string]uint32
 	regionSets   [][]string // by ID; only appended to
 }
 
-type tallyKey struct {
-	service catalog.ServiceName
-	spots   string
-	whole   bool
+// tallyEntry describes one counter.
+type tallyEntry struct {
+	service *catalog.ServiceName
+	*tallyArea
 }
 
-// tallyEntry describes one counter: a region of a service if whole is set, and otherwise the localities
-// of an answer.
-type tallyEntry struct {
-	service   catalog.ServiceName
+type areaKey struct {
+	spots string
+	whole bool
+}
+
+// tallyArea is a region if whole is set, and otherwise the localities of an answer.
+type tallyArea struct {
 	spots     []tallyLocality // one if whole
 	whole     bool
 	regionSet uint32
@@ -160,8 +167,8 @@ type tallyLocality struct {
 
 // within reports whether a counter belongs to the scope. That of a region does only if no
 // locality is singled out.
-func (c *tallyEntry) within(s *catalog.Scope) bool {
-	if c.whole && (s.Zone != "" || s.Cluster != "") || s.Service != (catalog.ServiceName{}) && s.Service != c.service {
+func (c tallyEntry) within(s *catalog.Scope) bool {
+	if c.whole && (s.Zone != "" || s.Cluster != "") || s.Service != (catalog.ServiceName{}) && s.Service != *c.service {
 		return false
 	}
 	return slices.ContainsFunc(c.spots, func(at tallyLocality) bool {
@@ -170,7 +177,7 @@ func (c *tallyEntry) within(s *catalog.Scope) bool {
 	})
 }
 
-func (c *tallyEntry) key() tallyKey {
+func (c *tallyArea) key() areaKey {
 	b := make([]byte, 0, 128)
 	for _, at := range c.spots {
 		b = append(append(append(b, at.Region...), '/'), at.Zone...)
@@ -179,7 +186,7 @@ func (c *tallyEntry) key() tallyKey {
 		}
 		b = append(b, ';')
 	}
-	return tallyKey{c.service, string(b), c.whole}
+	return areaKey{string(b), c.whole}
 }
 
 // counterIDs holds the counter IDs of a locality and of its region, and the ID of its set of regions.
@@ -197,8 +204,8 @@ func (c *tallyIndex) counterIDs(service catalog.ServiceName, l *locality.Localit
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	region := catalog.Locality{Region: l.Region}
-	whole := c.id(&tallyEntry{service: service, spots: []tallyLocality{{region, nil}}, whole: true})
-	place := c.id(&tallyEntry{service: service, spots: []tallyLocality{{l.Locality, clusters}}})
+	whole := c.id(service, tallyArea{spots: []tallyLocality{{region, nil}}, whole: true})
+	place := c.id(service, tallyArea{spots: []tallyLocality{{l.Locality, clusters}}})
 	return counterIDs{place: place, region: whole, regionSet: c.known[place].regionSet}
 }
 
@@ -210,39 +217,52 @@ func (c *tallyIndex) together(list []counterIDs) []counterIDs {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	made := &tallyEntry{service: c.known[list[0].place].service}
+	service := c.known[list[0].place].service
+	var made tallyArea
 	for _, n := range list {
 		made.spots = append(made.spots, c.known[n.place].spots...)
 	}
 	slices.SortFunc(made.spots, func(a, b tallyLocality) int {
 		return cmp.Or(a.Locality.Compare(b.Locality), slices.Compare(a.clusters, b.clusters))
 	})
-	if _, known := c.ids[made.key()]; !known && len(c.known) >= maxCells-maxShared {
+	if _, known := c.ids[tallyEntry{service, c.areas[made.key()]}]; !known && len(c.known) >= maxCells-maxShared {
 		return list
 	}
-	place := c.id(made)
+	place := c.id(*service, made)
 	return []counterIDs{{place: place, regionSet: c.known[place].regionSet}}
 }
 
 // id returns the ID of a counter. If too many exist, it returns one that all services share.
-func (c *tallyIndex) id(made *tallyEntry) uint32 {
-	key := made.key()
-	if id, ok := c.ids[key]; ok {
+func (c *tallyIndex) id(service catalog.ServiceName, area tallyArea) uint32 {
+	key := area.key()
+	entry := tallyEntry{c.services[service], c.areas[key]}
+	if id, ok := c.ids[entry]; ok {
 		return id
 	}
 	switch {
 	case len(c.known) >= maxCells:
 		return maxCells - 1
-	case len(c.known) >= maxCells-maxShared && made.service != catalog.ServiceName{}:
-		return c.id(&tallyEntry{spots: made.spots, whole: made.whole})
+	case len(c.known) >= maxCells-maxShared && service != catalog.ServiceName{}:
+		return c.id(catalog.ServiceName{}, area)
 	}
 	if c.ids == nil {
-		c.ids, c.regionSetIDs = map[tallyKey]uint32{}, map[string]uint32{}
+		c.ids = map[tallyEntry]uint32{}
+		c.services = map[catalog.ServiceName]*catalog.ServiceName{}
+		c.areas = map[areaKey]*tallyArea{}
+		c.regionSetIDs = map[string]uint32{}
 	}
-	c.ids[key] = uint32(len(c.known))
-	made.regionSet = c.regionSetID(made.spots)
-	c.known = append(c.known, made)
-	return c.ids[key]
+	if entry.service == nil {
+		entry.service = new(service)
+		c.services[service] = entry.service
+	}
+	if entry.tallyArea == nil {
+		area.regionSet = c.regionSetID(area.spots)
+		entry.tallyArea = new(area)
+		c.areas[key] = entry.tallyArea
+	}
+	c.ids[entry] = uint32(len(c.known))
+	c.known = append(c.known, entry)
+	return c.ids[entry]
 }
 
 // regionSetID returns the ID of the set of the localities' regions.
@@ -271,7 +291,7 @@ func (c *tallyIndex) listRegionSets() [][]string {
 // maxShared is the number of counter IDs that are reserved for shared counters.
 const maxShared = 8 * chunkSize
 
-func (c *tallyIndex) list() []*tallyEntry {
+func (c *tallyIndex) list() []tallyEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.known

@@ -13,6 +13,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/locality"
 )
 
 // counted is a server whose one worker is tallied.
@@ -231,7 +232,7 @@ func TestCellsAreBounded(t *testing.T) {
 	var one counters
 	for i := range maxCells + 10 {
 		at := catalog.Locality{Region: "us-west", Zone: []string{"a", "b"}[i%2]}
-		id := c.id(&tallyEntry{service: catalog.ServiceName{Namespace: "ns", Name: fmt.Sprint(i)}, spots: []tallyLocality{{at, nil}}})
+		id := c.id(catalog.ServiceName{Namespace: "ns", Name: fmt.Sprint(i)}, tallyArea{spots: []tallyLocality{{at, nil}}})
 		if i%1000 == 0 || i > maxCells {
 			one.add(id)
 		}
@@ -240,10 +241,27 @@ func TestCellsAreBounded(t *testing.T) {
 		t.Errorf("%d cells", n)
 	}
 	for i := range 2 * maxShared {
-		one.add(c.id(&tallyEntry{spots: []tallyLocality{{catalog.Locality{Region: fmt.Sprint(i)}, nil}}, whole: true}))
+		one.add(c.id(catalog.ServiceName{}, tallyArea{spots: []tallyLocality{{catalog.Locality{Region: fmt.Sprint(i)}, nil}}, whole: true}))
 	}
 	if n := len(c.list()); n != maxCells {
 		t.Errorf("%d cells", n)
+	}
+}
+
+func TestTheCountersOfServicesInTheSamePlacesShareTheirDescriptions(t *testing.T) {
+	var c tallyIndex
+	for i := range 100 {
+		for _, zone := range []string{"a", "b"} {
+			at := locality.Locality{Locality: catalog.Locality{Region: "us-west", Zone: zone}}
+			c.counterIDs(catalog.ServiceName{Namespace: "ns", Name: fmt.Sprint(i)}, &at)
+		}
+	}
+	descriptions := map[*tallyLocality]bool{}
+	for _, entry := range c.list() {
+		descriptions[&entry.spots[0]] = true
+	}
+	if len(c.list()) != 300 || len(descriptions) != 3 {
+		t.Errorf("got %d counters with %d descriptions, want 300 with those of the region and its two zones", len(c.list()), len(descriptions))
 	}
 }
 
