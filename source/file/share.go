@@ -1,7 +1,6 @@
 package file
 
 import (
-	"runtime/debug"
 	"slices"
 	"time"
 
@@ -14,8 +13,10 @@ const (
 	shareAbove = 10_000
 	// shareEvery is how often the source then checks whether its services are published. It stops
 	// waiting after shareAttempts, because this replica's file may differ from the owner's.
-	shareEvery    = 200 * time.Millisecond
-	shareAttempts = 300
+	shareEvery    = 100 * time.Millisecond
+	shareAttempts = 600
+	// releaseAfter is how long the receiver of the updates gets to finish its work on the copy that was dropped.
+	releaseAfter = 200 * time.Millisecond
 )
 
 // ShareWith lets the source save memory. published returns the published set of a service, or nil.
@@ -33,13 +34,13 @@ func (s *Source) nextShare() <-chan time.Time {
 	return time.After(shareEvery)
 }
 
-// share sends an update with shared endpoints, once nearly all are published.
-func (s *Source) share(out func(source.Update)) {
+// share sends an update with shared endpoints, once nearly all are published. It reports whether it has.
+func (s *Source) share(out func(source.Update)) bool {
 	if !s.said || s.failing != "" {
-		return
+		return false
 	}
 	if s.attempts++; s.attempts < shareAttempts && !mostlyPublished(s.judged.sets, s.published) {
-		return
+		return false
 	}
 	sets := make([]*catalog.EndpointSet, len(s.judged.sets))
 	for i, set := range s.judged.sets {
@@ -52,9 +53,7 @@ func (s *Source) share(out func(source.Update)) {
 	}
 	s.judged.sets, s.cache.parsed, s.attempts = sets, 0, 0
 	s.tell(out)
-	// Parsing and publishing took several times the memory that is still needed, and an idle
-	// process would keep it for minutes.
-	debug.FreeOSMemory()
+	return true
 }
 
 // mostlyPublished reports whether few endpoints differ from the published ones. Sets are published

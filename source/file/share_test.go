@@ -3,6 +3,7 @@ package file
 import (
 	"log/slog"
 	"path/filepath"
+	"runtime/debug"
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
@@ -46,6 +47,26 @@ func TestALargeFileSharesThePublishedEndpoints(t *testing.T) {
 	expect("10.255.0.3")
 	if s.nextShare() != nil {
 		t.Error("a small edit is shared too")
+	}
+}
+
+func TestEditsInQuickSuccessionAreReadIntoOneBuffer(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection takes the buffer away
+	path := filepath.Join(t.TempDir(), "services")
+	s := New(path, "c", slog.New(slog.DiscardHandler))
+	var first *byte
+	for _, content := range []string{"services: [] # the longer text\n", "services: []\n"} {
+		replace(t, path, []byte(content))
+		data, err := s.load(true)
+		if err != nil || string(data) != content {
+			t.Fatalf("got %q and the error %v, want %q", data, err, content)
+		}
+		if first == nil {
+			first = &data[0]
+		}
+		if &data[0] != first {
+			t.Error("the second read has allocated a buffer")
+		}
 	}
 }
 

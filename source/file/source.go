@@ -9,7 +9,9 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"time"
+	"weak"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/wait"
@@ -43,6 +45,8 @@ type Source struct {
 
 	dog   watchdog
 	cache serviceCache
+	// buffer is that of the last read. The next read uses it again, unless it has been collected.
+	buffer weak.Pointer[bytes.Buffer]
 	// unreadable means that the last read failed. The cause may pass without a change of the file.
 	unreadable bool
 
@@ -91,7 +95,7 @@ func (s *Source) follow(ctx context.Context, out func(source.Update)) {
 	defer check.Stop()
 	read.within(0)
 	poll := wait.NextPoll(ctx, pollEvery)
-	var share <-chan time.Time
+	var share, release <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -125,8 +129,12 @@ func (s *Source) follow(ctx context.Context, out func(source.Update)) {
 				share = s.nextShare()
 			}
 		case <-share:
-			s.share(out)
+			if s.share(out) {
+				release = time.After(releaseAfter)
+			}
 			share = s.nextShare()
+		case <-release:
+			debug.FreeOSMemory() // parsing and publishing took several times the memory that is still needed
 		}
 	}
 }
@@ -285,7 +293,7 @@ func (s *Source) fail(err error, out func(source.Update)) {
 	out(source.Update{Err: err, StaleSince: s.staleSince})
 }
 
-// load reads the file, no more than its bound and nothing that could block.
+// load reads the file, no more than its bound and nothing that could block. The result is valid until the next call.
 func (s *Source) load(came bool) ([]byte, error) {
 	info, err := os.Stat(s.path)
 	if err != nil {
@@ -304,10 +312,21 @@ func (s *Source) load(came bool) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("services file: %w", err)
 	}
-	data := bytes.NewBuffer(make([]byte, 0, min(info.Size(), MaxBytes)+bytes.MinRead))
+	data := s.emptyBuffer(int(min(info.Size(), MaxBytes)) + bytes.MinRead)
 	_, err = data.ReadFrom(io.LimitReader(f, MaxBytes+1))
 	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("services file: %w", err)
 	}
 	return data.Bytes(), nil
+}
+
+// emptyBuffer returns a buffer with room for size bytes. A new one has some more, for the next edits.
+func (s *Source) emptyBuffer(size int) *bytes.Buffer {
+	buffer := s.buffer.Value()
+	if buffer == nil || buffer.Cap() < size {
+		buffer = bytes.NewBuffer(make([]byte, 0, size+size/64))
+		s.buffer = weak.Make(buffer)
+	}
+	buffer.Reset()
+	return buffer
 }
