@@ -61,21 +61,15 @@ func (r *Replica) openDirectory() (err error) {
 	return err
 }
 
-// openStorage starts Raft and loads the cached catalog. At a restart it reads both files at the same time, and
-// builds the catalog while Raft waits for its first election.
+// openStorage starts Raft and loads the cached catalog. At a restart it loads the catalog while Raft waits for
+// its first election. Reading both at once would only delay that election, because the cache is read on all cores.
 func (r *Replica) openStorage() error {
 	if !state.Used(r.dir.Raft()) { // the catalog tells a first start from a lost log
 		return inOrder(r.openCache, r.openCatalog, r.renewMembership, r.openRaft)
 	}
 	release := r.region.HoldConnections()
 	defer release()
-	raftOpened := make(chan error, 1)
-	go func() { raftOpened <- r.openRaft() }()
-	cacheErr := r.openCache()
-	if err := cmp.Or(cacheErr, <-raftOpened); err != nil {
-		return err
-	}
-	return r.openCatalog()
+	return inOrder(r.openRaft, r.openCache, r.openCatalog)
 }
 
 // inOrder runs the steps until one fails.
