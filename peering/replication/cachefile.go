@@ -118,7 +118,7 @@ func parseRecord(region, key string, b []byte) (catalog.Record, error) {
 	if err := proto.Unmarshal(b, &p); err != nil {
 		return catalog.Record{}, fmt.Errorf("region %q, record %q: %w", region, key, err)
 	}
-	r, err := publishedFromPB(region, &p)
+	r, err := publishedWithin(len(b), region, &p)
 	if err == nil && string(r.Key()) != key {
 		err = fmt.Errorf("region %q: record %q under key %q", region, r.Key(), key)
 	}
@@ -222,7 +222,11 @@ func parseRecords(region string, entries []storedRecord) ([]catalog.Record, erro
 			})
 		})
 	}
-	return records, group.Wait()
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	new(portPool).share(records)
+	return records, nil
 }
 
 // transactionRecords is the number of records after which a transaction takes no further region.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 
 	"google.golang.org/protobuf/proto"
 
@@ -18,6 +19,11 @@ func RecordFromPB(p *pb.Record) (catalog.Record, error) {
 	if n := proto.Size(p); n > maxRecordBytes {
 		return catalog.Record{}, fmt.Errorf("record of %d bytes, expected at most %d", n, maxRecordBytes)
 	}
+	return factFromPB(p)
+}
+
+// factFromPB converts a record whose size has been checked.
+func factFromPB(p *pb.Record) (catalog.Record, error) {
 	var r catalog.Record
 	var err error
 	kind := catalog.RecordKind("record")
@@ -85,7 +91,17 @@ func DeltaFromPB(region string, p *pb.Delta) (catalog.Delta, error) {
 
 // publishedFromPB converts a record that a region publishes.
 func publishedFromPB(region string, p *pb.Record) (catalog.Record, error) {
-	r, err := RecordFromPB(p)
+	return publishedWithin(math.MaxInt, region, p)
+}
+
+// publishedWithin is like publishedFromPB, for a record that came in a message of a known size. Measuring a record
+// costs nearly as much as converting it, and is needless if the whole message is within the limit.
+func publishedWithin(messageBytes int, region string, p *pb.Record) (catalog.Record, error) {
+	convert := RecordFromPB
+	if messageBytes <= maxRecordBytes {
+		convert = factFromPB
+	}
+	r, err := convert(p)
 	if err == nil && r.Replica != nil && r.Replica.Region != region {
 		err = &FieldError{"replica.region", fmt.Errorf("%q: expected the publishing region %q", r.Replica.Region, region)}
 	}

@@ -79,7 +79,7 @@ func serviceToPB(n catalog.ServiceName) *pb.ServiceName {
 	return &pb.ServiceName{Namespace: n.Namespace, Name: n.Name}
 }
 
-// SetToPB converts an endpoint set.
+// SetToPB converts an endpoint set. Adjacent endpoints with equal ports share one map.
 func SetToPB(s *catalog.EndpointSet) *pb.EndpointSet {
 	out := &pb.EndpointSet{
 		Cluster:         s.Cluster,
@@ -100,7 +100,13 @@ func SetToPB(s *catalog.EndpointSet) *pb.EndpointSet {
 		})
 	}
 	for i := range s.Endpoints {
-		out.Endpoints[i] = endpointToPB(&s.Endpoints[i])
+		e := &s.Endpoints[i]
+		out.Endpoints[i] = endpointToPB(e)
+		if i > 0 && samePorts(e.Ports, out.Endpoints[i-1].Ports) {
+			out.Endpoints[i].Ports = out.Endpoints[i-1].Ports
+		} else {
+			out.Endpoints[i].Ports = portOverridesToPB(e.Ports)
+		}
 	}
 	return out
 }
@@ -112,8 +118,9 @@ func propertiesToPB(p *catalog.Properties) *pb.Properties {
 	return &pb.Properties{Labels: p.Labels, Annotations: p.Annotations, NodeLocal: p.NodeLocal, TrafficDistribution: p.TrafficDistribution, Ipv4: p.IPv4, Ipv6: p.IPv6}
 }
 
+// endpointToPB converts an endpoint without its ports.
 func endpointToPB(e *catalog.Endpoint) *pb.Endpoint {
-	out := &pb.Endpoint{
+	return &pb.Endpoint{
 		Id:       e.ID,
 		Address:  e.Address.AsSlice(),
 		Zone:     e.Zone,
@@ -124,11 +131,15 @@ func endpointToPB(e *catalog.Endpoint) *pb.Endpoint {
 		Sidecar:  e.Sidecar,
 		Origin:   e.Origin,
 	}
-	if len(e.Ports) > 0 {
-		out.Ports = make(map[string]uint32, len(e.Ports))
-		for name, n := range e.Ports {
-			out.Ports[name] = uint32(n)
-		}
+}
+
+func portOverridesToPB(ports map[string]uint16) map[string]uint32 {
+	if len(ports) == 0 {
+		return nil
+	}
+	out := make(map[string]uint32, len(ports))
+	for name, n := range ports {
+		out[name] = uint32(n)
 	}
 	return out
 }

@@ -88,7 +88,12 @@ func (f *fields) cluster(field, s string) string {
 func (f *fields) zone(s string) string { return shared(f.optionalLabel("zone", s)) }
 
 // shared makes equal strings one: a million endpoints are in a handful of zones.
-func shared(s string) string { return unique.Make(s).Value() }
+func shared(s string) string {
+	if s == "" {
+		return ""
+	}
+	return unique.Make(s).Value()
+}
 
 // text accepts printable UTF-8 of up to limit bytes; it ends up on terminals.
 func (f *fields) text(field, s string, limit int) string {

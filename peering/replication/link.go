@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
@@ -234,7 +232,7 @@ func (l *link) begin(s *session) {
 // note records that an event came and was applied.
 func (l *link) note(s *session, ev *pb.WatchEvent) {
 	now := l.im.cfg.Now()
-	l.im.metrics.bytes.WithLabelValues(l.region).Add(float64(proto.Size(ev)))
+	l.im.metrics.bytes.WithLabelValues(l.region).Add(float64(s.core.eventBytes))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.target = s.core.target

@@ -26,6 +26,9 @@ type receiver struct {
 	age     time.Duration           // how old the server's own knowledge is
 	greeted bool
 	part    *assembly
+	ports   portPool
+	// eventBytes is the encoded size of the last event.
+	eventBytes int
 }
 
 // effect is the action that an event requires of the sink. At most one field is set.
@@ -50,6 +53,7 @@ func (e *RemovedError) Error() string {
 // complete snapshot, a [*RemovedError] says that the own region was removed, any
 // other is a violation of the protocol.
 func (r *receiver) take(ev *pb.WatchEvent) (effect, error) {
+	r.eventBytes = proto.Size(ev)
 	if removed := ev.GetRemoved(); removed != nil {
 		return effect{}, &RemovedError{removed.GetEpoch(), printable(removed.GetMessage(), maxText)}
 	}
@@ -134,6 +138,7 @@ func (r *receiver) delta(p *pb.Delta) (effect, error) {
 	case !follows(d.Version, r.held):
 		return effect{}, fmt.Errorf("delta %s after %s: %w", d.Version, r.held, catalog.ErrGap)
 	}
+	r.ports.share(d.Upserts)
 	return effect{delta: &d}, nil
 }
 
@@ -179,11 +184,12 @@ func (r *receiver) chunk(c *pb.SnapshotChunk) error {
 	if v := c.GetVersion(); !a.is(v) {
 		return fmt.Errorf("a chunk of the snapshot at %s came within the one at %s", VersionFromPB(v), a.snapshot.Version)
 	}
-	if a.bytes += proto.Size(c); a.bytes > maxSnapshotBytes {
+	if a.bytes += r.eventBytes; a.bytes > maxSnapshotBytes {
 		return fmt.Errorf("snapshot of more than %d bytes", maxSnapshotBytes)
 	}
+	first := len(a.snapshot.Records)
 	for _, p := range c.GetRecords() {
-		rec, err := publishedFromPB(r.region, p)
+		rec, err := publishedWithin(r.eventBytes, r.region, p)
 		if err != nil {
 			return within("snapshot_chunk", err)
 		}
@@ -198,6 +204,7 @@ func (r *receiver) chunk(c *pb.SnapshotChunk) error {
 		sumKey(a.sum, k)
 		a.snapshot.Records = append(a.snapshot.Records, rec)
 	}
+	r.ports.share(a.snapshot.Records[first:])
 	return nil
 }
 

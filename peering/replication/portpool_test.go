@@ -1,0 +1,106 @@
+package replication
+
+import (
+	"fmt"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/peering/pb"
+)
+
+// setWithPorts returns a set with one endpoint for each number of its port. The endpoint does not override the port if that is 0.
+func setWithPorts(name string, numbers ...uint16) catalog.Record {
+	r := set(name, 0)
+	r.Set.Endpoints = nil
+	for i, number := range numbers {
+		e := set(name, i+1).Set.Endpoints[0]
+		if number != 0 {
+			e.Ports = map[string]uint16{"http": number}
+		}
+		r.Set.Endpoints = append(r.Set.Endpoints, e)
+	}
+	return r
+}
+
+// copiesOfPorts counts the lists and the maps of ports that take memory.
+func copiesOfPorts(records []catalog.Record) int {
+	copies := map[any]bool{}
+	for _, r := range records {
+		copies[&r.Set.Ports[0]] = true
+		for _, e := range r.Set.Endpoints {
+			if e.Ports != nil {
+				copies[reflect.ValueOf(e.Ports).UnsafePointer()] = true
+			}
+		}
+	}
+	return len(copies)
+}
+
+func TestImportedSetsShareEqualPorts(t *testing.T) {
+	o := newOrigin("eu", 1)
+	o.publish([]catalog.Record{setWithPorts("a", 8080, 8080, 0, 8081), setWithPorts("b", 8081, 8080)})
+	w, sent := newWatch(t, o, catalog.Version{}, true)
+	must(w.hello())
+	must(w.catchUp(t.Context()))
+	o.publish([]catalog.Record{setWithPorts("c", 0, 8080)})
+	must(w.catchUp(t.Context()))
+	want, _ := o.View.Snapshot("eu")
+	check := func(from string, got catalog.Snapshot) {
+		if !reflect.DeepEqual(got.Records, want.Records) {
+			t.Errorf("the records from %s differ from those of the region", from)
+		}
+		if n := copiesOfPorts(got.Records); n != 3 {
+			t.Errorf("the sets from %s have %d copies of ports, want one list and two maps", from, n)
+		}
+	}
+
+	f := newFollower()
+	f.connect("eu")
+	for _, event := range sent.events {
+		must(f.take(event))
+	}
+	streamed, _ := f.Snapshot("eu")
+	check("the stream", streamed)
+
+	path := filepath.Join(t.TempDir(), "imports.db")
+	written := cachedTee(path)
+	must(written.Reset(want))
+	must(written.Cache.Close())
+	opened := cachedTee(path).Cache
+	defer opened.Close()
+	check("the cache", opened.Load()[0])
+}
+
+func TestThePoolOfPortsIsBounded(t *testing.T) {
+	var pool portPool
+	for number := range uint16(3 * maxPooledPorts) {
+		r := setWithPorts("web", number+1)
+		pool.share([]catalog.Record{r})
+		if got := r.Set.Endpoints[0].Ports["http"]; got != number+1 {
+			t.Fatalf("port %d has become %d", number+1, got)
+		}
+	}
+	if len(pool.overrides) > maxPooledPorts {
+		t.Errorf("the pool has %d maps, want at most %d", len(pool.overrides), maxPooledPorts)
+	}
+}
+
+func TestARecordThatIsTooLargeIsRefusedInASnapshot(t *testing.T) {
+	large := setWithPorts("web", make([]uint16, maxEndpoints)...)
+	for i := range large.Set.Endpoints {
+		large.Set.Endpoints[i].ID = fmt.Sprintf("%0*d", maxName, i)
+	}
+	f := newFollower()
+	f.connect("eu")
+	version := &pb.Version{Epoch: 1, Seq: 1}
+	must(f.take(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: version}}}))
+	must(f.take(&pb.WatchEvent{Event: &pb.WatchEvent_SnapshotBegin{SnapshotBegin: &pb.SnapshotBegin{Version: version, Records: 1}}}))
+	chunk := &pb.SnapshotChunk{Records: []*pb.Record{RecordToPB(&large)}}
+	err := f.take(&pb.WatchEvent{Event: &pb.WatchEvent_SnapshotChunk{SnapshotChunk: chunk}})
+	if want := fmt.Sprint("bytes, expected at most ", maxRecordBytes); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got the error %v, want one with %q", err, want)
+	}
+}
