@@ -14,20 +14,47 @@ const (
 	// defaultGCPercent is Go's default: the heap doubles between two collections.
 	defaultGCPercent = 100
 	// largeHeap is the live heap above which the collector runs more often.
-	largeHeap = 256 << 20
+	largeHeap = 192 << 20
+	// minGCPercent is the least growth of a large heap.
+	minGCPercent = 25
+
+	// A burst of work has allocated at least burstBytes. It has ended when less than quietBytes are allocated between two polls.
+	burstBytes = 64 << 20
+	quietBytes = 1 << 20
+	// releasePause is the least time between two releases of memory. Go collects that often anyway.
+	releasePause = 2 * time.Minute
 )
 
 // gcPercent returns by how much the heap may grow between two collections: by 100 % while it is small,
-// then by about largeHeap, and by at least 40 %.
+// then by about largeHeap, and by at least minGCPercent.
 func gcPercent(live uint64) int {
 	if live <= largeHeap {
 		return defaultGCPercent
 	}
-	return max(40, int(10*largeHeap/live)*10)
+	return max(minGCPercent, int(10*largeHeap/live)*10)
 }
 
-// limitHeapGrowth trades CPU time for memory in a replica with a very large catalog. It does nothing if
-// the operator has configured the collector.
+// bursts finds the end of a burst of work, such as a restart or a resync. The runtime would keep its garbage for minutes,
+// and then keep the free memory for a heap that no longer grows.
+type bursts struct {
+	// polled and released are the bytes that the process had allocated at the last poll and at the last release.
+	polled, released uint64
+	releasedAt       time.Time
+}
+
+// releaseDue takes the bytes that the process has allocated in its life, and reports whether to return free memory now.
+func (b *bursts) releaseDue(allocated uint64, now time.Time) bool {
+	quiet := allocated-b.polled < quietBytes
+	b.polled = allocated
+	if !quiet || allocated-b.released < burstBytes || now.Sub(b.releasedAt) < releasePause {
+		return false
+	}
+	b.released, b.releasedAt = allocated, now
+	return true
+}
+
+// limitHeapGrowth trades CPU time for memory in a replica with a very large catalog, and returns memory to the system after
+// a burst of work. It does nothing if the operator has configured the collector.
 func limitHeapGrowth(ctx context.Context) error {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return nil
@@ -40,10 +67,14 @@ func limitHeapGrowth(ctx context.Context) error {
 		}
 	}
 	defer set(defaultGCPercent)
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
+	var work bursts
 	for wait.Poll(ctx, time.Second) {
-		metrics.Read(live)
-		set(gcPercent(live[0].Value.Uint64()))
+		metrics.Read(samples)
+		set(gcPercent(samples[0].Value.Uint64()))
+		if work.releaseDue(samples[1].Value.Uint64(), time.Now()) {
+			debug.FreeOSMemory()
+		}
 	}
 	return nil
 }
