@@ -65,8 +65,10 @@ func TestPerformanceMemory(t *testing.T) {
 	// Work that follows an edit, such as a snapshot, counts too.
 	a.AwaitIdle(result.Size(2*time.Second, 100*time.Millisecond))
 	later, peak := Memory(t, a.PID())
+	private := PrivateMemory(t, a.PID())
 	a.ProfileHeap("memory")
 	what := "Resident memory of the owner of " + result.Thousands(largeEndpoints()) + " endpoints, after three edits"
-	result.Record(t, result.Row{Table: "memory", What: what, Unit: result.Bytes, Value: max(resident, later), Max: 300 << 20})
+	result.Record(t, result.Row{Table: "memory", What: what, Unit: result.Bytes, Value: max(resident, later), Max: 180 << 20})
 	result.Record(t, result.Row{Table: "memory", What: "Its peak, including the first load", Unit: result.Bytes, Value: peak})
+	result.Record(t, result.Row{Table: "memory", What: "Its memory without mapped files, when it is idle again", Unit: result.Bytes, Value: private})
 }

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	importMemoryTarget = 1536 << 20
+	importMemoryTarget = 12 << 30 / 10
 	resyncTarget       = 30 * time.Second
 )
 

@@ -35,17 +35,25 @@ func CPUTime(tb testing.TB, pid int) time.Duration {
 // Memory returns the current and the highest resident memory of a process, in bytes.
 func Memory(tb testing.TB, pid int) (resident, peak float64) {
 	tb.Helper()
+	return statusBytes(tb, pid, "VmRSS"), statusBytes(tb, pid, "VmHWM")
+}
+
+// PrivateMemory returns the resident memory of a process without its mapped files, in bytes.
+func PrivateMemory(tb testing.TB, pid int) float64 {
+	tb.Helper()
+	return statusBytes(tb, pid, "RssAnon")
+}
+
+func statusBytes(tb testing.TB, pid int, field string) float64 {
+	tb.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		tb.Fatal(err)
 	}
-	field := func(name string) float64 {
-		_, rest, _ := strings.Cut(string(status), name+":")
-		var kibibytes float64
-		if _, err := fmt.Sscan(rest, &kibibytes); err != nil {
-			tb.Fatalf("read %s of process %d: %v", name, pid, err)
-		}
-		return kibibytes * 1024
+	_, rest, _ := strings.Cut(string(status), field+":")
+	var kibibytes float64
+	if _, err := fmt.Sscan(rest, &kibibytes); err != nil {
+		tb.Fatalf("read %s of process %d: %v", field, pid, err)
 	}
-	return field("VmRSS"), field("VmHWM")
+	return kibibytes * 1024
 }
