@@ -20,7 +20,7 @@ const outsideName = "api.outside.example"
 
 func TestMain(m *testing.M) {
 	parallel.Limit(3)
-	world.Main(m)
+	world.Main(m, chainRole)
 }
 
 // site is a federation without Kubernetes, and a web server outside of it.

@@ -92,13 +92,17 @@ func (r Row) verdict() string {
 	if r.Max > 0 {
 		targets = append(targets, "under "+r.Unit.Format(r.Max))
 	}
+	if r.Min > 0 {
+		targets = append(targets, "at least "+r.Unit.Format(r.Min))
+	}
+	meetsRatio := (r.MaxRatio == 0 || r.Value <= r.MaxRatio*r.Baseline) && r.Value >= r.MinRatio*r.Baseline
 	outcome := "MISSED"
 	switch {
 	case len(targets) == 0:
 		return ""
 	case r.inconclusive():
 		outcome = "not judged"
-	case (r.MaxRatio == 0 || r.Value <= r.MaxRatio*r.Baseline) && r.Value >= r.MinRatio*r.Baseline && (r.Max == 0 || r.Value < r.Max):
+	case meetsRatio && (r.Max == 0 || r.Value < r.Max) && r.Value >= r.Min:
 		outcome = "met"
 	}
 	return fmt.Sprintf("target %s: %s", outcome, strings.Join(targets, ", and "))

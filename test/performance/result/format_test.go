@@ -28,6 +28,9 @@ func TestARowShowsWhetherItsTargetsAreMet(t *testing.T) {
 		"9|10 (a)|0.90|target MISSED: at least 0.95 times": {
 			Value: 9, Baseline: 10, BaselineName: "a", MinRatio: 0.95,
 		},
+		"999|||target MISSED: at least 1,000": {
+			Value: 999, Min: 1000,
+		},
 		"1,002,003 queries|||": {
 			Unit: "queries", Value: 1002003,
 		},

@@ -71,6 +71,7 @@ type Row struct {
 	MaxRatio float64 // the target for Value/Baseline; 0 for none
 	MinRatio float64 // the same, where more is better
 	Max      float64 // the target for Value; 0 for none
+	Min      float64 // the same, where more is better
 }
 
 // IsRate reports whether a higher value is better, because its unit ends in "/s" or its text counts something "a second".

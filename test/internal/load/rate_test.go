@@ -1,0 +1,68 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestATrialAllowsOneSlowCallInAHundredAndNoFailure(t *testing.T) {
+	refused := errors.New("refused")
+	// The calls are numbered from 1, and the first 100 are the warm-up.
+	for name, c := range map[string]struct {
+		firstSlow, lastSlow, failing int64
+		passes                       bool
+	}{
+		"all are fast":             {passes: true},
+		"the warm-up is slow":      {firstSlow: 1, lastSlow: 100, passes: true},
+		"1 % are slow":             {firstSlow: 201, lastSlow: 210, passes: true},
+		"more than 1 % are slow":   {firstSlow: 201, lastSlow: 211},
+		"the last calls are slow":  {firstSlow: 1090, lastSlow: 1100},
+		"one fails":                {failing: 300},
+		"one of the warm-up fails": {failing: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var calls atomic.Int64
+			trial := Trial{Rate: 100, WarmUp: time.Second, Length: 10 * time.Second, Limit: 100 * time.Millisecond}
+			passed, err := trial.Run(func(context.Context) (string, error) {
+				n := calls.Add(1)
+				if n >= c.firstSlow && n <= c.lastSlow {
+					time.Sleep(trial.Limit)
+				}
+				if n == c.failing {
+					return "", refused
+				}
+				return "ok", nil
+			})
+			if passed != c.passes || errors.Is(err, refused) != (c.failing != 0) {
+				t.Errorf("%s: passed is %t, with the error %v", name, passed, err)
+			}
+		})
+	}
+}
+
+// A client that waited for each answer would see only the 10 ms of the server, at any rate.
+func TestTheSearchFindsTheCapacityOfAServerWithAQueue(t *testing.T) {
+	for _, first := range []float64{30, 400} {
+		synctest.Test(t, func(t *testing.T) {
+			worker := make(chan struct{}, 1)
+			server := func(context.Context) (string, error) {
+				worker <- struct{}{}
+				time.Sleep(10 * time.Millisecond)
+				<-worker
+				return "ok", nil
+			}
+			search := RateSearch{First: first}
+			for !search.Done() {
+				passed, _ := Trial{Rate: search.Next(), Length: 5 * time.Second, Limit: 100 * time.Millisecond}.Run(server)
+				search.Note(passed)
+			}
+			if search.Passed < 95 || search.Passed > 102 {
+				t.Errorf("from %.0f: found %.1f calls a second, want about 100", first, search.Passed)
+			}
+		})
+	}
+}
