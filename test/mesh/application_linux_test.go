@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/load"
@@ -31,6 +33,9 @@ const (
 	chainPort = 8080
 	// chainPath is the path that the policies allow.
 	chainPath = "/orders/1"
+	// openConnections is how many connections each hop has before the first trial. That many requests are in flight at 2,000 a
+	// second and 100 ms.
+	openConnections = 200
 
 	chainGateway = `
 apiVersion: gateway.networking.k8s.io/v1
@@ -68,11 +73,20 @@ func pooledClient(from fleet.Dialer) *http.Client {
 }
 
 // chainRole is a service of the chain. Its arguments are its name and, unless it is the last, the URL of the next one. It answers
-// with its name and the next one's answer. With the query "stray=NAME", the service of that name calls the path /admin.
+// with its name and the next one's answer. With the query "stray=NAME", the service of that name calls the path /admin. With the
+// query "gather=N", the last service answers only when N such requests have arrived.
 var chainRole = world.Role{Name: "chain", Run: func(args []string) error {
 	name, next := args[0], args[1:]
 	client := pooledClient(&net.Dialer{})
+	var gathered atomic.Int64
+	complete := make(chan struct{})
 	serve := func(w http.ResponseWriter, r *http.Request) {
+		if all := r.URL.Query().Get("gather"); all != "" && len(next) == 0 {
+			if fmt.Sprint(gathered.Add(1)) == all {
+				close(complete)
+			}
+			<-complete
+		}
 		if len(next) == 0 || r.URL.Path == "/healthz" {
 			_, _ = io.WriteString(w, name)
 			return
@@ -204,6 +218,17 @@ func (a *application) awaitSignals(requests int) {
 	}
 }
 
+// fillPools opens n connections on every hop. Without them, the first trials would measure a storm of TLS handshakes: each
+// request that waits for one makes the next request open another connection.
+func fillPools(client *http.Client, address string, n int) error {
+	call := world.Request(client, http.MethodGet, fmt.Sprint(address, "?gather=", n), "")
+	var calls errgroup.Group
+	for range n {
+		calls.Go(func() error { return world.Expect(call, strings.Join(chain, " ")) })
+	}
+	return calls.Wait()
+}
+
 // loadedChain is one way to the first service, and the search for its highest rate.
 type loadedChain struct {
 	name   string
@@ -235,7 +260,7 @@ func (c *loadedChain) try(t *testing.T) {
 	if !passed && err == nil {
 		passed, err = trial.Run(call)
 	}
-	t.Logf("%s, %.0f requests a second: passed is %t, with the error %v", c.name, trial.Rate, passed, err)
+	t.Logf("%s, %.0f requests a second: passed=%t error=%v; %d answers so far", c.name, trial.Rate, passed, err, c.answered.Load())
 	c.search.Note(passed)
 }
 
@@ -245,12 +270,14 @@ func TestPerformanceApplication(t *testing.T) {
 	first := startPlainChain(w)
 	a := startApplication(w)
 	through := func(name string, entrance *world.Machine, firstRate float64) *loadedChain {
-		call := world.Request(pooledClient(a.visitor), http.MethodGet, entrance.URL(chainPort)+chainPath, "")
+		client, address := pooledClient(a.visitor), entrance.URL(chainPort)+chainPath
+		call := world.Request(client, http.MethodGet, address, "")
 		w.AwaitAnswer(call, strings.Join(chain, " "))
+		w.Must(fillPools(client, address, result.Size(openConnections, 2)))
 		return &loadedChain{name: name, call: call, search: load.RateSearch{First: result.Size(firstRate, 10)}}
 	}
+	a.awaitProtections() // a new policy may close connections
 	meshed, plain := through("with the mesh", a.edge, 500), through("without a mesh", first, 2000)
-	a.awaitProtections()
 	for range result.Size(10, 1) {
 		for _, c := range []*loadedChain{meshed, plain} {
 			if !c.search.Done() {

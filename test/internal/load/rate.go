@@ -12,7 +12,7 @@ import (
 type Trial struct {
 	// Rate is in calls a second.
 	Rate float64
-	// The calls of WarmUp open connections, and their latency does not count. Length follows it without a pause.
+	// The latency of the calls in WarmUp does not count. Length follows it without a pause.
 	WarmUp, Length time.Duration
 	Limit          time.Duration
 }
@@ -22,28 +22,36 @@ type Trial struct {
 // It returns the error of the first call that has failed, if any.
 func (t Trial) Run(call Call) (passed bool, err error) {
 	uncounted, counted := int(t.Rate*t.WarmUp.Seconds()), int(t.Rate*t.Length.Seconds())
-	var slow atomic.Int64
-	var failure atomic.Pointer[error]
-	lost := func() bool { return failure.Load() != nil || int(slow.Load()) > counted/100 }
-	var calls sync.WaitGroup
 	began := time.Now()
-	for i := 0; i < uncounted+counted && !lost(); i++ {
-		due := began.Add(time.Duration(float64(i) / t.Rate * float64(time.Second)))
-		time.Sleep(time.Until(due))
+	due := func(i int) time.Time { return began.Add(time.Duration(float64(i) / t.Rate * float64(time.Second))) }
+	inTime := make([]atomic.Bool, uncounted+counted)
+	// judge counts the slow calls among those before end, as far as their limit has passed.
+	slow, judged := 0, uncounted
+	judge := func(end int, now time.Time) {
+		for ; judged < end && now.Sub(due(judged)) >= t.Limit; judged++ {
+			if !inTime[judged].Load() {
+				slow++
+			}
+		}
+	}
+	var failure atomic.Pointer[error]
+	var calls sync.WaitGroup
+	for i := 0; i < len(inTime) && failure.Load() == nil && slow <= counted/100; i++ {
+		time.Sleep(time.Until(due(i)))
 		calls.Go(func() {
 			if _, err := call(context.Background()); err != nil {
 				failure.CompareAndSwap(nil, &err)
 			}
-			if i >= uncounted && time.Since(due) >= t.Limit {
-				slow.Add(1)
-			}
+			inTime[i].Store(time.Since(due(i)) < t.Limit)
 		})
+		judge(i, time.Now())
 	}
 	calls.Wait()
 	if first := failure.Load(); first != nil {
 		return false, *first
 	}
-	return !lost(), nil
+	judge(len(inTime), due(len(inTime)).Add(t.Limit))
+	return slow <= counted/100, nil
 }
 
 // RateSearch looks for the highest rate that passes a trial. It doubles or halves the rate until one has passed and one has

@@ -44,6 +44,20 @@ func TestATrialAllowsOneSlowCallInAHundredAndNoFailure(t *testing.T) {
 	}
 }
 
+func TestATrialStopsLoadingAServerThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int64
+		passed, _ := Trial{Rate: 100, Length: 10 * time.Second, Limit: 100 * time.Millisecond}.Run(func(context.Context) (string, error) {
+			calls.Add(1)
+			time.Sleep(time.Minute)
+			return "ok", nil
+		})
+		if passed || calls.Load() > 25 {
+			t.Errorf("passed is %t after %d calls, want a failure after about 20", passed, calls.Load())
+		}
+	})
+}
+
 // A client that waited for each answer would see only the 10 ms of the server, at any rate.
 func TestTheSearchFindsTheCapacityOfAServerWithAQueue(t *testing.T) {
 	for _, first := range []float64{30, 400} {
