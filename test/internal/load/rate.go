@@ -21,7 +21,8 @@ type Trial struct {
 // A call's latency counts from when it was due. Run begins no more calls once the trial is lost, and waits for those in flight.
 // It returns the error of the first call that has failed, if any.
 func (t Trial) Run(call Call) (passed bool, err error) {
-	uncounted, counted := int(t.Rate*t.WarmUp.Seconds()), int(t.Rate*t.Length.Seconds())
+	uncounted := int(t.Rate * t.WarmUp.Seconds())
+	counted := int(t.Rate * t.Length.Seconds())
 	began := time.Now()
 	due := func(i int) time.Time { return began.Add(time.Duration(float64(i) / t.Rate * float64(time.Second))) }
 	inTime := make([]atomic.Bool, uncounted+counted)
