@@ -10,24 +10,30 @@ import (
 const (
 	// backlogPerHandshake is how many connections may wait for each of [Options.MaxHandshakes].
 	backlogPerHandshake = 8
-	// backlogTimeout leaves time for the handshake within the 8 seconds after which a machine gives up.
-	backlogTimeout = 4 * time.Second
+	// backlogTimeout is longer than the shortest pause of a machine that was dropped.
+	backlogTimeout = 3 * time.Second
 )
 
-// backlog holds the connections that wait for a place for their handshake, in the order of their arrival. A machine that is
-// dropped has computed its keys in vain, and pauses for seconds. Without the backlog, the port would be idle for much of that time.
+// backlog holds the connections that wait for a place for their handshake. A machine that is dropped has computed its keys
+// in vain, and pauses for seconds. Without the backlog, the port would be idle for much of that time.
+//
+// The newest connection is served first. Otherwise, under overload, every client would wait for the whole timeout, and
+// many would then give up in the middle of their handshakes.
 type backlog struct {
-	places *limiter
-	queue  chan waiting
+	places   *limiter
+	arrivals chan waiting
+	// stack has the oldest connection first. Only [Port.serveBacklog] uses it.
+	stack []waiting
 }
 
 type waiting struct {
 	conn  net.Conn
+	from  netip.Addr
 	until time.Time
 }
 
 func newBacklog(size, perAddress int) *backlog {
-	return &backlog{places: newLimiter(size, perAddress), queue: make(chan waiting, size)}
+	return &backlog{places: newLimiter(size, perAddress), arrivals: make(chan waiting, size)}
 }
 
 // add reports whether there was room for a connection.
@@ -35,33 +41,73 @@ func (b *backlog) add(conn net.Conn, from netip.Addr) bool {
 	if !b.places.take(from) {
 		return false
 	}
-	b.queue <- waiting{conn, time.Now().Add(backlogTimeout)}
+	b.arrivals <- waiting{conn, from, time.Now().Add(backlogTimeout)}
 	return true
 }
 
-// serveBacklog starts the handshakes of the waiting connections, until ctx ends.
-func (p *Port) serveBacklog(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case w := <-p.backlog.queue:
-			from := remote(w.conn.RemoteAddr())
-			hasPlace := p.handshakes.await(ctx, from, w.until)
-			p.backlog.places.give(from)
-			if hasPlace {
-				p.start(ctx, w.conn, p.handshakes)
-			} else {
-				p.refuse(w.conn, "handshakes")
-			}
-		}
+// collect moves the arrivals to the stack.
+func (b *backlog) collect() {
+	for len(b.arrivals) > 0 {
+		b.stack = append(b.stack, <-b.arrivals)
 	}
 }
 
 // close drops the waiting connections. Nothing else may use the backlog any more.
 func (b *backlog) close() {
-	for len(b.queue) > 0 {
-		w := <-b.queue
+	b.collect()
+	for _, w := range b.stack {
 		_ = w.conn.Close()
+	}
+	b.stack = nil
+}
+
+// serveBacklog starts the handshakes of the waiting connections, until ctx ends.
+func (p *Port) serveBacklog(ctx context.Context) {
+	b := p.backlog
+	for {
+		var freed <-chan struct{}
+		var expired <-chan time.Time
+		if len(b.stack) > 0 {
+			freed = p.handshakes.freed
+			expired = time.After(time.Until(b.stack[0].until))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case w := <-b.arrivals:
+			b.stack = append(b.stack, w)
+		case <-freed:
+		case <-expired:
+		}
+		b.collect()
+		p.dropExpired()
+		p.startNewest(ctx)
+	}
+}
+
+func (p *Port) dropExpired() {
+	b := p.backlog
+	for len(b.stack) > 0 && !time.Now().Before(b.stack[0].until) {
+		b.places.give(b.stack[0].from)
+		p.refuse(b.stack[0].conn, "handshakes")
+		b.stack = b.stack[1:]
+	}
+}
+
+// startNewest starts handshakes while there are places. An address that has used up its own must not hold up the others.
+func (p *Port) startNewest(ctx context.Context) {
+	b := p.backlog
+	for len(b.stack) > 0 {
+		w := b.stack[len(b.stack)-1]
+		switch {
+		case p.handshakes.take(w.from):
+			p.start(ctx, w.conn, p.handshakes)
+		case p.handshakes.isUsedUpBy(w.from):
+			p.refuse(w.conn, "handshakes")
+		default:
+			return
+		}
+		b.places.give(w.from)
+		b.stack = b.stack[:len(b.stack)-1]
 	}
 }

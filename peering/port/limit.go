@@ -1,11 +1,9 @@
 package port
 
 import (
-	"context"
 	"net"
 	"net/netip"
 	"sync"
-	"time"
 
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/throttle"
@@ -17,7 +15,8 @@ type limiter struct {
 	max, each int
 	total     int
 	by        map[netip.Addr]int
-	freed     chan struct{}
+	// freed holds a value after a place was given back.
+	freed chan struct{}
 }
 
 func newLimiter(limit, each int) *limiter {
@@ -46,33 +45,11 @@ func (l *limiter) give(a netip.Addr) {
 	wait.Wake(l.freed)
 }
 
-// await is like take, but waits until a deadline for other addresses to free a place. Only one goroutine may call it.
-func (l *limiter) await(ctx context.Context, a netip.Addr, deadline time.Time) bool {
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	for ctx.Err() == nil && !l.isUsedUpBy(a) {
-		if l.take(a) {
-			return true
-		}
-		select {
-		case <-l.freed:
-		case <-ctx.Done():
-		}
-	}
-	return false
-}
-
 // isUsedUpBy reports whether an address has reached its own limit.
 func (l *limiter) isUsedUpBy(a netip.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.by[a] >= l.each
-}
-
-func (l *limiter) isEmpty() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.total == 0
 }
 
 // remote returns the address by which limits are counted.

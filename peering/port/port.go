@@ -189,7 +189,7 @@ func (p *Port) take(ctx context.Context, raw net.Conn) {
 	switch {
 	case p.opt.Workloads && !p.workloads.Allow(from):
 		p.refuse(raw, "connections")
-	case p.backlog.places.isEmpty() && p.handshakes.take(from):
+	case p.handshakes.take(from):
 		p.start(ctx, raw, p.handshakes)
 	case p.reserve.take(from):
 		p.start(ctx, raw, p.reserve.places)

@@ -286,7 +286,7 @@ func TestAKnownReplicaGetsInWhileStrangersHoldAllHandshakes(t *testing.T) {
 	call()
 }
 
-func TestAClientWaitsForAHandshakeUntilAnotherOneEnds(t *testing.T) {
+func TestTheNewestWaitingClientGetsTheNextHandshake(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs more loopback addresses than 127.0.0.1")
 	}
@@ -306,6 +306,7 @@ func TestAClientWaitsForAHandshakeUntilAnotherOneEnds(t *testing.T) {
 	}
 	silent := dial(2)
 	dial(3)
+	dial(5) // it would hold the next place for ever
 	waiting := dial(4)
 	// The port takes connections in order, so the others are in their places when it drops these.
 	for host, c := range map[int]net.Conn{2: dial(2), 4: dial(4)} {
