@@ -50,6 +50,7 @@ type kubeGateway struct {
 	t       *testing.T
 	world   *controlplane.World
 	fleet   *fleet.Fleet
+	agent   *performance.Agent
 	routes  dynamic.ResourceInterface
 	backend *backend
 	client  client
@@ -85,7 +86,8 @@ func newKubeGateway(t *testing.T, routes int) *kubeGateway {
 	}
 	ok(t, writers.Wait())
 
-	g.client = newClient(t, ingresstest.StartPrinted(t, g.startAgent(), "shop/edge").At(8080), nil)
+	g.agent = &performance.Agent{Replica: g.startAgent(), Fleet: g.fleet}
+	g.client = newClient(t, ingresstest.StartPrinted(t, g.agent.Replica, "shop/edge").At(8080), nil)
 	g.awaitRoute(fmt.Sprint("app-", routes-1))
 	return g
 }
@@ -207,6 +209,7 @@ func TestPerformanceKubernetesRoute(t *testing.T) {
 	rounds := result.Size(101, 5)
 	g := newKubeGateway(t, routes)
 	defer g.changeRoutes(routes)()
+	defer g.agent.ProfileCPU("route", 10*time.Second)()
 	var written, served []float64
 	for round := range rounds {
 		wait.For(t.Context(), 73*time.Millisecond) // out of step with the other changes
