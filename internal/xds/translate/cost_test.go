@@ -38,7 +38,10 @@ func TestAPlainRequestPaysForNoMoreThanThis(t *testing.T) {
 	}{
 		{
 			name: "a gateway", input: "ingress-telemetry", kind: ingressGateway, statPrefix: "port-80", objects: gatewayWithHosts(1),
-			want: requestCost{Filters: "read_cause router", DisabledFilters: 25, AccessLogs: 7, FormatFields: 17, HeaderOperations: 6, Routes: 4},
+			want: requestCost{
+				Filters:         "read_cause router",
+				DisabledFilters: 25, AccessLogs: 7, FormatFields: 17, HeaderOperations: 6, Routes: 4,
+			},
 		},
 		{
 			name: "a gateway with many hosts", input: "ingress-telemetry", kind: ingressGateway, statPrefix: "port-80",
@@ -73,12 +76,13 @@ func TestAPlainRequestPaysForNoMoreThanThis(t *testing.T) {
 
 func gatewayWithHosts(hosts int) string {
 	const header = "apiVersion: gateway.networking.k8s.io/v1\nkind: %s\nmetadata: {name: %s, namespace: shop}\n"
+	const rules = "rules: [{backendRefs: [{name: checkout, port: 8080}]}]"
 	documents := []string{
 		fmt.Sprintf(header, "Gateway", "edge") + "spec: {gatewayClassName: federator, listeners: [{name: http, protocol: HTTP, port: 80}]}",
 	}
 	for n := range hosts {
 		name := fmt.Sprint("app-", n)
-		spec := "spec: {parentRefs: [{name: edge}], hostnames: [" + name + ".example], rules: [{backendRefs: [{name: checkout, port: 8080}]}]}"
+		spec := "spec: {parentRefs: [{name: edge}], hostnames: [" + name + ".example], " + rules + "}"
 		documents = append(documents, fmt.Sprintf(header, "HTTPRoute", name)+spec)
 	}
 	return strings.Join(documents, "\n---\n")
