@@ -121,6 +121,9 @@ func TestPackages(t *testing.T) {
 			cat /tmp/log
 		`), "checkout.shop.svc.clusterset.local")
 	})
+	t.Run("the installed program plays the story", func(t *testing.T) {
+		root.shell(t, "cd /tmp && federator dev --story")
+	})
 	t.Run("removal keeps the data", func(t *testing.T) {
 		expect(t, root.shell(t, `
 			dpkg --remove federator
