@@ -2,6 +2,7 @@ package eastwestxds
 
 import (
 	"maps"
+	"math"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -40,6 +42,11 @@ const relayPrefix, relayStats = "relay/", "relay"
 // RelayBufferKiB is the size of the buffers of an internal connection to a relay. They hold no more than the windows allow, and
 // Envoy's work for each byte falls with their size.
 const RelayBufferKiB = 1024
+
+// TunnelsPerEvent is how many new tunnels a relay takes from one connection in each turn of Envoy's event loop. A burst of
+// connections so waits at the relays, where it has no time limit, and the open tunnels are served in between. Otherwise a gateway
+// would begin all handshakes together, finish none in time, and repeat each of them.
+const TunnelsPerEvent = 1
 
 // relayWindow is well above what the buffers between two relays hold; see [DownloadWindow].
 const relayWindow = 8 << 20
@@ -70,15 +77,27 @@ func (r relay) address(gateway netip.Addr) *corev3.Address {
 
 func (r relay) cluster(g Host) *clusterv3.Cluster {
 	c := envoy.ListenerCluster(r.from, &endpointv3.Endpoint{Address: r.address(g.Address)})
+	options := ConnectionPerTunnel(TunnelHTTP2(r.window))
 	if g.InternalListeners {
 		c = envoy.InternalCluster(r.internalName())
 		c.Name = r.from
 		c.LoadAssignment.ClusterName = r.from
 		c.PerConnectionBufferLimitBytes = wrapperspb.UInt32(RelayBufferKiB << 10)
+		options = r.sharedConnections()
 	}
 	c.AltStatName = relayStats
-	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(ConnectionPerTunnel(TunnelHTTP2(r.window)))
+	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(options)
 	return c
+}
+
+// sharedConnections lets tunnels share the connections to the relay, which turns those into queues; see [TunnelsPerEvent].
+// There is no slow link on which one tunnel could wait behind another. The windows of all tunnels together are less than half
+// of the connection's, so that receivers that have stopped reading never hold back its updates.
+func (r relay) sharedConnections() *httpv3.HttpProtocolOptions {
+	http2 := TunnelHTTP2(r.window)
+	http2.InitialConnectionWindowSize = wrapperspb.UInt32(math.MaxInt32)
+	http2.MaxConcurrentStreams = wrapperspb.UInt32(math.MaxInt32 / 2 / r.window)
+	return onlyHTTP2(nil, http2)
 }
 
 // relayListeners returns the relays that some lanes need.

@@ -21,6 +21,7 @@ func (b *Config) Gateway(g eastwestxds.Gateway, secrets string, admin netip.Addr
 	extension["typed_config"].(Document)["buffer_size_kb"] = eastwestxds.RelayBufferKiB
 	out["bootstrap_extensions"] = []Document{extension}
 	staticRuntime(out)["envoy.reloadable_features.enable_send_rst_on_user_space_socket"] = false // see envoyRuntime
+	staticRuntime(out)["http.max_requests_per_io_cycle"] = eastwestxds.TunnelsPerEvent
 	return out
 }
 

@@ -1,0 +1,75 @@
+//go:build e2e
+
+package xds
+
+import (
+	"bufio"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/internal/cgroup"
+)
+
+// After a failover, all clients connect at once. A gateway that began all their handshakes together would finish none within
+// the connect timeout, and would repeat each of them.
+func TestAGatewayServesABurstThatExceedsItsCPU(t *testing.T) {
+	suite.Full.Require(t)
+	t.Parallel()
+	const connections, limit = 1000, 3 * time.Minute
+	group, err := cgroup.New(cgroup.Limits{MilliCPU: 100})
+	ok(t, err)
+	t.Cleanup(func() { ok(t, group.Remove()) })
+	n := newNetworks(t)
+	west, _ := n.pair()
+	echo := echoSet(t, "shop/echo", "hello")
+	n.export(echo)
+	lane := west.port(n.openLanes(1, echo)[0])
+	held := awaitSession(t, lane, "")
+	before := failedHandshakes(t, west)
+	ok(t, os.WriteFile(filepath.Join(group.Dirs()[0], "cgroup.procs"), []byte(strconv.Itoa(west.Cmd.Process.Pid)), 0))
+
+	var clients errgroup.Group
+	for range connections {
+		conn, err := net.Dial("tcp", lane.String())
+		ok(t, err)
+		defer conn.Close()
+		ok(t, conn.SetDeadline(time.Now().Add(limit)))
+		clients.Go(func() error {
+			_, err := bufio.NewReader(conn).ReadString('\n')
+			return err
+		})
+	}
+	if err := clients.Wait(); err != nil {
+		t.Errorf("expected every connection to get the server's greeting, found %v", err)
+	}
+	ok(t, held.roundTrip())
+	if after := failedHandshakes(t, west); after != before {
+		t.Errorf("expected no handshake to time out, found %d", after-before)
+	}
+	if periods, err := group.Throttled(); periods == 0 {
+		t.Errorf("expected the gateway to reach its limit, found no throttling (%v)", err)
+	}
+}
+
+var connectFailures = regexp.MustCompile(`envoy_cluster_upstream_cx_connect_fail\{envoy_cluster_name="tunnel_east"\} (\d+)`)
+
+func failedHandshakes(t *testing.T, g *gateway) int {
+	t.Helper()
+	metrics := g.answers(t, "/stats/prometheus", http.StatusOK)
+	match := connectFailures.FindStringSubmatch(metrics)
+	if match == nil {
+		t.Fatalf("expected %s in the metrics, found:\n%s", connectFailures, metrics)
+	}
+	n, err := strconv.Atoi(match[1])
+	ok(t, err)
+	return n
+}
