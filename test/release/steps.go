@@ -35,7 +35,7 @@ const previousRelease = "32392591"
 const (
 	// stepLimit ends a step that takes too long. Split such a step.
 	stepLimit        = 30 * time.Minute
-	measurementLimit = 4 * time.Hour
+	measurementLimit = 90 * time.Minute
 )
 
 func (s step) limit() time.Duration {
@@ -155,6 +155,10 @@ func steps() []step {
 		simulations  = "./federation/gossip/verdict ./federation/internal/ca/rotation ./internal/rollout"
 		fullPackages = "./cmd/federator ./federation/drill ./internal/rollout/errorfailover ./internal/spiffe/upstreamca ./internal/convert/istio"
 	)
+	regressions := func(subject, only string) step {
+		command := "make bench-report AGAINST=" + previousRelease + " ONLY=" + only
+		return step{name: "regressions-" + subject, command: command, measures: true, needs: measuring}
+	}
 	return []step{
 		// CI runs the package tests under the race detector, which leaves some out and shortens others.
 		{name: "test", command: "make tools test SUITES=long,simulations", needs: packages},
@@ -200,6 +204,10 @@ func steps() []step {
 		{name: "fuzz", command: "make fuzz"},
 		{name: "bench", command: "make tools bench BENCHTIME=1x", needs: slices.Concat(network, []string{"chromium"})},
 		{name: "bench-report", command: "make bench-report SMALL=1", needs: measuring},
-		{name: "regressions", command: "make bench-report AGAINST=" + previousRelease, measures: true, needs: measuring},
+		regressions("requests", "Sidecar.*|GoldenSignalsInASidecar|Gateway.*|Application"),
+		regressions("ingress", "Ingress.*|.*RegionalLimit.*|KubernetesRoute"),
+		regressions("changes", "HealthChange|Edit|KubernetesEdit|KubernetesHealth|RegionLoss|RouteChange.*|DNS"),
+		regressions("replicas", "Idle|RegionAtRest|Memory|Restart|Replay|GoldenSignalsInAReplica"),
+		regressions("scale", "Imports|Machines|Regions"),
 	}
 }

@@ -56,6 +56,28 @@ func TestEveryTestThatIsLeftOutRunsInCIOrInAStep(t *testing.T) {
 	}
 }
 
+func TestEveryMeasurementIsComparedInOneStep(t *testing.T) {
+	grep := exec.Command("git", "grep", "--untracked", "-hoE", `^func TestPerformance[A-Za-z0-9_]+`, "--", "*_test.go")
+	grep.Dir = "../.."
+	functions, err := grep.Output()
+	if err != nil {
+		t.Skipf("git grep: %v; this test requires a clone", err)
+	}
+	for function := range strings.Lines(string(functions)) {
+		name := strings.TrimPrefix(strings.TrimSpace(function), "func TestPerformance")
+		var found []string
+		for _, s := range steps() {
+			_, only, _ := strings.Cut(s.command, " ONLY=")
+			if s.measures && regexp.MustCompile("^("+only+")$").MatchString(name) {
+				found = append(found, s.name)
+			}
+		}
+		if len(found) != 1 {
+			t.Errorf("expected one step of regressions in test/release/steps.go to select %s, found %v", name, found)
+		}
+	}
+}
+
 func TestStepsNameWhatExists(t *testing.T) {
 	makefile := read(t, "../../Makefile")
 	for _, s := range steps() {
