@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -55,7 +56,14 @@ func podsLeaveThroughAnEgressGateway(t *testing.T, f *federation, c *cluster) {
 	s.expect("up to date", "install", "--dry-run")
 	applyGateway(fmt.Sprintf("%q", partner))
 	calls("calls to pass the gateway", true)
-	s.expect("egressgateway/exit in us-west", "explain", "leaving/caller", fmt.Sprint("partner.example:", controlplane.WorkloadPort))
+	// Sidecars try the only Envoy even before the kubelet has found it ready, and explain counts it only afterwards.
+	eventually(t, time.Minute, "explain to name the exit", func(ctx context.Context) error {
+		out, err := s.run(ctx, "explain", "leaving/caller", fmt.Sprint("partner.example:", controlplane.WorkloadPort))
+		if !strings.Contains(out, "egressgateway/exit in us-west") {
+			return errors.Join(err, errors.New(out))
+		}
+		return err
+	})
 	applyGateway("")
 	calls("the gateway to refuse the node's private address", false)
 	applyGateway(fmt.Sprintf("%q", partner))

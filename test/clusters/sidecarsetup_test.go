@@ -203,15 +203,20 @@ func (s setup) daemonLog() string {
 // expect runs a command of federator whose output must contain a text. Only check may fail.
 func (s setup) expect(text string, args ...string) string {
 	s.Helper()
-	if args[0] != "recovery-key" {
-		args = append(args, "--context", s.context, "--kubeconfig", s.f.kubeconfig)
-	}
-	out, err := exec.CommandContext(s.Context(), s.f.binary, args...).CombinedOutput()
-	if err != nil && args[0] != "check" || !strings.Contains(string(out), text) {
+	out, err := s.run(s.Context(), args...)
+	if err != nil && args[0] != "check" || !strings.Contains(out, text) {
 		s.Fatalf("federator %v: want %q, got %v:\n%s", args, text, err, out)
 	}
 	s.Logf("federator %v:\n%s", args, out)
-	return string(out)
+	return out
+}
+
+func (s setup) run(ctx context.Context, args ...string) (string, error) {
+	if args[0] != "recovery-key" {
+		args = append(args, "--context", s.context, "--kubeconfig", s.f.kubeconfig)
+	}
+	out, err := exec.CommandContext(ctx, s.f.binary, args...).CombinedOutput()
+	return string(out), err
 }
 
 func (s setup) kubectl(args ...string) string {
