@@ -64,7 +64,7 @@ func TestALoginSurvivesTheLossOfItsRegion(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
 	const site, heading = "https://api.example.com:8443", "### Single sign-on"
-	install := exec.Command("make", "--silent", "-C", "../..", "login-tools")
+	install := exec.Command("make", "--silent", "--no-print-directory", "-C", "../..", "login-tools")
 	install.Stderr = os.Stderr
 	printed, err := install.Output()
 	ok(t, err)
