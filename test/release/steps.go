@@ -152,6 +152,7 @@ func steps() []step {
 		withSidecars = "^Test(SidecarCluster|Programs)"
 		conformance  = "^Test(IngressCluster|IPv4Federation)"
 		ownClusters  = "^Test(Expose|Helm|Networks|AnApplicationForIstio)"
+		timeLimits   = "^TestLimitsAndKeysSurvive" // replicas must answer within 200 ms, which the other tests' load prevents
 		simulations  = "./federation/gossip/verdict ./federation/internal/ca/rotation ./internal/rollout"
 		fullPackages = "./cmd/federator ./federation/drill ./internal/rollout/errorfailover ./internal/spiffe/upstreamca ./internal/convert/istio"
 	)
@@ -166,7 +167,8 @@ func steps() []step {
 		{name: "agents", suites: "e2e leases", waits: true, needs: network},
 		{name: "machines", suites: "machines", waits: true, needs: network},
 		{name: "mesh", suites: "mesh encryption", needs: network},
-		{name: "ingress", suites: "ingress changes", waits: true, needs: slices.Concat(ingress, []string{"chromium"})},
+		{name: "ingress", suites: "ingress changes", skip: timeLimits, needs: slices.Concat(ingress, []string{"chromium"})},
+		{name: "ingress-faults", suites: "ingress", run: timeLimits, waits: true, needs: tools},
 		{name: "servers", suites: "servers", needs: servers},
 		{name: "sidecars", suites: "sidecars", needs: network},
 		{name: "xds", suites: "xds", waits: true, needs: slices.Concat(network, []string{"mvn", "javac"})},
