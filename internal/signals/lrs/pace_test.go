@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,6 +21,7 @@ import (
 type pacedClient struct {
 	mu      sync.Mutex
 	streams [][]time.Duration // the intervals that were sent on each stream
+	errors  atomic.Uint64     // in each report
 }
 
 type pacedStream struct {
@@ -44,7 +46,9 @@ func (s *pacedStream) Recv() (*lrsv3.LoadStatsRequest, error) {
 	case <-s.ctx.Done():
 		return nil, s.ctx.Err()
 	case <-time.After(time.Second):
-		return loadStats(s.cluster, inClusterC, 8), nil
+		report := loadStats(s.cluster, inClusterC, 8)
+		report.ClusterStats[0].UpstreamLocalityStats[0].TotalErrorRequests = s.client.errors.Load()
+		return report, nil
 	}
 }
 
@@ -130,4 +134,22 @@ func TestOnlyCallersOfServicesThatNeedItReportEverySecond(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAGoClientLosesNoReportOfAnOutageToSlowDown(t *testing.T) {
+	type stream = []time.Duration
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, 1, 1)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer r.readers.Wait()
+		defer cancel()
+		golang := r.pacedClient(ctx, "a", "gRPC Go", "s00000.n:80")
+		golang.errors.Store(2)
+		r.reviewPaceFor(2 * slowDownAfter)
+		golang.expect(t, stream{fastReports})
+
+		golang.errors.Store(0)
+		r.reviewPaceFor(3 * fastReports)
+		golang.expect(t, stream{fastReports}, stream{slowReports})
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -117,6 +118,8 @@ type reporter struct {
 	origin     streamOrigin
 	history    *callHistory
 	unanswered *unanswered // nil for gRPC
+	// failing says that its last report had errors.
+	failing atomic.Bool
 }
 
 // Serve runs a stream whose first message has been read. readers gets a goroutine that ends after serve has returned.
@@ -163,7 +166,25 @@ func (s *Server) requestReports(stream lrsv3.LoadReportingService_StreamLoadStat
 			return err
 		}
 	}
+	if err := s.awaitSuccess(c, failed); err != nil {
+		return err
+	}
 	s.pacer.restarted.keep(c.origin, c.history, time.Now())
+	return nil
+}
+
+// awaitSuccess delays the end of a stream that only has to slow down, so that the lost report is not one of an outage.
+func (s *Server) awaitSuccess(c *reporter, failed <-chan error) error {
+	for c.failing.Load() {
+		if interval, _ := s.pacer.interval(c.Identity); interval == fastReports {
+			return nil
+		}
+		select {
+		case err := <-failed:
+			return err
+		case <-time.After(fastReports):
+		}
+	}
 	return nil
 }
 
@@ -206,6 +227,7 @@ func (s *Server) receiveReports(stream lrsv3.LoadReportingService_StreamLoadStat
 			c.unanswered.settle(tcpPorts{view: s.view, zone: s.zone, targets: c.TCPTargets, sidecar: c.Sidecar}, clusters)
 		}
 		entries := s.readLoads(clusters, &report, now)
+		c.failing.Store(slices.ContainsFunc(report.Loads, func(l Load) bool { return l.Errors > 0 }))
 		s.pacer.noteCalls(&report, now)
 		c.history.note(report.Loads, now)
 		s.deliver(c, report, now)
