@@ -62,6 +62,7 @@ func TestImportsOfTwoRealClusters(t *testing.T) {
 		s.gone("eu-central", "checkout")
 	})
 	t.Run("users of a namespace write a policy and a drill", func(*testing.T) { s.intents() })
+	t.Run("administrators write defaults", func(*testing.T) { s.defaults() })
 	t.Run("routes", func(t *testing.T) { routes(&scene{t, s, "routes"}) })
 	t.Run("what is granted is used, and nothing else is asked for", func(t *testing.T) { s.leastPrivilege(t) })
 }

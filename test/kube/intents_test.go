@@ -9,6 +9,9 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/dynamic"
+	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
@@ -60,4 +63,48 @@ func (s *stage) intents() {
 		}
 		return nil
 	})
+}
+
+// createDefaults creates a NamespacePolicy and a FederationPolicy in us-west, which deny nothing. Both are named "baseline".
+// It returns the client of each resource.
+func (s *stage) createDefaults() map[string]dynamic.ResourceInterface {
+	s.Helper()
+	clients := map[string]dynamic.ResourceInterface{}
+	for resource, text := range map[string]string{
+		"namespacepolicies":  "kind: NamespacePolicy, metadata: {name: baseline, namespace: shop}, spec: {mtls: {mode: Permissive}}",
+		"federationpolicies": "kind: FederationPolicy, metadata: {name: baseline}, spec: {access: {deny: [{callers: [nobody/nobody]}]}}",
+	} {
+		var o unstructured.Unstructured
+		s.must(yaml.Unmarshal([]byte("{apiVersion: federator.dev/v1alpha1, "+text+"}"), &o.Object))
+		clients[resource] = s.world.Cluster("us-west").Dynamic.Resource(v1alpha1.GroupVersion().WithResource(resource)).Namespace(o.GetNamespace())
+		_, err := clients[resource].Create(context.Background(), &o, metav1.CreateOptions{FieldValidation: metav1.FieldValidationStrict})
+		s.must(err)
+	}
+	return clients
+}
+
+// defaults expects the policies of createDefaults to be accepted, and to reach the other region until they are deleted.
+func (s *stage) defaults() {
+	eu := s.Replicas("eu-central")[0]
+	for resource, client := range s.createDefaults() {
+		listed := func(want bool) {
+			s.Helper()
+			s.Until(soon, "the other region to follow the "+resource, func() error {
+				if out := eu.CLI("get", resource).OK(s).Out; strings.Contains(out, "baseline") != want {
+					return fmt.Errorf("found %s", out)
+				}
+				return nil
+			})
+		}
+		s.Until(150*time.Second, "the status of the "+resource, func() error {
+			o, err := client.Get(context.Background(), "baseline", metav1.GetOptions{})
+			if err == nil && !strings.Contains(fmt.Sprint(o.Object["status"]), "status:True type:Accepted") {
+				err = fmt.Errorf("found %v", o.Object["status"])
+			}
+			return err
+		})
+		listed(true)
+		s.must(client.Delete(context.Background(), "baseline", metav1.DeleteOptions{}))
+		listed(false)
+	}
 }

@@ -203,6 +203,7 @@ func (g *grants) needToWrite(c *controlplane.Cluster) {
 		Service: "fresh", Scope: v1alpha1.DrillScope{Region: "mars"}, Shape: v1alpha1.DrillShape{Hold: "1m"},
 	}}, metav1.CreateOptions{})
 	g.must(err)
+	g.createDefaults()
 }
 
 // prepareMeeting puts a slice that is not the agent's in the place of one of its own,
