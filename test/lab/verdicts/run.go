@@ -145,6 +145,10 @@ func (r *run) keep() {
 	if r.opt.Keep == "" {
 		return
 	}
+	if err := os.MkdirAll(r.opt.Keep, 0o755); err != nil {
+		r.Logf("keep the logs: %v", err)
+		return
+	}
 	for _, l := range r.watch.logs {
 		name := strings.ReplaceAll(strings.ReplaceAll(r.opt.World.Name, " ", "-"), "%", "percent") + "-" + l.by.Name + ".log"
 		b, err := os.ReadFile(l.path)
