@@ -191,14 +191,15 @@ func steps() []step {
 		{name: "controlplane", suites: "controlplane", needs: nodes},
 		{name: "kind", command: "go run ./test/kind"}, // the caller installs Docker and kind
 
-		{name: "lab", command: "make lab", waits: true},
+		// lab and soak mostly wait, but must not run beside the clusters, whose pods have priority for the CPU.
+		{name: "lab", command: "make lab"},
 		{name: "lab-schedule", suites: "lab", waits: true, skip: "^Test(FederatorKeepsItsPromises|Soak)", needs: tools},
 		{name: "lab-controls", suites: "lab/checker internal/network", serial: true, needs: tools},
 		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
 		{name: "lab-upgrades", suites: "upgrade", needs: tools},
 		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
 		{name: "lab-networks", suites: "networks", needs: network},
-		{name: "soak", command: "make soak", waits: true},
+		{name: "soak", command: "make soak"},
 
 		{name: "race-simulations", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v " + simulations, needs: []string{"gcc"}},
 		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(ingress, []string{"gcc"})},
