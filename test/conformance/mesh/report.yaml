@@ -1,5 +1,5 @@
 apiVersion: gateway.networking.k8s.io/v1
-date: "2026-12-28T18:56:10Z"
+date: "2026-12-30T11:34:09Z"
 gatewayAPIChannel: standard
 gatewayAPIVersion: v1.6.3
 implementation:
@@ -8,7 +8,7 @@ implementation:
   organization: federator
   project: federator
   url: https://github.com/federator/federator
-  version: v0.4.0-dev
+  version: v0.5.0
 kind: ConformanceReport
 mode: default
 profiles:
