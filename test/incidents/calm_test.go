@@ -104,7 +104,9 @@ var situations = []situation{
 		s.healthyCalls(s.get("/"))
 		s.replica.CLI("rollout", "start", s.service, "--to", "shop/rolled-back-v2", "--steps", "50,100", "--interval", "10s",
 			"--min-requests", "10", "--wait").Fails(s, 3)
-		s.awaitQuiet(regexp.MustCompile(s.service), uncounted) // its calls did fail
+		// Its calls did fail. The rollback can come before the golden signals that say so.
+		s.awaitReports(requests)
+		s.awaitQuiet(regexp.MustCompile(s.service), uncounted)
 		watch()
 	}},
 	{name: "long-stream", play: func(s *scene, watch func()) {

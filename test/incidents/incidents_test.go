@@ -60,6 +60,10 @@ func playIncidents(t *testing.T, table []incident, regions ...world.Region) {
 }
 
 func (row incident) play(s *scene) {
+	if row.counted == atTheGateway {
+		s.countingEdge.Lock()
+		defer s.countingEdge.Unlock()
+	}
 	about := mentioning(cmp.Or(row.subject, s.service))
 	call, breakIt := row.build(s)
 	s.AwaitAnswer(call.Within(callTimeout), "ok")

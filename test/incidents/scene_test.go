@@ -36,6 +36,8 @@ type stage struct {
 	visitor  *world.Machine
 	// edge is the machine of the Gateway shop/edge.
 	edge *world.Machine
+	// countingEdge is held by a row whose failures count for that Gateway, since the views cannot tell two such rows apart.
+	countingEdge sync.Mutex
 
 	checks     *checks
 	prometheus *prometheus

@@ -65,6 +65,17 @@ func (s *scene) startCounting(counted counting) (t tally) {
 	if counted == uncounted || counted == toTheOutside {
 		return tally{at: time.Now()}
 	}
+	s.awaitReports(counted)
+	t.at = time.Now()
+	failed, err := s.failedByView(counted)
+	s.Must(err)
+	t.failed = failed
+	return t
+}
+
+// awaitReports waits until the views have all calls that the client has made so far.
+func (s *scene) awaitReports(counted counting) {
+	s.Helper()
 	// Prometheus is the last to learn of a call. These many take longer than the period of a report.
 	const calls = 32
 	all := fmt.Sprintf(`{__name__=~"federator_(traffic_requests|traffic_tcp_connections)_total", destination_service=%q}`, s.service)
@@ -80,10 +91,6 @@ func (s *scene) startCounting(counted counting) (t tally) {
 		}
 		return err
 	})
-	t.at = time.Now()
-	t.failed, err = s.failedByView(counted)
-	s.Must(err)
-	return t
 }
 
 // compareCounts expects every view to show exactly the failures that the client has had since a tally.
