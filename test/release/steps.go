@@ -191,14 +191,13 @@ func steps() []step {
 		{name: "controlplane", suites: "controlplane", needs: nodes},
 		{name: "kind", command: "go run ./test/kind"}, // the caller installs Docker and kind
 
-		// lab and soak mostly wait, but must not run beside the clusters, whose pods have priority for the CPU.
-		{name: "lab", command: "make lab"},
 		{name: "lab-schedule", suites: "lab", waits: true, skip: "^Test(FederatorKeepsItsPromises|Soak)", needs: tools},
 		{name: "lab-controls", suites: "lab/checker internal/network", serial: true, needs: tools},
 		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
 		{name: "lab-upgrades", suites: "upgrade", needs: tools},
 		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
 		{name: "lab-networks", suites: "networks", needs: network},
+		// soak mostly waits, but must not run beside the clusters, whose pods have priority for the CPU.
 		{name: "soak", command: "make soak"},
 
 		{name: "race-simulations", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v " + simulations, needs: []string{"gcc"}},
@@ -206,6 +205,7 @@ func steps() []step {
 		{name: "fuzz", command: "make fuzz"},
 		{name: "bench", command: "make tools bench BENCHTIME=1x", needs: slices.Concat(network, []string{"chromium"})},
 		{name: "bench-report", command: "make bench-report SMALL=1", needs: measuring},
+		{name: "lab", command: "make lab", measures: true},
 		{name: "verdicts", command: "make verdicts", measures: true},
 		regressions("requests", "Sidecar.*|GoldenSignalsInASidecar|Gateway.*|Application"),
 		regressions("ingress", "Ingress.*|.*RegionalLimit.*|KubernetesRoute"),
