@@ -3,6 +3,7 @@ package transparency
 import (
 	"fmt"
 	"net/http"
+	"sync"
 )
 
 // conversationCases are the HTTP/1 cases in which the order or the timing of both sides matters.
@@ -283,6 +284,7 @@ func brokenDownload(framing, start string) testCase {
 
 func brokenUpload() testCase {
 	received := make(chan struct{})
+	receive := sync.OnceFunc(func() { close(received) }) // a faulty path may connect twice
 	return testCase{
 		name: "broken upload", awaitServer: true,
 		client: func(cl *client) {
@@ -293,7 +295,7 @@ func brokenUpload() testCase {
 		},
 		serve: func(c *conn) {
 			if h, found := c.readRequestHead(); found {
-				close(received)
+				receive()
 				c.readBody(h, false)
 				c.finish()
 			}
