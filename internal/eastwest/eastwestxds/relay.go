@@ -44,7 +44,7 @@ const relayPrefix, relayStats = "relay/", "relay"
 const RelayBufferKiB = 1024
 
 // TunnelsPerEvent is how many new tunnels a relay takes from one connection in each turn of Envoy's event loop. A burst of
-// connections so waits at the relays, where it has no time limit, and the open tunnels are served in between. Otherwise a gateway
+// connections so waits at a relay, where it has no time limit, and the open tunnels are served in between. Otherwise a gateway
 // would begin all handshakes together, finish none in time, and repeat each of them.
 const TunnelsPerEvent = 1
 
@@ -57,13 +57,16 @@ type relay struct {
 	// from is the cluster that leads to it, and window is the receive window of that cluster. to is the next cluster.
 	from, to string
 	window   uint32
+	// queues says that tunnels share the connections to it. That must not hold for the first relay: a lane reads the
+	// caller's first bytes while it connects, and with a connection at hand it would report that there are none.
+	queues bool
 }
 
 func relaysTo(region string) []relay {
 	between := TunnelClusterPrefix + region + "/relay"
 	return []relay{
 		{name: relayPrefix + region + "/1", from: TunnelClusterPrefix + region, to: between, window: DownloadWindow},
-		{name: relayPrefix + region + "/2", from: between, to: gatewaysClusterName(region), window: relayWindow},
+		{name: relayPrefix + region + "/2", from: between, to: gatewaysClusterName(region), window: relayWindow, queues: true},
 	}
 }
 
@@ -83,7 +86,9 @@ func (r relay) cluster(g Host) *clusterv3.Cluster {
 		c.Name = r.from
 		c.LoadAssignment.ClusterName = r.from
 		c.PerConnectionBufferLimitBytes = wrapperspb.UInt32(RelayBufferKiB << 10)
-		options = r.sharedConnections()
+		if r.queues {
+			options = r.sharedConnections()
+		}
 	}
 	c.AltStatName = relayStats
 	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(options)

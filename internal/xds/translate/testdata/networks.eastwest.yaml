@@ -567,11 +567,12 @@ clusters:
     typed_extension_protocol_options:
       envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
         '@type': envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        common_http_protocol_options: {max_requests_per_connection: 1}
         explicit_http_config:
           http2_protocol_options:
-            max_concurrent_streams: 31
+            max_concurrent_streams: 256
             initial_stream_window_size: 33554432
-            initial_connection_window_size: 2147483647
+            initial_connection_window_size: 1073741824
             max_outbound_frames: 1048576
             max_outbound_control_frames: 1048576
             override_stream_error_on_invalid_http_message: true
