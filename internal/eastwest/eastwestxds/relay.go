@@ -34,9 +34,12 @@ import (
 // connection with CONNECT_ERROR, as the remote gateway does for a server's reset, and it reports any reset with
 // an ordinary code. So it takes two relays until both kinds of failure reach the client.
 //
-// Each relay listens twice. The clusters lead to its internal listener, which needs no system calls, if the bootstrap
-// enables those. Otherwise they lead to its Unix socket. Replicas of release 0.4.0 know only the socket, and a gateway that
-// comes from one of them keeps its open tunnels there.
+// Each relay listens on a Unix socket. If the bootstrap allows it, the second is reached through an internal listener instead,
+// which needs no system calls. Replicas of release 0.4.0 know only its socket, and a gateway that comes from one of them keeps
+// its open tunnels there.
+//
+// The first relay must get a new socket connection for each tunnel. A lane reads the caller's first bytes while it connects, and
+// only the kernel reports those bytes before that connection. With any other, the lane could say that the caller is silent.
 const relayPrefix, relayStats = "relay/", "relay"
 
 // RelayBufferKiB is the size of the buffers of an internal connection to a relay. They hold no more than the windows allow, and
@@ -57,16 +60,15 @@ type relay struct {
 	// from is the cluster that leads to it, and window is the receive window of that cluster. to is the next cluster.
 	from, to string
 	window   uint32
-	// queues says that tunnels share the connections to it. That must not hold for the first relay: a lane reads the
-	// caller's first bytes while it connects, and with a connection at hand it would report that there are none.
-	queues bool
+	// internal says that it also has an internal listener, if the bootstrap allows that.
+	internal bool
 }
 
 func relaysTo(region string) []relay {
 	between := TunnelClusterPrefix + region + "/relay"
 	return []relay{
 		{name: relayPrefix + region + "/1", from: TunnelClusterPrefix + region, to: between, window: DownloadWindow},
-		{name: relayPrefix + region + "/2", from: between, to: gatewaysClusterName(region), window: relayWindow, queues: true},
+		{name: relayPrefix + region + "/2", from: between, to: gatewaysClusterName(region), window: relayWindow, internal: true},
 	}
 }
 
@@ -81,14 +83,12 @@ func (r relay) address(gateway netip.Addr) *corev3.Address {
 func (r relay) cluster(g Host) *clusterv3.Cluster {
 	c := envoy.ListenerCluster(r.from, &endpointv3.Endpoint{Address: r.address(g.Address)})
 	options := ConnectionPerTunnel(TunnelHTTP2(r.window))
-	if g.InternalListeners {
+	if r.internal && g.InternalListeners {
 		c = envoy.InternalCluster(r.internalName())
 		c.Name = r.from
 		c.LoadAssignment.ClusterName = r.from
 		c.PerConnectionBufferLimitBytes = wrapperspb.UInt32(RelayBufferKiB << 10)
-		if r.queues {
-			options = r.sharedConnections()
-		}
+		options = r.sharedConnections()
 	}
 	c.AltStatName = relayStats
 	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(options)
@@ -116,7 +116,7 @@ func relayListeners(g Host, lanes []ir.LaneSpec) (out []*translate.Resource) {
 	for _, region := range slices.Sorted(maps.Keys(regions)) {
 		for _, r := range relaysTo(region) {
 			listeners := []*listenerv3.Listener{r.socketListener(g.Address)}
-			if g.InternalListeners {
+			if r.internal && g.InternalListeners {
 				listeners = append(listeners, r.internalListener())
 			}
 			for _, l := range listeners {

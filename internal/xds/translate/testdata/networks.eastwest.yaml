@@ -129,45 +129,6 @@ listeners:
         name: federator
     drain_type: MODIFY_ONLY
     enable_reuse_port: false
-  - name: relay/east/1/internal
-    stat_prefix: relay
-    filter_chains:
-      - filters:
-          - name: federator
-            typed_config:
-              '@type': envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
-              codec_type: HTTP2
-              stat_prefix: relay
-              route_config:
-                name: relay/east/1
-                virtual_hosts:
-                  - name: relay/east/1
-                    domains: ['*']
-                    routes:
-                      - {match: {connect_matcher: {}}, route: {cluster: tunnel_east/relay, timeout: 0s}}
-                validate_clusters: false
-              http_filters:
-                - name: router
-                  typed_config:
-                    '@type': envoy.extensions.filters.http.router.v3.Router
-                    suppress_envoy_headers: true
-              http2_protocol_options:
-                max_concurrent_streams: 256
-                initial_stream_window_size: 131072
-                initial_connection_window_size: 1073741824
-                max_outbound_frames: 1048576
-                max_outbound_control_frames: 1048576
-                override_stream_error_on_invalid_http_message: true
-                stream_reset_burst: "1048576"
-                stream_reset_rate: "1048576"
-              stream_idle_timeout: 0s
-              delayed_close_timeout: 0s
-              generate_request_id: false
-              upgrade_configs: [{upgrade_type: CONNECT}]
-        name: federator
-    per_connection_buffer_limit_bytes: 1048576
-    drain_type: MODIFY_ONLY
-    internal_listener: {}
   - name: relay/east/2
     address: {pipe: {path: '@federator/relay/a01a72a0fa9924aa'}}
     stat_prefix: relay
@@ -551,13 +512,11 @@ clusters:
   - name: tunnel_east
     alt_stat_name: relay
     connect_timeout: 2s
-    per_connection_buffer_limit_bytes: 1048576
+    per_connection_buffer_limit_bytes: 65536
     load_assignment:
       cluster_name: tunnel_east
       endpoints:
-        - lb_endpoints:
-            - endpoint:
-                address: {envoy_internal_address: {server_listener_name: relay/east/1/internal}}
+        - lb_endpoints: [{endpoint: {address: {pipe: {path: '@federator/relay/5b741e95d7d17530'}}}}]
     circuit_breakers:
       thresholds:
         - max_connections: 2147483647

@@ -1,9 +1,12 @@
-//go:build e2e && unix
+//go:build e2e
 
 package xds
 
 import (
 	"crypto/tls"
+	"errors"
+	"io"
+	"log"
 	"net"
 	"net/http"
 	"syscall"
@@ -23,7 +26,7 @@ func TestATunnelSaysThatItsCallerHasSpoken(t *testing.T) {
 
 func reportsFirstBytes(t *testing.T, older bool) {
 	t.Parallel()
-	const connections = 20
+	const connections = 200
 	n := newNetworks(t)
 	west, east := newGateway(t, n.west, "w"), newGateway(t, n.east, "e")
 	west.older = older
@@ -38,27 +41,45 @@ func reportsFirstBytes(t *testing.T, older bool) {
 		<-received
 	}
 
-	// While the gateway is stopped, the bytes arrive together with their connections, as those of a sidecar do.
-	ok(t, west.Cmd.Process.Signal(syscall.SIGSTOP))
-	defer func() { _ = west.Cmd.Process.Signal(syscall.SIGCONT) }()
+	dialer := net.Dialer{Control: holdBackTheAck}
+	late, silent := 0, 0
 	for range connections {
-		conn, err := net.Dial("tcp", lane.String())
+		began := time.Now()
+		conn, err := dialer.Dial("tcp", lane.String())
 		ok(t, err)
 		defer conn.Close()
 		_, err = conn.Write([]byte("hello"))
 		ok(t, err)
+		if time.Since(began) > ackDelay/2 {
+			late++
+		}
+		time.Sleep(300 * time.Microsecond) // so that the connections arrive in many turns of Envoy's event loop
 	}
-	ok(t, west.Cmd.Process.Signal(syscall.SIGCONT))
 	for i := range connections {
 		select {
 		case found := <-received:
 			if found != "5" {
-				t.Errorf("tunnel %d: expected %s to be 5, found %q", i, tunnel.ReceivedHeader, found)
+				silent++
 			}
 		case <-time.After(patience):
 			t.Fatalf("expected %d tunnels, found %d", connections, i)
 		}
 	}
+	if silent > late {
+		t.Errorf("expected %s to be 5 except for %d late callers, found another value in %d tunnels", tunnel.ReceivedHeader, late, silent)
+	}
+}
+
+// ackDelay is how long Linux waits for data to send with the last packet of a handshake, after holdBackTheAck.
+const ackDelay = 200 * time.Millisecond
+
+// holdBackTheAck makes the first bytes arrive together with the connection, as those of a sidecar do.
+func holdBackTheAck(_, _ string, raw syscall.RawConn) error {
+	var setErr error
+	err := raw.Control(func(fd uintptr) {
+		setErr = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_DEFER_ACCEPT, 1)
+	})
+	return errors.Join(err, setErr)
 }
 
 // acceptTunnels stands in for a gateway, and returns its address. It reports the [tunnel.ReceivedHeader] of each tunnel, and
@@ -67,6 +88,7 @@ func acceptTunnels(t *testing.T, g *gateway, received chan<- string) string {
 	l, err := net.Listen("tcp", anyPort)
 	ok(t, err)
 	server := &http.Server{TLSConfig: &tls.Config{Certificates: xdsserver.Showing(g.svid).Certificates}}
+	server.ErrorLog = log.New(io.Discard, "", 0)
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodConnect {
 			return
