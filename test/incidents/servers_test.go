@@ -298,6 +298,8 @@ func breaksOff(w http.ResponseWriter, _ *http.Request) {
 // grpcStatus fails a call of gRPC or gRPC-Web before it has a message.
 func grpcStatus(code string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		// A gRPC server reads the request first. grpc-go reports a call as a success if it ends before the request was sent.
+		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
 		if r.ProtoMajor == 2 {
 			w.Header().Set(http.TrailerPrefix+"Grpc-Status", code)
