@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/eastwest/tunnel"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -21,7 +22,10 @@ import (
 func TestATunnelSaysThatItsCallerHasSpoken(t *testing.T) {
 	t.Parallel()
 	t.Run("through internal listeners", func(t *testing.T) { reportsFirstBytes(t, false) })
-	t.Run("with a bootstrap of release 0.4.0", func(t *testing.T) { reportsFirstBytes(t, true) })
+	t.Run("with a bootstrap of release 0.4.0", func(t *testing.T) {
+		suite.Full.Require(t)
+		reportsFirstBytes(t, true)
+	})
 }
 
 func reportsFirstBytes(t *testing.T, older bool) {
