@@ -39,15 +39,16 @@ import (
 // its open tunnels there.
 //
 // The first relay must get a new socket connection for each tunnel. A lane reads the caller's first bytes while it connects, and
-// only the kernel reports those bytes before that connection. With any other, the lane could say that the caller is silent.
+// the kernel reports both events in order. An internal or shared connection can be ready before the bytes are read, and the
+// lane would then tell the remote gateway that the caller is silent.
 const relayPrefix, relayStats = "relay/", "relay"
 
 // RelayBufferKiB is the size of the buffers of an internal connection to a relay. They hold no more than the windows allow, and
 // Envoy's work for each byte falls with their size.
 const RelayBufferKiB = 1024
 
-// TunnelsPerEvent is how many new tunnels a relay takes from one connection in each turn of Envoy's event loop. A burst of
-// connections so waits at a relay, where it has no time limit, and the open tunnels are served in between. Otherwise a gateway
+// TunnelsPerEvent is how many new tunnels a relay takes from one connection in each turn of Envoy's event loop. So a burst of
+// connections waits at a relay, where it has no time limit, and the open tunnels are served in between. Otherwise a gateway
 // would begin all handshakes together, finish none in time, and repeat each of them.
 const TunnelsPerEvent = 1
 
