@@ -50,8 +50,8 @@ func measureImports(t *testing.T, name string, shape importShape) {
 
 	same := run.resync("full resync, endpoints unchanged", sourceRound{number: 2})
 	replaced := run.resync("full resync, every endpoint replaced", sourceRound{number: 3, generation: 1})
-	queries := fmt.Sprintf("unanswered of %s queries during both resyncs", result.Thousands(same.sent+replaced.sent))
-	run.record(queries, result.Count, float64(same.unanswered+replaced.unanswered), 0)
+	t.Logf("%d queries were sent during both resyncs", same.sent+replaced.sent)
+	run.record("unanswered queries during both resyncs", result.Count, float64(same.unanswered+replaced.unanswered), 0)
 	run.record("slowest answer during both resyncs", result.Seconds, max(same.slowest, replaced.slowest).Seconds(), 0)
 	run.queryEveryName()
 	_, peak := Memory(t, replica.PID())

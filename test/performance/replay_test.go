@@ -41,7 +41,7 @@ func TestPerformanceReplay(t *testing.T) {
 	if entries > retainedEntries {
 		t.Fatalf("the agent took a snapshot after %d entries and keeps only %d, so the full log cannot be restored", entries, retainedEntries)
 	}
-	t.Logf("the agent used %v of CPU time until its log was full", a.CPUTime())
+	t.Logf("the agent used %v of CPU time until its log was full, with %d entries", a.CPUTime(), entries)
 	a.Stop()
 
 	full, compacted := filepath.Join(t.TempDir(), "full"), filepath.Join(t.TempDir(), "compacted")
@@ -56,7 +56,7 @@ func TestPerformanceReplay(t *testing.T) {
 		return Poll(t, "the lists to be current", func() error { return a.listsAreCurrent(policies) }).Sub(began)
 	})
 	result.Record(t, result.Row{
-		Table: "restart", What: fmt.Sprintf("Until all lists are current, with %s endpoints and a full Raft log of %s entries", result.Thousands(largeEndpoints()), result.Thousands(entries)),
+		Table: "restart", What: fmt.Sprintf("Until all lists are current, with %s endpoints and a full Raft log", result.Thousands(largeEndpoints())),
 		Unit: result.Seconds, Value: value, Baseline: baseline, BaselineName: "just after a snapshot", MaxRatio: 2,
 	})
 }

@@ -22,7 +22,7 @@ const (
 // earlierCommit is a clone of the commit that the working tree is compared with.
 //
 // It runs its own tests, because many measurements link the code that they measure. So the rows of both are matched by their
-// tables and texts, and a test that changes its method must change the text of its row.
+// tables and texts. A test that changes its method must change the text of its row, and that text must contain no result.
 type earlierCommit struct {
 	tree
 	name         string
@@ -104,7 +104,9 @@ func (e *earlierCommit) report() []error {
 
 // comparison has the values of one row in each turn.
 type comparison struct {
-	table, what     string
+	table, what string
+	// occurrence tells apart the rows of one measurement that have the same text. The first has 0.
+	occurrence      int
 	unit            result.Unit
 	moreIsBetter    bool
 	earlier, latest []float64
@@ -130,14 +132,22 @@ func (c comparison) isWorse() bool { return c.ratio() > 1+tolerance }
 // inTurns runs the two versions of one measurement.
 func inTurns(earlier, latest func() ([]result.Entry, error)) (all []comparison, err error) {
 	add := func(entries []result.Entry, values func(*comparison) *[]float64) {
+		seen := map[[2]string]int{}
 		for _, e := range entries {
 			if e.Row == nil {
 				continue
 			}
-			i := slices.IndexFunc(all, func(c comparison) bool { return c.table == e.Row.Table && c.what == e.Row.What })
+			text := [2]string{e.Row.Table, e.Row.What}
+			occurrence := seen[text]
+			seen[text]++
+			i := slices.IndexFunc(all, func(c comparison) bool {
+				return c.table == e.Row.Table && c.what == e.Row.What && c.occurrence == occurrence
+			})
 			if i < 0 {
 				i = len(all)
-				all = append(all, comparison{table: e.Row.Table, what: e.Row.What, unit: e.Row.Unit, moreIsBetter: e.Row.IsRate()})
+				all = append(all, comparison{
+					table: e.Row.Table, what: e.Row.What, occurrence: occurrence, unit: e.Row.Unit, moreIsBetter: e.Row.IsRate(),
+				})
 			}
 			*values(&all[i]) = append(*values(&all[i]), e.Row.Value)
 		}

@@ -44,3 +44,18 @@ func TestARowIsWorseOnlyIfItsMedianIs(t *testing.T) {
 		}
 	}
 }
+
+func TestRowsWithTheSameTextAreComparedSeparately(t *testing.T) {
+	run := func(first, second float64) func() ([]result.Entry, error) {
+		return func() ([]result.Entry, error) {
+			return []result.Entry{
+				{Row: &result.Row{What: "The slowest of those", Value: first}},
+				{Row: &result.Row{What: "The slowest of those", Value: second}},
+			}, nil
+		}
+	}
+	rows, err := inTurns(run(10, 100), run(20, 90))
+	if err != nil || len(rows) != 2 || !rows[0].isWorse() || rows[1].isWorse() {
+		t.Errorf("found %+v and %v; expected two rows, of which only the first is worse", rows, err)
+	}
+}
