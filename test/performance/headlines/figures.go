@@ -18,7 +18,7 @@ const lossColumn = "20 % loss"
 func headlines(performanceText, labText string) (string, error) {
 	performance := &page{path: performancePath, text: performanceText}
 	lab := &page{path: labPath, text: labText}
-	machine := performance.parts(performance.text, `Measured on \S+ with (\d+ cores \(.*\)) and `)[0]
+	cores := performance.parts(performance.text, `Measured on \S+ with (\d+ cores) `)[0]
 	table := result.Table{
 		Header: []string{"what", "result"},
 		Rows: [][]string{
@@ -32,7 +32,7 @@ func headlines(performanceText, labText string) (string, error) {
 			peakMemory(performance),
 		},
 	}
-	text := fmt.Sprintf("On %s. The linked pages give the method, the commands and the other results.\n\n%s", machine, table.Markdown())
+	text := fmt.Sprintf("On %s. The linked pages give the machine, the method, the commands and the other results.\n\n%s", cores, table.Markdown())
 	return text, errors.Join(performance.err, lab.err)
 }
 

@@ -62,7 +62,7 @@ func TestEachFigureComesFromItsRowAndColumn(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"On 8 cores (Some(R) CPU).",
+		"On 8 cores.",
 		"| 1.5 s median, 2.5 s worst of 3 partitions and 4 crashes |",
 		"in 12 minutes of that packet loss | 4 |",
 		"in 2 scenarios with crashes, partitions and damaged disks | 3 |",
