@@ -129,7 +129,8 @@ var incidents = []incident{
 		s.greeter()
 		return s.connect(), s.policy("AccessPolicy", "allow: [{callers: [shop/fronted]}]")
 	}},
-	{name: "tcp-stopped", cause: `connection was refused`, counted: connections, build: func(s *scene) (load.Call, fault) {
+	// A server that stops closes the connection of the call under way. To a TCP proxy that is an ordinary end.
+	{name: "tcp-stopped", cause: `connection was refused`, counted: connections, mayMiss: 1, build: func(s *scene) (load.Call, fault) {
 		return s.get("/"), s.stops(s.static(s.name, "tcp", ""))
 	}},
 
