@@ -155,8 +155,8 @@ type round struct {
 	*rand.Rand
 	balancer, preserve string
 	routes             []*randomRoute
-	// divided is true if the routes are too many for one table.
-	divided bool
+	// manyPaths and manyHosts are true if those are too many for one table.
+	manyPaths, manyHosts bool
 }
 
 func pick[T any](r *round, choices ...T) T { return choices[r.IntN(len(choices))] }
@@ -165,7 +165,7 @@ func (r *round) oneIn(n int) bool { return r.IntN(n) == 0 }
 
 // newRound always has a public route for all requests, behind a protected one with an unusual path.
 func newRound(random *rand.Rand, number int) *round {
-	r := &round{Rand: random, balancer: balancers[number%len(balancers)], divided: number%4 == 3}
+	r := &round{Rand: random, balancer: balancers[number%len(balancers)], manyPaths: number%4 == 3, manyHosts: number%3 == 2}
 	r.preserve = preserved[number%len(preserved)]
 	r.routes = []*randomRoute{
 		{listener: "main", path: paths[anyPath]},
@@ -231,12 +231,16 @@ func (r *round) objects(e *exposed) (objects string) {
 			objects += policy(one.name, settings)
 		}
 	}
-	for i := 0; r.divided && i < 4; i++ {
+	for i := 0; r.manyPaths && i < 4; i++ {
 		var rules []string
 		for j := range 16 {
 			rules = append(rules, at(fmt.Sprintf("/%s%d/%d", pick(r, "api/p", "v1/p", "caf", "a/b/p"), i, j))+"backendRefs: []")
 		}
 		objects += strings.Replace(route(fmt.Sprint("padding", i), "", rules...), "name: edge", "name: edge, sectionName: main", 1)
+	}
+	for i := 0; r.manyHosts && i < 50; i++ {
+		host := fmt.Sprintf("%c%d.test", 'a'+i%3, i)
+		objects += strings.Replace(route(fmt.Sprint("host", i), host, "backendRefs: []"), "name: edge", "name: edge, sectionName: main", 1)
 	}
 	return objects
 }

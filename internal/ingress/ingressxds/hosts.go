@@ -86,6 +86,8 @@ func hostKeys(port *ingress.Port) (keys []hostKey) {
 	return keys
 }
 
+func isWildcard(host string) bool { return host == "" || host[0] == '*' }
+
 func (key hostKey) anyVersion() hostKey {
 	key.source = nil
 	return key
@@ -104,7 +106,7 @@ func (b *build) followHosts(port *ingress.Port) *division {
 		if p.rules[key.anyVersion()] == nil {
 			p.rules[key.anyVersion()] = &list[ingress.Step]{}
 		}
-		e := entry{part: b.virtualHost(port, key, p.rules[key.anyVersion()]), open: key.name == "" || key.name[0] == '*'}
+		e := entry{part: b.virtualHost(port, key, p.rules[key.anyVersion()]), open: isWildcard(key.name)}
 		if !e.open {
 			e.key = key.name[:len(key.name)-1] // the * in a domain stands for at least one character
 		}
@@ -145,7 +147,10 @@ func (b *build) virtualHost(port *ingress.Port, key hostKey, rules *list[ingress
 		head.Routes = []*routev3.Route{misdirected(key.listener)}
 	}
 	if key.source != nil {
-		head.Routes = append(head.Routes, invalidHosts(key.name), ambiguousPaths())
+		if isWildcard(key.name) { // the table of the port checks the others
+			head.Routes = append(head.Routes, invalidHosts())
+		}
+		head.Routes = append(head.Routes, ambiguousPaths())
 	}
 	var host *part
 	if len(rules.regions) == 1 {

@@ -28,18 +28,25 @@ func matchesRegex(header, pattern string) *routev3.HeaderMatcher {
 	})
 }
 
+const optionalPort = `(?::[0-9]*)?`
+
 // invalidHosts refuses a host that is not a name or an address, with an optional port. Envoy would give
 // admin.example.com:80:80 to a wider host name, and a backend would read it as admin.example.com.
-func invalidHosts(name string) *routev3.Route {
-	const host, port = `(?:[-\w]+(?:\.[-\w]+)*|\[[0-9A-Fa-f:.]+\])`, `(?::[0-9]*)?`
+func invalidHosts() *routev3.Route {
+	return refuseHostsExcept(`(?:[-\w]+(?:\.[-\w]+)*|\[[0-9A-Fa-f:.]+\])` + optionalPort)
+}
+
+// invalidPorts replaces [invalidHosts] for a host name without a wildcard, where Envoy has compared everything before
+// the last colon. It passes IPv6 addresses, which only wildcards match.
+func invalidPorts() *routev3.Route {
+	return refuseHostsExcept(`\[[!-~]*|[!-9;-~]*`+optionalPort, contains(":authority", ":"))
+}
+
+func refuseHostsExcept(pattern string, onlyIf ...*routev3.HeaderMatcher) *routev3.Route {
+	other := matchesRegex(":authority", pattern)
+	other.InvertMatch = true
 	match := translate.AnyPath()
-	valid := matchesRegex(":authority", host+port)
-	if name != "" && name[0] != '*' { // Envoy has compared everything before the last colon
-		valid = matchesRegex(":authority", `[!-9;-~]*`+port)
-		match.Headers = append(match.Headers, contains(":authority", ":"))
-	}
-	valid.InvertMatch = true
-	match.Headers = append(match.Headers, valid)
+	match.Headers = append(onlyIf, other)
 	return envoy.DirectResponse(match, http.StatusBadRequest, "the host is invalid")
 }
 

@@ -143,15 +143,18 @@ func (b *build) toHosts(t *table) []*routev3.Route {
 	return []*routev3.Route{idempotent, others}
 }
 
-// splitByMethod applies [envoy.SplitByMethod] to some hosts, if they are few. That takes 8 KiB of Envoy's memory for each.
-func splitByMethod(hosts *part) *part {
-	if hosts.routes > 2*maxRoutes {
-		return hosts
-	}
+// undivided adds to the hosts of a port what [build.dividedByHost] otherwise does once for many of them.
+func undivided(hosts *part) *part {
 	var config routev3.RouteConfiguration
 	_ = proto.Unmarshal(hosts.encoded, &config) // it was encoded from one
+	refusal := invalidPorts()
 	for _, host := range config.GetVirtualHosts() {
-		host.Routes = envoy.SplitByMethod(host.GetRoutes())
+		if hosts.routes <= 2*maxRoutes { // it takes 8 KiB of Envoy's memory for each
+			host.Routes = envoy.SplitByMethod(host.GetRoutes())
+		}
+		if !isWildcard(host.GetName()) {
+			host.Routes = slices.Insert(host.GetRoutes(), 0, refusal)
+		}
 	}
 	hosts.encoded = translate.Pack(&config).GetValue()
 	return hosts
@@ -169,7 +172,7 @@ func (b *build) addRoutes(port *ingress.Port) string {
 		switch {
 		case r.table != nil:
 		case len(d.regions) == 1:
-			r.table = b.newTable(name, splitByMethod(join(r.parts)))
+			r.table = b.newTable(name, undivided(join(r.parts)))
 		default:
 			hosts := join(r.parts)
 			r.table = b.newTable(tableName(port, "hosts", r, "", hosts.filters), hosts)
@@ -190,10 +193,11 @@ func (b *build) addRoutes(port *ingress.Port) string {
 func (b *build) dividedByHost(name string, regions []*region) *table {
 	var directory part
 	config := &routev3.RouteConfiguration{}
+	refusal := invalidPorts()
 	for _, r := range regions {
 		directory.tables = append(directory.tables, r.table.name)
 		config.VirtualHosts = append(config.VirtualHosts, &routev3.VirtualHost{
-			Name: r.prefix + "*", Domains: []string{r.prefix + "*"}, Routes: b.toHosts(r.table),
+			Name: r.prefix + "*", Domains: []string{r.prefix + "*"}, Routes: slices.Insert(b.toHosts(r.table), 0, refusal),
 		})
 	}
 	directory.encoded = translate.Pack(config).GetValue()

@@ -48,7 +48,7 @@ func TestAPlainRequestPaysForNoMoreThanThis(t *testing.T) {
 			objects: gatewayWithHosts(50),
 			want: requestCost{
 				Filters:         "table_by_host table_by_host_again read_cause router",
-				DisabledFilters: 23, AccessLogs: 7, FormatFields: 17, HeaderOperations: 6, Routes: 2,
+				DisabledFilters: 23, AccessLogs: 7, FormatFields: 17, HeaderOperations: 6, Routes: 3,
 			},
 		},
 		{

@@ -705,21 +705,21 @@ routes:
           - match:
               prefix: /
               headers:
+                - {name: ':authority', string_match: {contains: ':'}}
+                - name: :authority
+                  string_match:
+                    safe_regex: {google_re2: {max_program_size: 20000}, regex: '\[[!-~]*|[!-9;-~]*(?::[0-9]*)?'}
+                  invert_match: true
+            direct_response: {status: 400, body: {inline_string: "federator: the host is invalid\n"}}
+          - match:
+              prefix: /
+              headers:
                 - name: x-federator-listener
                   string_match: {exact: shop.example.com}
                   invert_match: true
             direct_response:
               status: 421
               body: {inline_string: "federator: this host needs a connection of its own\n"}
-          - match:
-              prefix: /
-              headers:
-                - {name: ':authority', string_match: {contains: ':'}}
-                - name: :authority
-                  string_match:
-                    safe_regex: {google_re2: {max_program_size: 20000}, regex: '[!-9;-~]*(?::[0-9]*)?'}
-                  invert_match: true
-            direct_response: {status: 400, body: {inline_string: "federator: the host is invalid\n"}}
           - match:
               safe_regex: {google_re2: {max_program_size: 20000}, regex: '.*/(\.\.?;|;[^/]*/).*'}
               headers: [{name: ':path', string_match: {contains: ;}}]
