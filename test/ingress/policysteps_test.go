@@ -112,6 +112,26 @@ func (e *exposed) limits(t *testing.T) {
 	}, "X-Other: a", "X-User: a", "X-User: b")
 }
 
+// portsInTheHost runs for few and for many hosts, because another table then makes the check.
+func (e *exposed) portsInTheHost(t *testing.T, hosts int) {
+	objects := route("others", "", toReaders)
+	for i := range hosts {
+		objects += route(fmt.Sprint("host", i), fmt.Sprintf("h%d.test", i), toReaders)
+	}
+	e.configure(t, objects)
+	for want, authorities := range map[int][]string{
+		http.StatusOK:         {"h0.test", "h0.test:80", "h0.test:", "other.test:80", "[::1]", "[::1]:80"},
+		http.StatusBadRequest: {"h0.test:x", "h0.test:80:80", "h0.test:1@other.test", "other.test:x", "[::1]:x"},
+	} {
+		for _, authority := range authorities {
+			got, _ := deliveryOf(from(peer), e.envoy.At(e.port), "GET / HTTP/1.1\r\nHost: "+authority+"\r\n\r\n")
+			if got != want {
+				t.Errorf("expected status %d for the host %s, found %d", want, authority, got)
+			}
+		}
+	}
+}
+
 func (e *exposed) content(t *testing.T) {
 	var visits atomic.Int64
 	ip := e.Address()
