@@ -95,7 +95,7 @@ func (e *earlierCommit) report() []error {
 	fmt.Print("\n", tableOf(e.rows, e.name).Markdown(), "\n")
 	failures := e.failures
 	for _, c := range e.rows {
-		if c.isWorse() {
+		if c.isWorse() && !c.isAccepted(e.name) {
 			failures = append(failures, fmt.Errorf("%.0f %% worse than %s: %s", 100*(c.ratio()-1), e.name, c.what))
 		}
 	}
@@ -179,6 +179,9 @@ func tableOf(all []comparison, commit string) result.Table {
 		verdict := ""
 		if c.isWorse() {
 			verdict = "WORSE"
+			if c.isAccepted(commit) {
+				verdict = "worse, and accepted"
+			}
 		}
 		t.Rows = append(t.Rows, []string{c.what, median(c.latest), median(c.earlier), fmt.Sprint(len(c.latest)), verdict})
 	}

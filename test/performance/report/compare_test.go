@@ -59,3 +59,25 @@ func TestRowsWithTheSameTextAreComparedSeparately(t *testing.T) {
 		t.Errorf("found %+v and %v; expected two rows, of which only the first is worse", rows, err)
 	}
 }
+
+func TestAnAcceptedCostHoldsForOneCommitAndUpToItsLimit(t *testing.T) {
+	cost := acceptedCost{commit: "old", what: "Memory"}
+	acceptedCosts[cost] = 1.25
+	defer delete(acceptedCosts, cost)
+	for _, test := range []struct {
+		commit, what string
+		latest       float64
+		failures     int
+	}{
+		{"old", "Memory", 120, 0},
+		{"old", "Memory", 130, 1},
+		{"old", "Time", 120, 1},
+		{"new", "Memory", 120, 1},
+	} {
+		row := comparison{what: test.what, earlier: []float64{100}, latest: []float64{test.latest}}
+		e := earlierCommit{name: test.commit, rows: []comparison{row}}
+		if failures := e.report(); len(failures) != test.failures {
+			t.Errorf("%+v: found the failures %v", test, failures)
+		}
+	}
+}

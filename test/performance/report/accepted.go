@@ -1,0 +1,20 @@
+package main
+
+// acceptedCost is a row that is worse than in a release because of a decision. docs/performance.md gives the reason.
+type acceptedCost struct {
+	commit, what string
+}
+
+// acceptedCosts has the highest ratio that each such row may have. Add one only after a measurement without the supposed
+// cause, and delete those of a release when the next one is compared with.
+var acceptedCosts = map[acceptedCost]float64{
+	// Each lane keeps the filter chain of 0.4.0 beside its own, so that the upgrade closes no tunnel.
+	{"32392591", "Resident memory of a gateway with 1,000 remote services of 3 endpoints each"}: 1.25,
+	{"32392591", "Time until a gateway has opened all their lanes"}:                             1.7,
+}
+
+// isAccepted reports whether a worse row stays within what was decided for it.
+func (c comparison) isAccepted(commit string) bool {
+	limit, listed := acceptedCosts[acceptedCost{commit, c.what}]
+	return listed && c.ratio() <= limit
+}
