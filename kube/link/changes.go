@@ -48,20 +48,33 @@ func Changes(ctx context.Context, c *laptop.Cluster, manifests []byte, taken ...
 	return out, nil
 }
 
+// wouldChange compares an object with the result of a dry run. A controller may write to it between the two, so a difference
+// counts only if the object is still the same afterwards, or after several tries.
 func wouldChange(ctx context.Context, resource dynamic.ResourceInterface, o *unstructured.Unstructured, taken []string) (bool, error) {
-	is, err := resource.Get(ctx, o.GetName(), metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return true, nil
+	const tries = 5
+	dryRun := metav1.ApplyOptions{FieldManager: fieldManager, DryRun: []string{metav1.DryRunAll}}
+	var compared string
+	for try := range tries {
+		is, err := resource.Get(ctx, o.GetName(), metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			return true, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		if try > 0 && is.GetResourceVersion() == compared {
+			break
+		}
+		becomes, err := applyObject(ctx, resource, o, dryRun, taken)
+		if err != nil {
+			return false, err
+		}
+		if reflect.DeepEqual(withoutServerFields(is), withoutServerFields(becomes)) {
+			return false, nil
+		}
+		compared = is.GetResourceVersion()
 	}
-	if err != nil {
-		return false, err
-	}
-	try := metav1.ApplyOptions{FieldManager: fieldManager, DryRun: []string{metav1.DryRunAll}}
-	becomes, err := applyObject(ctx, resource, o, try, taken)
-	if err != nil {
-		return false, err
-	}
-	return !reflect.DeepEqual(withoutServerFields(is), withoutServerFields(becomes)), nil
+	return true, nil
 }
 
 // withoutServerFields returns a copy of an object without the metadata that the API server updates on every

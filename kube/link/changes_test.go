@@ -19,6 +19,8 @@ import (
 
 const changing = `{apiVersion: v1, kind: ConfigMap, metadata: {name: stays, namespace: shop}, data: {a: "1"}}
 ---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: busy, namespace: shop}, data: {a: "1"}}
+---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: changes, namespace: shop}, data: {a: "2"}}
 ---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: comes, namespace: shop}, data: {a: "1"}}
@@ -33,7 +35,7 @@ func TestADryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 	}
 	core := fake.NewClientset()
 	core.Resources = []*metav1.APIResourceList{{GroupVersion: "v1", APIResources: []metav1.APIResource{{Name: "configmaps", Kind: "ConfigMap", Namespaced: true}}}}
-	kinds := dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), is("stays"), is("changes"))
+	kinds := dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), is("stays"), is("busy"), is("changes"))
 	// As an API server answers an apply: with what is there and what was said.
 	kinds.PrependReactor("patch", "configmaps", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		patch := a.(clienttesting.PatchActionImpl)
@@ -45,6 +47,13 @@ func TestADryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 			return true, nil, err
 		}
 		becomes := is(patch.Name).(*unstructured.Unstructured)
+		if patch.Name == "busy" { // a controller has written to it since it was read
+			becomes.SetAnnotations(map[string]string{"revision": "1"})
+			becomes.SetResourceVersion("8")
+			if err := kinds.Tracker().Update(patch.Resource, becomes, "shop"); err != nil {
+				return true, nil, err
+			}
+		}
 		maps.Copy(becomes.Object["data"].(map[string]any), said.Object["data"].(map[string]any))
 		becomes.SetResourceVersion("8")
 		return true, becomes, nil
