@@ -36,28 +36,26 @@ func (l *Lab) startAccounts(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := l.serveAccounts(ctx, s, net.JoinHostPort(ip, port)); err != nil {
-			return err
-		}
+		go func() {
+			serve := func(ctx context.Context, listener net.Listener) error { return l.serveAccounts(ctx, s, listener) }
+			if err := l.serveWithEndpoints(ctx, s.region, net.JoinHostPort(ip, port), serve); err != nil {
+				l.Say("cannot serve %s in %s: %v", accountsService, s.region, err)
+			}
+		}()
 	}
 	_, err := l.Federator(ctx, "mtls", "require", accountsService, "--socket", l.in("us-west")[0].Socket)
 	return err
 }
 
-func (l *Lab) serveAccounts(ctx context.Context, s site, address string) error {
+func (l *Lab) serveAccounts(ctx context.Context, s site, listener net.Listener) error {
 	current := func(*tls.ClientHelloInfo) (*tls.Config, error) { return mutualTLS(l.accountsSVID(s)) }
-	listener, err := tls.Listen("tcp", address, &tls.Config{GetConfigForClient: current})
-	if err != nil {
-		return err
-	}
 	answer := func(w http.ResponseWriter, r *http.Request) {
 		serveOrder(w, r)
 		fmt.Fprintf(w, "%s@%s/a, called with mTLS by %v\n", accountsService, s.region, r.TLS.PeerCertificates[0].URIs)
 	}
 	server := &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: extraWait, ErrorLog: log.New(io.Discard, "", 0)}
-	context.AfterFunc(ctx, func() { _ = server.Close() })
-	go func() { _ = server.Serve(listener) }() // it ends by Close
-	return nil
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	return server.Serve(tls.NewListener(listener, &tls.Config{GetConfigForClient: current}))
 }
 
 // mutualTLS returns the configuration of a server with the certificate files of a directory.

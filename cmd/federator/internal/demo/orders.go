@@ -39,26 +39,28 @@ func (l *Lab) serveOrders(ctx context.Context, s site) error {
 		return nil
 	}
 	return l.asWorkload(ctx, s.region, ordersService, func(bootstrap []byte) error {
-		credentials, err := xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()})
-		if err != nil {
-			return err
-		}
-		// Without a callback, grpc-go logs every change of the serving mode as an error.
-		quiet := grpcxds.ServingModeCallback(func(net.Addr, grpcxds.ServingModeChangeArgs) {})
-		own := grpcxds.BootstrapContentsForTesting(inprocess.Bootstrap(bootstrap)) // see startCallers
-		server, err := grpcxds.NewGRPCServer(grpc.Creds(credentials), quiet, own)
-		if err != nil {
-			return err
-		}
-		defer server.Stop()
-		healthpb.RegisterHealthServer(server, health.NewServer())
-		listener, err := net.Listen("tcp", net.JoinHostPort(ip, port))
-		if err != nil {
-			return err
-		}
-		defer context.AfterFunc(ctx, server.Stop)()
-		return server.Serve(listener)
+		return l.serveWithEndpoints(ctx, s.region, net.JoinHostPort(ip, port), func(ctx context.Context, listener net.Listener) error {
+			return runOrdersServer(ctx, listener, bootstrap)
+		})
 	})
+}
+
+func runOrdersServer(ctx context.Context, listener net.Listener, bootstrap []byte) error {
+	credentials, err := xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()})
+	if err != nil {
+		return err
+	}
+	// Without a callback, grpc-go logs every change of the serving mode as an error.
+	quiet := grpcxds.ServingModeCallback(func(net.Addr, grpcxds.ServingModeChangeArgs) {})
+	own := grpcxds.BootstrapContentsForTesting(inprocess.Bootstrap(bootstrap)) // see startCallers
+	server, err := grpcxds.NewGRPCServer(grpc.Creds(credentials), quiet, own)
+	if err != nil {
+		return err
+	}
+	defer server.Stop()
+	healthpb.RegisterHealthServer(server, health.NewServer())
+	defer context.AfterFunc(ctx, server.Stop)()
+	return server.Serve(listener)
 }
 
 // staticService returns the object of a service in shop with one endpoint, whose identity has the service's name.

@@ -1,0 +1,44 @@
+package demo
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/federator/federator/internal/wait"
+)
+
+// serveWithEndpoints runs a server of the demo's own process as a part of a region. The server stops when the process of the
+// region's endpoints ends, and starts again with the next one. serve must return when its context ends.
+func (l *Lab) serveWithEndpoints(ctx context.Context, region, address string, serve func(context.Context, net.Listener) error) error {
+	for ctx.Err() == nil {
+		if p := l.process(region); p != nil && p.Running() {
+			if err := serveUntil(ctx, p.Gone, address, serve); err != nil {
+				return err
+			}
+		}
+		wait.For(ctx, 100*time.Millisecond)
+	}
+	return nil
+}
+
+func serveUntil(ctx context.Context, gone <-chan struct{}, address string, serve func(context.Context, net.Listener) error) error {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-gone:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if err := serve(ctx, listener); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
