@@ -37,6 +37,8 @@ type Path struct {
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
 	// LongPauses makes the pauses outlast every timer on the path.
 	LongPauses bool
+	// Alone plays the path before the others, and not beside them.
+	Alone bool
 	// Check, if set, runs after all cases.
 	Check func(t *testing.T)
 }
@@ -72,7 +74,9 @@ func Run(t *testing.T, paths ...Path) {
 	}})
 	for _, path := range paths {
 		t.Run(path.Name, func(t *testing.T) {
-			t.Parallel()
+			if !path.Alone {
+				t.Parallel()
+			}
 			if path.Prepare != nil {
 				path.Prepare(t, &path)
 			}
