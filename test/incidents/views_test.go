@@ -106,6 +106,13 @@ func (s *scene) compareCounts(row incident, before tally, outcomes load.Outcomes
 	if row.counted == uncounted {
 		return
 	}
+	s.Cleanup(func() {
+		if s.Failed() {
+			for _, o := range outcomes.Failures() {
+				s.Log(o)
+			}
+		}
+	})
 	s.Patience = namedWithin
 	s.Await("the views to agree with the client", func() error {
 		found, err := s.failedByView(row.counted)
