@@ -250,9 +250,11 @@ var incidents = []incident{
 		return s.external(v, ""), v.answers(status(503))
 	}},
 	{name: "partner-rehearsal", cause: `inject`, counted: requests, build: func(s *scene) (load.Call, fault) {
-		return s.external(s.plain(), ""), func() func() {
+		v := s.plain()
+		return s.external(v, ""), func() func() {
 			declare := func(more string) {
-				s.apply("ExternalService", fmt.Sprintf("{hosts: [%s.example], ports: [{port: %d, protocol: HTTP}], %s}", s.name, port, more))
+				const spec = "{hosts: [%s.example], networks: [%s], ports: [{port: %d, protocol: HTTP}], %s}"
+				s.apply("ExternalService", fmt.Sprintf(spec, s.name, v.machine.Address(), port, more))
 			}
 			declare("fault: {abort: {httpStatus: 503, percentage: 50}, duration: 1h}")
 			return func() { declare("") }
@@ -351,7 +353,9 @@ func (s *scene) firewall(m *world.Machine) fault {
 func (s *scene) external(v *server, fields string) load.Call {
 	host := s.name + ".example"
 	s.names.set(host, v.machine.Address())
-	s.apply("ExternalService", fmt.Sprintf("{hosts: [%s], ports: [{port: %d, protocol: HTTP, %s}]}", host, port, fields))
+	// At other addresses the sidecar waits one second for a request, and a busy machine can delay the client for longer.
+	const spec = "{hosts: [%s], networks: [%s], ports: [{port: %d, protocol: HTTP, %s}]}"
+	s.apply("ExternalService", fmt.Sprintf(spec, host, v.machine.Address(), port, fields))
 	return s.frontend.Get(fmt.Sprintf("http://%s:%d/", host, port))
 }
 
