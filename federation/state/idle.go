@@ -139,20 +139,8 @@ func (t *idleTransport) setEnd(index uint64) {
 	clear(t.followers)
 }
 
-// followLeadership ends all waits when the leadership ends, and when done is closed. It then returns.
-func (t *idleTransport) followLeadership(changes <-chan struct{}, isLeader func() bool, done <-chan struct{}) {
-	defer t.setEnd(0)
-	for {
-		select {
-		case <-changes:
-			if !isLeader() {
-				t.setEnd(0)
-			}
-		case <-done:
-			return
-		}
-	}
-}
+// endLeadership ends all waits, and lets no further request wait until the log grows.
+func (t *idleTransport) endLeadership() { t.setEnd(0) }
 
 // announcedLog reports new entries before it stores them, so that a request that has waited travels while the disk works.
 type announcedLog struct {

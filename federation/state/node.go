@@ -79,9 +79,7 @@ func (n *Node) start() error {
 		return errors.Join(err, n.raft.Shutdown().Error())
 	}
 	n.wg.Go(func() { n.transport.pass(n.configuration, n.closing) })
-	leadership, _ := n.leading.subscribe() // for the life of the node
-	n.wg.Go(func() { n.transport.followLeadership(leadership, n.IsLeader, n.closing) })
-	n.wg.Go(func() { n.leading.follow(notify, n.closing) })
+	n.wg.Go(func() { n.leading.follow(notify, n.transport.endLeadership, n.closing) })
 	n.wg.Go(func() { n.watchHalt(halt) })
 	n.wg.Go(n.limitReplay)
 	return nil

@@ -29,10 +29,15 @@ func (s *subscribers) subscribe() (<-chan struct{}, func()) {
 }
 
 // follow drains Raft's notifications of the leadership until done is closed. Raft blocks otherwise.
-func (s *subscribers) follow(changes <-chan bool, done <-chan struct{}) {
+// It calls ended at the end of each leadership, and when it returns. During a shutdown, Raft's state can still be Leader then.
+func (s *subscribers) follow(changes <-chan bool, ended func(), done <-chan struct{}) {
+	defer ended()
 	for {
 		select {
-		case <-changes:
+		case leads := <-changes:
+			if !leads {
+				ended()
+			}
 			s.signal()
 		case <-done:
 			return
