@@ -37,8 +37,9 @@ func serveUntil(ctx context.Context, gone <-chan struct{}, address string, serve
 		case <-ctx.Done():
 		}
 	}()
-	if err := serve(ctx, listener); ctx.Err() == nil {
-		return err
+	err = serve(ctx, listener)
+	if ctx.Err() != nil {
+		return nil
 	}
-	return nil
+	return err
 }
