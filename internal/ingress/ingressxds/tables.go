@@ -143,13 +143,14 @@ func (b *build) toHosts(t *table) []*routev3.Route {
 	return []*routev3.Route{idempotent, others}
 }
 
-// undivided adds to the hosts of a port what [build.dividedByHost] otherwise does once for many of them.
+// undivided completes the hosts of a port that has one table: it checks the port in the host, and splits routes by method.
+// With several tables, [build.dividedByHost] does both.
 func undivided(hosts *part) *part {
 	var config routev3.RouteConfiguration
 	_ = proto.Unmarshal(hosts.encoded, &config) // it was encoded from one
 	refusal := invalidPorts()
 	for _, host := range config.GetVirtualHosts() {
-		if hosts.routes <= 2*maxRoutes { // it takes 8 KiB of Envoy's memory for each
+		if hosts.routes <= 2*maxRoutes { // splitting takes 8 KiB of Envoy's memory for each host
 			host.Routes = envoy.SplitByMethod(host.GetRoutes())
 		}
 		if !isWildcard(host.GetName()) {
