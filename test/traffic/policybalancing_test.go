@@ -163,20 +163,23 @@ func orcaReportsSetTheWeights(c *policyCase) {
 }
 
 func newEndpointStartsSlowly(c *policyCase) {
-	c.policy("loadBalancer: {slowStart: {window: 4s}}")
+	// The new endpoint has less than a third for up to half of the window. The requests must fit into that on a busy machine.
+	c.policy("loadBalancer: {slowStart: {window: 20s}}")
 	old, added, client := c.server("old"), c.server("new"), c.http()
-	// The old endpoint starts slowly too, and a busy machine can miss the window, so this is repeated.
+	// The old endpoint starts slowly too, so this is repeated until it has gained enough weight.
 	await.Until(c, patience, "a new endpoint to get less than its share", func() error {
 		c.export("west", c.service, old)
 		client.reaches(request{}, "old")
 		c.export("west", c.service, old, added)
 		client.await(request{}, "the new endpoint", func(r response) bool { return r.Server == "new" })
 		before := len(added.requests())
-		for range 100 {
-			client.call(request{})
+		for range 30 {
+			if answer := client.call(request{}); answer.err != nil {
+				return answer.err
+			}
 		}
-		if share := len(added.requests()) - before; share > 35 {
-			return fmt.Errorf("it got %d of 100 requests", share)
+		if share := len(added.requests()) - before; share > 10 {
+			return fmt.Errorf("it got %d of 30 requests", share)
 		}
 		return nil
 	})
