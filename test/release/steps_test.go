@@ -34,7 +34,7 @@ func TestEveryTestThatIsLeftOutRunsInCIOrInAStep(t *testing.T) {
 		t.Skipf("git grep: %v; this test requires a clone", err)
 	}
 	var suitesOfCI string
-	for _, match := range regexp.MustCompile(`(?m)^\s*(?:\w+=\S+ )?suites (.*)$`).FindAllStringSubmatch(read(t, "../../.ci/run"), -1) {
+	for _, match := range regexp.MustCompile(`(?m)^\s*(?:\w+=(?:"[^"]*"|\S+) )?suites (.*)$`).FindAllStringSubmatch(read(t, "../../.ci/run"), -1) {
 		suitesOfCI += " " + match[1]
 	}
 	hasFullCases := map[string]bool{}
