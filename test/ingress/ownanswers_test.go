@@ -4,6 +4,7 @@ package ingress
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"regexp"
@@ -101,6 +102,19 @@ func checkTapOfGateway(t *testing.T, r *ingresstest.Replica, c client) {
 	})
 }
 
+// keepSeries stops an Envoy from evicting unused series, which makes room for others after a minute or two.
+func keepSeries(t *testing.T, e *ingresstest.Envoy) {
+	t.Helper()
+	text, err := os.ReadFile(e.Config)
+	ok(t, err)
+	var bootstrap map[string]json.RawMessage
+	ok(t, json.Unmarshal(text, &bootstrap))
+	delete(bootstrap, "stats_eviction_interval")
+	text, err = json.Marshal(bootstrap)
+	ok(t, err)
+	ok(t, os.WriteFile(e.Config, text, 0o600))
+}
+
 func TestAGatewayWithMoreBusyRulesThanSeriesCountsEveryRequestOfItsService(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
@@ -118,7 +132,11 @@ func TestAGatewayWithMoreBusyRulesThanSeriesCountsEveryRequestOfItsService(t *te
 		objects += route(fmt.Sprint("r", i), fmt.Sprint("h", i), rules...)
 	}
 	r.Apply(objects)
-	c := newClient(t, r.StartEnvoy("shop/edge").At(8080), nil)
+	e := r.NewEnvoy("shop/edge")
+	keepSeries(t, e)
+	e.Start()
+	e.AwaitReady()
+	c := newClient(t, e.At(8080), nil)
 	for _, url := range urls {
 		c.expect(t, "b", url)
 	}
