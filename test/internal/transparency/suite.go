@@ -58,6 +58,8 @@ type testCase struct {
 	awaitServer bool
 	// orphans is true if a closed socket has to hold data during the pause. Linux gives up on it before the end of a long one.
 	orphans bool
+	// alone is true if the case needs all the CPU time that a limited sidecar has. It plays after the others.
+	alone bool
 }
 
 func allCases() []testCase {
@@ -126,12 +128,19 @@ func play(t *testing.T, path Path) map[string]observations {
 		clients.SetLimit(len(running))
 	}
 	for i, s := range running {
-		clients.Go(func() error {
-			s.play(addresses[i])
-			return nil
-		})
+		if !s.testCase.alone {
+			clients.Go(func() error {
+				s.play(addresses[i])
+				return nil
+			})
+		}
 	}
 	_ = clients.Wait()
+	for i, s := range running {
+		if s.testCase.alone {
+			s.play(addresses[i])
+		}
+	}
 	seen := map[string]observations{}
 	for _, s := range running {
 		seen[s.testCase.name] = s.record.snapshot()
