@@ -37,7 +37,7 @@ func TestThousandsOfServicesAreImportedByAnotherCluster(t *testing.T) {
 		t.Log("the short form; FULL=1 takes ten times as many")
 	}
 	t.Logf("%d services with %d endpoints each, %d endpoints turned", c.services, perService, turned)
-	s := enact(t, map[string]int{"us-west": 1, "eu-central": 1}, "us-west", "eu-central")
+	s := enactAlone(t, map[string]int{"us-west": 1, "eu-central": 1}, "us-west", "eu-central")
 	regions := []string{"us-west", "eu-central"}
 	mirrors, empty := map[string]*mirror{}, map[string]usage{}
 	for _, region := range regions {

@@ -54,7 +54,19 @@ type stage struct {
 // enact starts the federation; the first region founds it.
 func enact(t *testing.T, replicas map[string]int, regions ...string) *stage {
 	t.Helper()
-	w := need(t, controlplane.Options{Clusters: regions, Audit: []string{agents}})
+	return enactIn(t, need, replicas, regions)
+}
+
+// enactAlone is [enact] for a test that needs the whole machine. It ends before the parallel tests begin.
+func enactAlone(t *testing.T, replicas map[string]int, regions ...string) *stage {
+	t.Helper()
+	start := func(t *testing.T, o controlplane.Options) *controlplane.World { return controlplane.Need(t, o) }
+	return enactIn(t, start, replicas, regions)
+}
+
+func enactIn(t *testing.T, start func(*testing.T, controlplane.Options) *controlplane.World, replicas map[string]int, regions []string) *stage {
+	t.Helper()
+	w := start(t, controlplane.Options{Clusters: regions, Audit: []string{agents}})
 	s := &stage{Fleet: fleet.New(t, fleet.Program(t)), world: w, config: map[string]string{}}
 	for i, region := range regions {
 		s.prepare(region, i)
