@@ -1,5 +1,5 @@
 apiVersion: gateway.networking.k8s.io/v1
-date: "2026-12-30T11:34:09Z"
+date: "2026-12-30T22:27:01Z"
 gatewayAPIChannel: standard
 gatewayAPIVersion: v1.6.3
 implementation:
