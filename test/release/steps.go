@@ -197,8 +197,6 @@ func steps() []step {
 		{name: "lab-upgrades", suites: "upgrade", needs: tools},
 		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
 		{name: "lab-networks", suites: "networks", needs: network},
-		// soak mostly waits, but must not run beside the clusters, whose pods have priority for the CPU.
-		{name: "soak", command: "make soak"},
 
 		{name: "race-simulations", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v " + simulations, needs: []string{"gcc"}},
 		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(ingress, []string{"gcc"})},
@@ -206,6 +204,7 @@ func steps() []step {
 		{name: "bench", command: "make tools bench BENCHTIME=1x", needs: slices.Concat(network, []string{"chromium"})},
 		{name: "bench-report", command: "make bench-report SMALL=1", needs: measuring},
 		{name: "lab", command: "make lab", measures: true},
+		{name: "soak", command: "make soak", measures: true}, // it limits the time until each fault is noticed, and forgotten
 		{name: "verdicts", command: "make verdicts", measures: true},
 		regressions("requests", "Sidecar.*|GoldenSignalsInASidecar|Gateway.*|Application"),
 		regressions("ingress", "Ingress.*|.*RegionalLimit.*|KubernetesRoute"),
