@@ -28,7 +28,7 @@ func (s *Store) Calls(window time.Duration) (calls []Call, covered time.Duration
 		reachedNoEndpoint := k.Cluster == "" && k.Cause != ""
 		return k.Kind != Mirror && k.Kind != Gateway && !k.Cause.IsRefusal() && !reachedNoEndpoint && k.Service.Name != signals.Outside
 	}
-	own := selection{accept: accept, others: &otherRegions{}}
+	own := selection{accept: accept, newest: true, others: &otherRegions{}}
 	groups := groupRates(s, own, window, func(k Key) Call {
 		return Call{Caller: k.Caller, Kind: k.Kind, Service: k.Service, Version: k.Version, Cluster: k.Cluster}
 	})

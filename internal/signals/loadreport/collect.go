@@ -22,6 +22,8 @@ type selection struct {
 	loadOnly bool
 	// routes selects the figures of routes, in place of everything else.
 	routes bool
+	// newest includes the seconds whose reports are still arriving. No known caller is then missing, but rates are less steady.
+	newest bool
 	// others is what the other regions contribute. If it is nil, that is their summaries.
 	others *otherRegions
 	// saturation selects that too, and ownSaturation is true if all replicas of this region have it. byEndpoint is true
@@ -31,6 +33,15 @@ type selection struct {
 
 func (s selection) acceptsGolden(k *signals.Key) bool {
 	return !s.loadOnly && s.routes == (k.Route != "") && (!s.plaintext || k.Encryption == signals.Plaintext) && s.accept(loadKeyOf(*k))
+}
+
+// query returns the query for the selected traffic within a window.
+func (s selection) query(store *Store, window time.Duration) Query {
+	q := store.settled(s.service, window)
+	if s.newest {
+		q.Until = time.Time{}
+	}
+	return q
 }
 
 // counted returns the part of load reports that no selected golden signal has too.
@@ -68,7 +79,7 @@ func (s *Store) collect(selected selection, window time.Duration, into func(Key)
 	}
 	s.collectLoad(selected, window, into)
 	own := selected.notingClients(into, selected.ownSaturation)
-	from, to, begin, end := s.period(s.settled(selected.service, goldenWindow(window)))
+	from, to, begin, end := s.period(selected.query(s, goldenWindow(window)))
 	var counts signals.Counts
 	s.golden.tableFor(selected).each(selected.service, func(k goldenKey, one *series) {
 		if one.last() < from || !selected.acceptsGolden(&k.Key) {
@@ -94,7 +105,7 @@ func (s *Store) collectLoad(selected selection, window time.Duration, into func(
 			into(k).addLoad(k.Kind, c, period)
 		}
 	}
-	from, to, begin, end := s.period(s.settled(selected.service, window))
+	from, to, begin, end := s.period(selected.query(s, window))
 	own := selected.notingClients(into, selected.ownSaturation)
 	s.loads.each(selected.service, func(k Key, one *series) { add(own, k, one.sum(from, to), end.Sub(begin)) })
 	for _, summary := range selected.others.loads {
