@@ -78,7 +78,8 @@ fuzz: ## every fuzz target, with FUZZTIME inputs each (default 100000x)
 	cache=$$(go env GOCACHE)/fuzz/$$(go list -m); \
 	for pkg in $$packages; do \
 		for f in $$(git grep -h '^func Fuzz' -- $$pkg/*_test.go | sed 's/func \(Fuzz[A-Za-z0-9_]*\).*/\1/'); do \
-			echo "$$pkg $$f"; (cd $$pkg && "$$bin/$${pkg##*/}.test" -test.run '^$$' -test.fuzz "^$$f$$" -test.fuzztime $${FUZZTIME:-100000x} -test.fuzzminimizetime 1000x -test.fuzzcachedir "$$cache/$$pkg") || exit 1; done; done
+			echo "$$pkg $$f"; (cd $$pkg && "$$bin/$${pkg##*/}.test" -test.run '^$$' -test.fuzz "^$$f$$" -test.fuzztime $${FUZZTIME:-100000x} -test.fuzzminimizetime 1000x -test.fuzzcachedir "$$cache/$$pkg") || failed="$$failed $$f"; done; done; \
+	[ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 
 ci: ## what must pass before a change lands; root on Debian; SKIP=e2e: without real Kubernetes
 	.ci/run

@@ -353,14 +353,22 @@ func FuzzConvert(f *testing.F) {
 	f.Add(uint8(4), `{"deny":[{"paths":["/a"]}]}`)
 	c := &converter{cluster: cluster, exportOf: func(catalog.ServiceName) exportState { return exportState{true, true} }}
 	kinds := slices.DeleteFunc(storedKinds(), func(k *kind) bool { return k.volatile })
+	for pick := range kinds {
+		f.Add(uint8(pick), `{}`)
+	}
 	f.Fuzz(func(t *testing.T, pick uint8, spec string) {
 		var o unstructured.Unstructured
 		if o.UnmarshalJSON([]byte(`{"kind":"K","metadata":{"namespace":"shop","name":"a"},"spec":`+spec+`}`)) != nil {
 			return
 		}
 		it := c.convert(kinds[int(pick)%len(kinds)], &o)
-		if len(it.spec) > catalog.MaxSpec || it.kind.survivesCRD && it.spec == nil {
-			t.Errorf("got %d bytes and problem %v", len(it.spec), it.problem)
+		switch {
+		case len(it.spec) > catalog.MaxSpec:
+			t.Errorf("expected at most %d bytes, found %d", catalog.MaxSpec, len(it.spec))
+		case it.kind.name == access.AccessPolicy && it.spec == nil:
+			t.Errorf("expected the policy to be stored, so that it denies; found the problem %v", it.problem)
+		case it.kind.survivesCRD && !it.claimed():
+			t.Errorf("expected the %s to be stored, or its previous version to stay", it.kind.name)
 		}
 	})
 }
