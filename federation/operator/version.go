@@ -10,17 +10,18 @@ import (
 
 // Version tells what this replica is.
 func (s *Server) Version(context.Context, *pb.VersionRequest) (*pb.VersionResponse, error) {
-	common := state.Protocol
-	s.Raft.Read(func(st *state.State) { common = st.CommonProtocol() })
-	return version(common), nil
+	common, inUse := state.Protocol, state.MinProtocol
+	s.Raft.Read(func(st *state.State) { common, inUse = st.CommonProtocol(), st.About().Protocol })
+	return version(common, inUse), nil
 }
 
 // Build returns the string that identifies this program in its replica's record.
 func Build() string { return buildversion.Build() }
 
-// version describes this program and its protocols. common is the protocol that the region uses.
-func version(common int) *pb.VersionResponse {
+// version describes this program and its protocols. The region can use the protocol common, and has used inUse.
+func version(common, inUse int) *pb.VersionResponse {
 	v := buildversion.Info()
 	v.MinProtocol, v.MaxProtocol, v.Protocol = state.MinProtocol, state.Protocol, uint32(common)
+	v.ProtocolInUse = uint32(inUse)
 	return v
 }

@@ -100,7 +100,9 @@ func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	}
 	v := s.snapshot()
 	out := v.Status()
-	out.Build = version(v.CommonProtocol)
+	out.Build = version(v.CommonProtocol, v.About.Protocol)
+	// The data directory has the protocols of the release that created it.
+	out.Self.MinProtocol, out.Self.MaxProtocol = state.MinProtocol, state.Protocol
 	if result != nil {
 		result.WriteStatus(out)
 	}

@@ -70,8 +70,10 @@ type VersionResponse struct {
 	Platform    string                 `protobuf:"bytes,4,opt,name=platform,proto3" json:"platform,omitempty"`
 	MinProtocol uint32                 `protobuf:"varint,5,opt,name=min_protocol,json=minProtocol,proto3" json:"min_protocol,omitempty"`
 	MaxProtocol uint32                 `protobuf:"varint,6,opt,name=max_protocol,json=maxProtocol,proto3" json:"max_protocol,omitempty"`
-	// What the region runs at: the highest that all of its replicas understand.
-	Protocol      uint32 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// The highest protocol that all replicas of the region understand, and that it can therefore use.
+	Protocol uint32 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// The highest protocol that the region has used. A release that lacks it cannot run there. Zero before release 0.5.
+	ProtocolInUse uint32 `protobuf:"varint,8,opt,name=protocol_in_use,json=protocolInUse,proto3" json:"protocol_in_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -151,6 +153,13 @@ func (x *VersionResponse) GetMaxProtocol() uint32 {
 func (x *VersionResponse) GetProtocol() uint32 {
 	if x != nil {
 		return x.Protocol
+	}
+	return 0
+}
+
+func (x *VersionResponse) GetProtocolInUse() uint32 {
+	if x != nil {
+		return x.ProtocolInUse
 	}
 	return 0
 }
@@ -10511,7 +10520,7 @@ var File_federator_v1_operator_proto protoreflect.FileDescriptor
 const file_federator_v1_operator_proto_rawDesc = "" +
 	"\n" +
 	"\x1bfederator/v1/operator.proto\x12\ffederator.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1dfederator/v1/federation.proto\x1a\x1bfederator/v1/rotation.proto\x1a\x1bfederator/v1/topology.proto\x1a\x1bfederator/v1/workload.proto\x1a\x16federator/v1/xds.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x10\n" +
-	"\x0eVersionRequest\"\xe0\x01\n" +
+	"\x0eVersionRequest\"\x88\x02\n" +
 	"\x0fVersionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\tR\x06commit\x12\x1d\n" +
@@ -10520,7 +10529,8 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\bplatform\x18\x04 \x01(\tR\bplatform\x12!\n" +
 	"\fmin_protocol\x18\x05 \x01(\rR\vminProtocol\x12!\n" +
 	"\fmax_protocol\x18\x06 \x01(\rR\vmaxProtocol\x12\x1a\n" +
-	"\bprotocol\x18\a \x01(\rR\bprotocol\"\x0f\n" +
+	"\bprotocol\x18\a \x01(\rR\bprotocol\x12&\n" +
+	"\x0fprotocol_in_use\x18\b \x01(\rR\rprotocolInUse\"\x0f\n" +
 	"\rStatusRequest\"\xc3\a\n" +
 	"\x0eStatusResponse\x12!\n" +
 	"\ftrust_domain\x18\x01 \x01(\tR\vtrustDomain\x12\x12\n" +

@@ -77,6 +77,12 @@ func (b builds) rollForwardAndBack(t *testing.T) {
 	w.runsAt(west, now)
 	w.roll(east, b.current)
 	w.agree("both new")
+	if found := protocolInUse(t, east); found < 1 || found > b.protocol {
+		t.Errorf("expected a protocol in use that allows the downgrade, at most %d, found %d", b.protocol, found)
+	}
+	if status, err := east.Status(); err != nil || int(status.GetSelf().GetMaxProtocol()) != now {
+		t.Errorf("expected status to name protocol %d for the replica itself, found %v and error %v", now, status.GetSelf(), err)
+	}
 
 	// What the new build wrote last is its snapshots, which the old one reads then.
 	w.snapshots()
@@ -122,7 +128,9 @@ func (b builds) newerCommand(t *testing.T) {
 	f.Until(patience, "the command to be accepted once all understand it", func() error {
 		return succeeds(first[0].CLI("token", "create"))
 	})
-	f.Voters("west")
+	if found := protocolInUse(t, f.Voters("west")); found != b.nextProtocol {
+		t.Errorf("expected protocol %d to be in use, found %d", b.nextProtocol, found)
+	}
 	b.barred(t, f, first, last, endpoints)
 }
 

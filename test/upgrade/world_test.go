@@ -166,6 +166,20 @@ func (w *world) runsAt(replicas []*fleet.Replica, protocol int) {
 	}
 }
 
+// protocolInUse returns the highest protocol that a replica's region has used.
+func protocolInUse(t *testing.T, r *fleet.Replica) (protocol int) {
+	t.Helper()
+	err := call(r, func(ctx context.Context, c pb.OperatorClient) error {
+		v, err := c.Version(ctx, &pb.VersionRequest{})
+		protocol = int(v.GetProtocolInUse())
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return protocol
+}
+
 // snapshots waits until every replica of west has written a snapshot that begins
 // after now.
 func (w *world) snapshots() {

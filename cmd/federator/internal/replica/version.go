@@ -47,4 +47,7 @@ func showVersion(p *output.Printer, v *pb.VersionResponse) {
 	if v.GetMaxProtocol() > 0 {
 		p.Line("protocol\t%d, understands %d to %d", v.GetProtocol(), v.GetMinProtocol(), v.GetMaxProtocol())
 	}
+	if inUse := v.GetProtocolInUse(); inUse > 0 {
+		p.Line("in use\tprotocol %d; the region cannot be downgraded to a release that lacks it", inUse)
+	}
 }
