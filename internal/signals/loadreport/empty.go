@@ -40,8 +40,8 @@ func (x *Exchange) explainEmpty(r *loadpb.TopRequest, selected selection, window
 	}
 	selected.loadOnly = true
 	if len(groupRates(x.Store, selected, window, func(Key) bool { return true })) > 0 {
-		return empty("no-signals", "Envoys have reported matching tries, but no golden signals for them. "+
-			"Signals arrive every 5 seconds, and count a request only where its last try went. Pass --by zone to see every try.")
+		return empty("no-signals", "Envoys have sent load reports, but no golden signals for these requests yet. "+
+			"Signals arrive every 5 seconds, and count a request only where its last attempt went. Pass --by zone to see every attempt.")
 	}
 	if answer.GetTotal().GetSaturation().GetOpenRequests() > 0 {
 		return empty("only-open-requests", "Requests are open, but none has ended in the last %s. Pass --saturation to see them.", covered)
