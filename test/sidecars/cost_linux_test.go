@@ -202,7 +202,7 @@ func TestPerformanceSidecarMemory(t *testing.T) {
 	} {
 		result.Record(t, result.Row{
 			Table: "sidecars", What: row.what, Unit: result.Bytes, Value: many.memory(row.field),
-			Baseline: few.memory(row.field), BaselineName: "of 100", MaxRatio: 1.1,
+			Baseline: few.memory(row.field), BaselineName: "among 100 services", MaxRatio: 1.1,
 		})
 	}
 }

@@ -28,6 +28,7 @@ func headlines(performanceText, labText string) (string, error) {
 			dnsCPU(performance),
 			sidecarCPU(performance),
 			ingressCPU(performance),
+			applicationRate(performance),
 			gatewayThroughput(performance),
 			peakMemory(performance),
 		},
@@ -94,6 +95,14 @@ func ingressCPU(p *page) []string {
 	return []string{
 		"[CPU of an ingress gateway for a request](docs/performance.md#ingress), beside a minimal Envoy",
 		fmt.Sprintf("%.2f times as much", number(p, p.cell("^CPU for one request through a gateway with 30 routes$", "ratio"))),
+	}
+}
+
+func applicationRate(p *page) []string {
+	const row = "^Requests a second through a gateway and five services"
+	return []string{
+		"[Requests a second through a gateway and five services](docs/performance.md#a-whole-application), all on those cores",
+		p.cell(row, "result") + ", beside " + p.cell(row, "baseline"),
 	}
 }
 

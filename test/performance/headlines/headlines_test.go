@@ -35,6 +35,7 @@ const performanceExample = `Measured on 2026-01-02 with 8 cores (Some(R) CPU) an
 | CPU of two sidecars for one HTTP request | 9 µs | 10 µs (two minimal Envoys) | 0.90 |
 | CPU of two sidecars for one HTTP request, with a policy on paths | 14 µs | 10 µs (two minimal Envoys) | 1.40 |
 | CPU for one request through a gateway with 30 routes | 7 µs | 4 µs (a minimal Envoy) | 1.75 |
+| Requests a second through a gateway and five services, if fast | 30 | 1,200 (without a mesh) | 0.03 |
 | Throughput of one connection | 2 MiB/s | 8 MiB/s (direct) | 0.25 |
 
 | measurement | result |
@@ -69,6 +70,7 @@ func TestEachFigureComesFromItsRowAndColumn(t *testing.T) {
 		"| 1.20 to 1.50 times as much |",
 		"| 0.90 times as much, and 1.40 with a policy on paths |",
 		"| 1.75 times as much |",
+		"| 30, beside 1,200 (without a mesh) |",
 		"| 2 MiB/s, beside 8 MiB/s (direct) |",
 		"| 1.1 GiB |",
 	} {
