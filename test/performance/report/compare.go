@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/performance/result"
 )
 
@@ -60,10 +62,22 @@ func (e *earlierCommit) build(small bool) (err error) {
 		return err
 	}
 	built, err := newTree(e.root, binary, small)
-	if err == nil {
-		e.tree = built
+	if err != nil {
+		return err
 	}
-	return err
+	e.tree = built
+	e.env = append(e.env, suite.Variable+"="+suitesOfMeasurements(e.root))
+	return nil
+}
+
+// suitesOfMeasurements returns the suites that a tree's measurements need. Up to release 0.4.0, those on Kubernetes skip
+// without the suite e2e. Later trees refuse that name.
+func suitesOfMeasurements(root string) string {
+	source, _ := os.ReadFile(filepath.Join(root, "internal/test/suite/suite.go")) // a tree without it has no suites
+	if bytes.Contains(source, []byte(`Name = "e2e"`)) {
+		return "e2e"
+	}
+	return ""
 }
 
 func (e *earlierCommit) remove() { _ = os.RemoveAll(e.root) }
