@@ -44,6 +44,7 @@ type queryKind struct {
 }
 
 var (
+	noQueries  = queryKind{}
 	queryA     = queryKind{"A", dns.TypeA, "", "NOERROR"}
 	querySRV   = queryKind{"SRV", dns.TypeSRV, "_http._tcp.", "NOERROR"}
 	queryKinds = []queryKind{queryA, querySRV, {"NXDOMAIN", dns.TypeA, "no-", "NXDOMAIN"}}
@@ -122,8 +123,8 @@ func (b *dnsBench) serve(checks bool) {
 func (b *dnsBench) compareWithNSD(kind queryKind, rate, rounds int) {
 	var federator, nsd []float64
 	for range rounds {
-		federator = append(federator, b.cpuPerQuery(b.federator, kind, rate, time.Second, 0))
-		nsd = append(nsd, b.cpuPerQuery(b.nsd, kind, rate, time.Second, 0))
+		federator = append(federator, b.cpuPerQuery(b.federator, kind, rate, time.Second))
+		nsd = append(nsd, b.cpuPerQuery(b.nsd, kind, rate, time.Second))
 	}
 	result.Record(b, result.Row{
 		Table: "dns", What: fmt.Sprintf("CPU for a query: %s, %s, %s queries a second", kind.label, b.names, result.Thousands(rate)),
@@ -131,36 +132,37 @@ func (b *dnsBench) compareWithNSD(kind queryKind, rate, rounds int) {
 	})
 }
 
-// compareWithRest measures queries without health changes, and then with them.
+// compareWithRest measures queries without health changes, and then with them. It reports totals, because the changes
+// cost more than the queries: a difference would be mostly noise.
 func (b *dnsBench) compareWithRest() {
-	rest := b.addedCPU(time.Second)
+	rest := b.cpuShares(time.Second)
 	changes := b.startHealthChanges()
 	began, before := time.Now(), changes.Load()
-	changing := b.addedCPU(2 * time.Second) // the period in which the owner commits health to Raft
+	changing := b.cpuShares(2 * time.Second) // the period in which the owner commits health to Raft
 	rate := float64(changes.Load()-before) / time.Since(began).Seconds()
 	if b.Logf("%.0f health changes a second", rate); rate < result.Size(0.9*changesPerSecond, 1) {
 		b.Errorf("only %.0f health changes a second, want %d; measure on a quiet machine", rate, changesPerSecond)
 	}
+	changesAlone := result.Median(changing[noQueries]) - result.Median(rest[noQueries])
+	load := fmt.Sprintf("%s queries and %s health changes a second", result.Thousands(standardRate), result.Thousands(changesPerSecond))
 	for _, kind := range queryKinds {
-		if result.Size(result.Median(changing[kind]) <= 0, false) {
-			b.Errorf("the CPU time of the health changes varies by more than the queries cost; measure on a quiet machine")
-		}
 		result.Record(b, result.Row{
-			Table: "dns", What: fmt.Sprintf("CPU for a query during %s health changes a second: %s, %s", result.Thousands(changesPerSecond), kind.label, b.names),
-			Unit: result.Seconds, Value: result.Median(changing[kind]), Baseline: result.Median(rest[kind]), BaselineName: "at rest", MaxRatio: 1.1,
+			Table: "dns", What: fmt.Sprintf("Share of one core for %s: %s, %s", load, kind.label, b.names),
+			Unit: result.Percent, Value: result.Median(changing[kind]),
+			Baseline: result.Median(rest[kind]) + changesAlone, BaselineName: "each alone", MaxRatio: 1.1,
 		})
 	}
 }
 
-// addedCPU returns samples of the agent's CPU time for a query, less what it uses without queries.
-func (b *dnsBench) addedCPU(window time.Duration) map[queryKind][]float64 {
+// cpuShares returns samples of the percentage of a core that the agent uses with each kind of query, and with [noQueries].
+func (b *dnsBench) cpuShares(window time.Duration) map[queryKind][]float64 {
 	samples := map[queryKind][]float64{}
 	for range result.Size(3, 1) {
 		began, before := time.Now(), b.federator.cpuTime()
 		time.Sleep(window)
-		background := (b.federator.cpuTime() - before).Seconds() / time.Since(began).Seconds()
+		samples[noQueries] = append(samples[noQueries], 100*(b.federator.cpuTime()-before).Seconds()/time.Since(began).Seconds())
 		for _, kind := range queryKinds {
-			samples[kind] = append(samples[kind], b.cpuPerQuery(b.federator, kind, standardRate, window, background))
+			samples[kind] = append(samples[kind], 100*standardRate*b.cpuPerQuery(b.federator, kind, standardRate, window))
 		}
 	}
 	return samples
@@ -198,8 +200,8 @@ func (b *dnsBench) startHealthChanges() *atomic.Int64 {
 }
 
 // cpuPerQuery sends queries for random services with dnsperf. It returns the server's CPU seconds
-// for each answered query, after subtracting background, a share of one core.
-func (b *dnsBench) cpuPerQuery(server dnsServer, kind queryKind, rate int, length time.Duration, background float64) float64 {
+// for each answered query.
+func (b *dnsBench) cpuPerQuery(server dnsServer, kind queryKind, rate int, length time.Duration) float64 {
 	s, count := b.agent.Services, int(float64(rate)*length.Seconds()/result.Size(1.0, 10))
 	var queries strings.Builder
 	for range count {
@@ -208,9 +210,9 @@ func (b *dnsBench) cpuPerQuery(server dnsServer, kind queryKind, rate int, lengt
 	host, port, _ := net.SplitHostPort(server.address)
 	dnsperf := exec.Command(findProgram(b.T, "dnsperf"), "-s", host, "-p", port, "-e", "-c", "8", "-n", "1",
 		"-Q", strconv.Itoa(rate), "-d", b.agent.Fleet.Write("queries.txt", queries.String()))
-	began, before := time.Now(), server.cpuTime()
+	before := server.cpuTime()
 	run := b.agent.Fleet.Exec(dnsperf, "")
-	used := (server.cpuTime() - before).Seconds() - background*time.Since(began).Seconds()
+	used := (server.cpuTime() - before).Seconds()
 	var answered int
 	_, codes, _ := strings.Cut(run.OK(b).Out, "Response codes:")
 	if _, err := fmt.Sscanf(strings.TrimSpace(codes), kind.rcode+" %d", &answered); err != nil || answered < count*99/100 {
