@@ -123,15 +123,35 @@ type comparison struct {
 	occurrence      int
 	unit            result.Unit
 	moreIsBetter    bool
-	earlier, latest []float64
+	earlier, latest samples
+}
+
+// samples are the results of one row of one commit.
+type samples struct {
+	values []float64
+	// ratios has each value divided by its baseline, if that is one of [foreignBaselines].
+	ratios []float64
+}
+
+// foreignBaselines are programs that no commit changes. A ratio to them cancels the changing speed of a shared machine.
+var foreignBaselines = []string{"NSD", "a minimal Envoy"}
+
+func (s *samples) add(row *result.Row) {
+	s.values = append(s.values, row.Value)
+	if row.Baseline > 0 && slices.Contains(foreignBaselines, row.BaselineName) {
+		s.ratios = append(s.ratios, row.Value/row.Baseline)
+	}
 }
 
 // ratio is above 1 if the row has become worse. It is 1 for a row that only one commit has, or that is inconclusive.
 func (c comparison) ratio() float64 {
-	if len(c.earlier) == 0 || len(c.latest) == 0 {
+	if len(c.earlier.values) == 0 || len(c.latest.values) == 0 {
 		return 1
 	}
-	earlier, latest := result.Median(c.earlier), result.Median(c.latest)
+	earlier, latest := result.Median(c.earlier.values), result.Median(c.latest.values)
+	if len(c.earlier.ratios) > 0 && len(c.latest.ratios) > 0 {
+		earlier, latest = result.Median(c.earlier.ratios), result.Median(c.latest.ratios)
+	}
 	switch {
 	case earlier < 0 || latest < 0 || earlier == latest:
 		return 1
@@ -145,7 +165,7 @@ func (c comparison) isWorse() bool { return c.ratio() > 1+tolerance }
 
 // inTurns runs the two versions of one measurement.
 func inTurns(earlier, latest func() ([]result.Entry, error)) (all []comparison, err error) {
-	add := func(entries []result.Entry, values func(*comparison) *[]float64) {
+	add := func(entries []result.Entry, side func(*comparison) *samples) {
 		seen := map[[2]string]int{}
 		for _, e := range entries {
 			if e.Row == nil {
@@ -163,7 +183,7 @@ func inTurns(earlier, latest func() ([]result.Entry, error)) (all []comparison, 
 					table: e.Row.Table, what: e.Row.What, occurrence: occurrence, unit: e.Row.Unit, moreIsBetter: e.Row.IsRate(),
 				})
 			}
-			*values(&all[i]) = append(*values(&all[i]), e.Row.Value)
+			side(&all[i]).add(e.Row)
 		}
 	}
 	for turn := 0; turn == 0 || turn < maxTurns && slices.ContainsFunc(all, comparison.isWorse); turn++ {
@@ -175,8 +195,8 @@ func inTurns(earlier, latest func() ([]result.Entry, error)) (all []comparison, 
 		if err != nil {
 			return nil, fmt.Errorf("at the earlier commit, %w", err)
 		}
-		add(before, func(c *comparison) *[]float64 { return &c.earlier })
-		add(after, func(c *comparison) *[]float64 { return &c.latest })
+		add(before, func(c *comparison) *samples { return &c.earlier })
+		add(after, func(c *comparison) *samples { return &c.latest })
 	}
 	return all, nil
 }
@@ -197,7 +217,7 @@ func tableOf(all []comparison, commit string) result.Table {
 				verdict = "worse, and accepted"
 			}
 		}
-		t.Rows = append(t.Rows, []string{c.what, median(c.latest), median(c.earlier), fmt.Sprint(len(c.latest)), verdict})
+		t.Rows = append(t.Rows, []string{c.what, median(c.latest.values), median(c.earlier.values), fmt.Sprint(len(c.latest.values)), verdict})
 	}
 	return t
 }

@@ -45,6 +45,28 @@ func TestARowIsWorseOnlyIfItsMedianIs(t *testing.T) {
 	}
 }
 
+func TestOnlyAForeignBaselineExcusesASlowerRun(t *testing.T) {
+	for name, test := range map[string]struct {
+		baselineName    string
+		value, baseline float64
+		worse           bool
+	}{
+		"a slower machine":                {"NSD", 15, 15, false},
+		"slower than before beside it":    {"NSD", 15, 10, true},
+		"the same on a faster machine":    {"NSD", 10, 5, true},
+		"slower at both sizes of its own": {"30 routes", 15, 15, true},
+	} {
+		run := func(value, baseline float64) func() ([]result.Entry, error) {
+			row := result.Row{What: "CPU", Unit: result.Seconds, Value: value, Baseline: baseline, BaselineName: test.baselineName}
+			return func() ([]result.Entry, error) { return []result.Entry{{Row: &row}}, nil }
+		}
+		rows, err := inTurns(run(10, 10), run(test.value, test.baseline))
+		if err != nil || len(rows) != 1 || rows[0].isWorse() != test.worse {
+			t.Errorf("%s: found %+v and %v", name, rows, err)
+		}
+	}
+}
+
 func TestRowsWithTheSameTextAreComparedSeparately(t *testing.T) {
 	run := func(first, second float64) func() ([]result.Entry, error) {
 		return func() ([]result.Entry, error) {
@@ -74,7 +96,7 @@ func TestAnAcceptedCostHoldsForOneCommitAndUpToItsLimit(t *testing.T) {
 		{"old", "Time", 120, 1},
 		{"new", "Memory", 120, 1},
 	} {
-		row := comparison{what: test.what, earlier: []float64{100}, latest: []float64{test.latest}}
+		row := comparison{what: test.what, earlier: samples{values: []float64{100}}, latest: samples{values: []float64{test.latest}}}
 		e := earlierCommit{name: test.commit, rows: []comparison{row}}
 		if failures := e.report(); len(failures) != test.failures {
 			t.Errorf("%+v: found the failures %v", test, failures)
