@@ -98,6 +98,7 @@ func newDNSBench(t *testing.T, names int) *dnsBench {
 		a.AwaitService(a.Services.Count - 1)
 	}
 	b.federator, b.nsd = dnsServer{a.DNS, a.CPUTime}, startNSD(t, a)
+	a.AwaitIdle(result.Size(5*time.Second, 100*time.Millisecond)) // it collects the garbage of its start first
 	return b
 }
 
