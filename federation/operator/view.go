@@ -102,7 +102,8 @@ func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	out := v.Status()
 	out.Build = version(v.CommonProtocol, v.About.Protocol)
 	// The data directory has the protocols of the release that created it.
-	out.Self.MinProtocol, out.Self.MaxProtocol = state.MinProtocol, state.Protocol
+	out.Self.MinProtocol = state.MinProtocol
+	out.Self.MaxProtocol = state.Protocol
 	if result != nil {
 		result.WriteStatus(out)
 	}

@@ -148,9 +148,11 @@ func (c comparison) ratio() float64 {
 	if len(c.earlier.values) == 0 || len(c.latest.values) == 0 {
 		return 1
 	}
-	earlier, latest := result.Median(c.earlier.values), result.Median(c.latest.values)
+	earlier := result.Median(c.earlier.values)
+	latest := result.Median(c.latest.values)
 	if len(c.earlier.ratios) > 0 && len(c.latest.ratios) > 0 {
-		earlier, latest = result.Median(c.earlier.ratios), result.Median(c.latest.ratios)
+		earlier = result.Median(c.earlier.ratios)
+		latest = result.Median(c.latest.ratios)
 	}
 	switch {
 	case earlier < 0 || latest < 0 || earlier == latest:
