@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -82,26 +83,51 @@ func suitesOfMeasurements(root string) string {
 
 func (e *earlierCommit) remove() { _ = os.RemoveAll(e.root) }
 
-// runBeside runs a measurement for the commit and for the working tree in turns. It returns the tree's last results.
+// runBeside runs a measurement for the commit and for the working tree in turns. It returns the tree's median results.
 func (e *earlierCommit) runBeside(current tree, m measurement) ([]result.Entry, error) {
 	i := slices.IndexFunc(e.measurements, func(other measurement) bool { return other.name == m.name })
 	if i < 0 {
 		fmt.Printf("%s has no measurement %s\n", e.name, m.name)
 		return current.run(m)
 	}
-	var last []result.Entry
+	var turns [][]result.Entry
 	var failure error
 	rows, err := inTurns(
 		func() ([]result.Entry, error) { return e.run(e.measurements[i]) },
 		func() ([]result.Entry, error) {
-			last, failure = current.run(m)
-			return last, failure
+			var entries []result.Entry
+			entries, failure = current.run(m)
+			turns = append(turns, entries)
+			return entries, failure
 		})
-	if err != nil && failure == nil {
+	if failure != nil {
+		return nil, failure
+	}
+	if err != nil {
 		e.failures = append(e.failures, fmt.Errorf("%s is not compared: %w", m.name, err))
 	}
 	e.rows = append(e.rows, rows...)
-	return last, failure
+	return medianRows(turns), nil
+}
+
+// medianRows takes each row, with its baseline, from the turn in which it has its median value. The last turn alone would
+// flatter, because only a bad result is repeated.
+func medianRows(turns [][]result.Entry) []result.Entry {
+	entries := slices.Clone(turns[0])
+	for i, first := range entries {
+		if first.Row == nil {
+			continue
+		}
+		var rows []*result.Row
+		for _, turn := range turns {
+			if i < len(turn) && turn[i].Row != nil && turn[i].Row.What == first.Row.What {
+				rows = append(rows, turn[i].Row)
+			}
+		}
+		slices.SortFunc(rows, func(a, b *result.Row) int { return cmp.Compare(a.Value, b.Value) })
+		entries[i].Row = rows[len(rows)/2]
+	}
+	return entries
 }
 
 // report prints all rows, and returns an error for each that has become worse.
@@ -194,10 +220,14 @@ func inTurns(earlier, latest func() ([]result.Entry, error)) (all []comparison, 
 			return nil, err
 		}
 		before, err := earlier()
-		if err != nil {
+		switch {
+		case err == nil:
+			add(before, func(c *comparison) *samples { return &c.earlier })
+		case turn == 0:
 			return nil, fmt.Errorf("at the earlier commit, %w", err)
+		default: // a release cannot be fixed any more
+			fmt.Printf("at the earlier commit, %v; its other turns decide\n", err)
 		}
-		add(before, func(c *comparison) *samples { return &c.earlier })
 		add(after, func(c *comparison) *samples { return &c.latest })
 	}
 	return all, nil

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"errors"
 	"math"
+	"reflect"
 	"testing"
 
 	"github.com/federator/federator/test/performance/result"
@@ -42,6 +44,47 @@ func TestARowIsWorseOnlyIfItsMedianIs(t *testing.T) {
 		if err != nil || len(rows) != 1 || rows[0].isWorse() != test.worse || len(test.latest) > 0 {
 			t.Errorf("%s: found %+v and %v, with %d runs left", name, rows, err, len(test.latest))
 		}
+	}
+}
+
+func TestAFailedTurnOfTheEarlierCommitLeavesItsOthers(t *testing.T) {
+	entries := func(value float64) []result.Entry {
+		return []result.Entry{{Row: &result.Row{What: "CPU", Unit: result.Seconds, Value: value}}}
+	}
+	failingAfter := func(turns int) func() ([]result.Entry, error) {
+		return func() ([]result.Entry, error) {
+			if turns--; turns < 0 {
+				return entries(1000), errors.New("the test failed")
+			}
+			return entries(10), nil
+		}
+	}
+	slower := func() ([]result.Entry, error) { return entries(20), nil }
+
+	rows, err := inTurns(failingAfter(1), slower)
+	if err != nil || len(rows) != 1 || !rows[0].isWorse() || len(rows[0].latest.values) != maxTurns {
+		t.Errorf("expected a worse row after %d turns, found %+v and %v", maxTurns, rows, err)
+	}
+	if _, err := inTurns(failingAfter(0), slower); err == nil {
+		t.Error("expected an error if the earlier commit has no result")
+	}
+	if _, err := inTurns(failingAfter(maxTurns), failingAfter(0)); err == nil {
+		t.Error("expected an error if the working tree fails")
+	}
+}
+
+func TestThePageGetsEachRowFromItsMedianTurn(t *testing.T) {
+	table := &result.Table{}
+	turn := func(cpu, memory float64) []result.Entry {
+		return []result.Entry{
+			{Row: &result.Row{What: "CPU", Value: cpu, Baseline: cpu / 2}},
+			{Table: table},
+			{Row: &result.Row{What: "Memory", Value: memory}},
+		}
+	}
+	found := medianRows([][]result.Entry{turn(40, 2), turn(20, 3), turn(10, 1)})
+	if expected := turn(20, 2); !reflect.DeepEqual(found, expected) {
+		t.Errorf("expected a CPU of 20 beside 10 and a memory of 2, found %+v and %+v", found[0].Row, found[2].Row)
 	}
 }
 
