@@ -111,8 +111,8 @@ func TestNoRequestGetsAroundItsPolicy(t *testing.T) {
 		t.Run(fmt.Sprint("round ", i), func(t *testing.T) { e.play(t, newRound(rand.New(rand.NewPCG(seed, i)), int(i))) })
 	}
 	t.Run("HAProxy and long lists", e.behindHAProxy)
-	t.Run("ports in the host, with few hosts", func(t *testing.T) { e.portsInTheHost(t, 1) })
-	t.Run("ports in the host, with many hosts", func(t *testing.T) { e.portsInTheHost(t, 50) })
+	t.Run("invalid ports and paths, with few hosts", func(t *testing.T) { e.checksOfEveryHost(t, 1) })
+	t.Run("invalid ports and paths, with many hosts", func(t *testing.T) { e.checksOfEveryHost(t, 50) })
 	t.Run("limits", e.limits)
 	t.Run("cache and CORS", e.content)
 }

@@ -112,8 +112,8 @@ func (e *exposed) limits(t *testing.T) {
 	}, "X-Other: a", "X-User: a", "X-User: b")
 }
 
-// portsInTheHost runs for few and for many hosts, because another table then makes the check.
-func (e *exposed) portsInTheHost(t *testing.T, hosts int) {
+// checksOfEveryHost runs for few and for many hosts, because another table then makes the check.
+func (e *exposed) checksOfEveryHost(t *testing.T, hosts int) {
 	objects := route("others", "", toReaders)
 	for i := range hosts {
 		objects += route(fmt.Sprint("host", i), fmt.Sprintf("h%d.test", i), toReaders)
@@ -127,6 +127,14 @@ func (e *exposed) portsInTheHost(t *testing.T, hosts int) {
 			got, _ := deliveryOf(from(peer), e.envoy.At(e.port), "GET / HTTP/1.1\r\nHost: "+authority+"\r\n\r\n")
 			if got != want {
 				t.Errorf("expected status %d for the host %s, found %d", want, authority, got)
+			}
+		}
+	}
+	for path, want := range map[string]int{"/a;b/c": http.StatusOK, "/x/%2e%2e;/admin": http.StatusBadRequest} {
+		for _, host := range []string{"h0.test", "other.test"} {
+			got, _ := deliveryOf(from(peer), e.envoy.At(e.port), "GET "+path+" HTTP/1.1\r\nHost: "+host+"\r\n\r\n")
+			if got != want {
+				t.Errorf("expected status %d for %s%s, found %d", want, host, path, got)
 			}
 		}
 	}

@@ -146,11 +146,8 @@ func (b *build) virtualHost(port *ingress.Port, key hostKey, rules *list[ingress
 	if key.listener != "" {
 		head.Routes = []*routev3.Route{misdirected(key.listener)}
 	}
-	if key.source != nil {
-		if isWildcard(key.name) { // the table of the port checks the others
-			head.Routes = append(head.Routes, invalidHosts())
-		}
-		head.Routes = append(head.Routes, ambiguousPaths())
+	if key.source != nil && isWildcard(key.name) { // the table of the port checks the others
+		head.Routes = append(head.Routes, invalidHosts())
 	}
 	var host *part
 	if len(rules.regions) == 1 {

@@ -143,18 +143,20 @@ func (b *build) toHosts(t *table) []*routev3.Route {
 	return []*routev3.Route{idempotent, others}
 }
 
-// undivided completes the hosts of a port that has one table: it checks the port in the host, and splits routes by method.
+// undivided completes the hosts of a port that has one table: it checks the host's port and the path, and splits routes by method.
 // With several tables, [build.dividedByHost] does both.
 func undivided(hosts *part) *part {
 	var config routev3.RouteConfiguration
 	_ = proto.Unmarshal(hosts.encoded, &config) // it was encoded from one
-	refusal := invalidPorts()
+	ports := invalidPorts()
+	paths := ambiguousPaths()
 	for _, host := range config.GetVirtualHosts() {
 		if hosts.routes <= 2*maxRoutes { // splitting takes 8 KiB of Envoy's memory for each host
 			host.Routes = envoy.SplitByMethod(host.GetRoutes())
 		}
+		host.Routes = slices.Insert(host.GetRoutes(), 0, paths)
 		if !isWildcard(host.GetName()) {
-			host.Routes = slices.Insert(host.GetRoutes(), 0, refusal)
+			host.Routes = slices.Insert(host.GetRoutes(), 0, ports)
 		}
 	}
 	hosts.encoded = translate.Pack(&config).GetValue()
@@ -176,7 +178,8 @@ func (b *build) addRoutes(port *ingress.Port) string {
 			r.table = b.newTable(name, undivided(join(r.parts)))
 		default:
 			hosts := join(r.parts)
-			r.table = b.newTable(tableName(port, "hosts", r, "", hosts.filters), hosts)
+			// The first table of release 0.4 checks no paths. It leads to "hosts", so it must not find one of these under that name.
+			r.table = b.newTable(tableName(port, "checked-hosts", r, "", hosts.filters), hosts)
 		}
 		b.addNeeds(&r.table.part)
 	}
@@ -194,11 +197,11 @@ func (b *build) addRoutes(port *ingress.Port) string {
 func (b *build) dividedByHost(name string, regions []*region) *table {
 	var directory part
 	config := &routev3.RouteConfiguration{}
-	refusal := invalidPorts()
+	refusals := []*routev3.Route{invalidPorts(), ambiguousPaths()}
 	for _, r := range regions {
 		directory.tables = append(directory.tables, r.table.name)
 		config.VirtualHosts = append(config.VirtualHosts, &routev3.VirtualHost{
-			Name: r.prefix + "*", Domains: []string{r.prefix + "*"}, Routes: slices.Insert(b.toHosts(r.table), 0, refusal),
+			Name: r.prefix + "*", Domains: []string{r.prefix + "*"}, Routes: slices.Concat(refusals, b.toHosts(r.table)),
 		})
 	}
 	directory.encoded = translate.Pack(config).GetValue()

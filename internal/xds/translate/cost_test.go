@@ -23,7 +23,7 @@ type requestCost struct {
 	AccessLogs, FormatFields int
 	// HeaderOperations are the changes of headers outside of filters.
 	HeaderOperations int
-	// Routes are those of the virtual host, which Envoy tests in order.
+	// Routes are those of the virtual host in the first table, which Envoy tests in order.
 	Routes int
 }
 
@@ -48,7 +48,7 @@ func TestAPlainRequestPaysForNoMoreThanThis(t *testing.T) {
 			objects: gatewayWithHosts(50),
 			want: requestCost{
 				Filters:         "table_by_host table_by_host_again read_cause router",
-				DisabledFilters: 23, AccessLogs: 7, FormatFields: 17, HeaderOperations: 6, Routes: 3,
+				DisabledFilters: 23, AccessLogs: 7, FormatFields: 17, HeaderOperations: 6, Routes: 4,
 			},
 		},
 		{

@@ -694,6 +694,12 @@ routes:
         domains: ['*']
         routes:
           - match:
+              safe_regex: {google_re2: {max_program_size: 20000}, regex: '.*/(\.\.?;|;[^/]*/).*'}
+              headers: [{name: ':path', string_match: {contains: ;}}]
+            direct_response:
+              status: 400
+              body: {inline_string: "federator: the semicolon makes this path ambiguous\n"}
+          - match:
               prefix: /
               headers: [{name: x-federator-listener, string_match: {exact: '*'}, invert_match: true}]
             direct_response:
@@ -712,6 +718,12 @@ routes:
                   invert_match: true
             direct_response: {status: 400, body: {inline_string: "federator: the host is invalid\n"}}
           - match:
+              safe_regex: {google_re2: {max_program_size: 20000}, regex: '.*/(\.\.?;|;[^/]*/).*'}
+              headers: [{name: ':path', string_match: {contains: ;}}]
+            direct_response:
+              status: 400
+              body: {inline_string: "federator: the semicolon makes this path ambiguous\n"}
+          - match:
               prefix: /
               headers:
                 - name: x-federator-listener
@@ -720,12 +732,6 @@ routes:
             direct_response:
               status: 421
               body: {inline_string: "federator: this host needs a connection of its own\n"}
-          - match:
-              safe_regex: {google_re2: {max_program_size: 20000}, regex: '.*/(\.\.?;|;[^/]*/).*'}
-              headers: [{name: ':path', string_match: {contains: ;}}]
-            direct_response:
-              status: 400
-              body: {inline_string: "federator: the semicolon makes this path ambiguous\n"}
           - name: rule 1 of httproute/shop/storefront
             match:
               path_separated_prefix: /api

@@ -1655,6 +1655,12 @@ routes:
         domains: ['*']
         routes:
           - match:
+              safe_regex: {google_re2: {max_program_size: 20000}, regex: '.*/(\.\.?;|;[^/]*/).*'}
+              headers: [{name: ':path', string_match: {contains: ;}}]
+            direct_response:
+              status: 400
+              body: {inline_string: "federator: the semicolon makes this path ambiguous\n"}
+          - match:
               prefix: /
               headers:
                 - name: :authority
@@ -1664,12 +1670,6 @@ routes:
                       regex: (?:[-\w]+(?:\.[-\w]+)*|\[[0-9A-Fa-f:.]+\])(?::[0-9]*)?
                   invert_match: true
             direct_response: {status: 400, body: {inline_string: "federator: the host is invalid\n"}}
-          - match:
-              safe_regex: {google_re2: {max_program_size: 20000}, regex: '.*/(\.\.?;|;[^/]*/).*'}
-              headers: [{name: ':path', string_match: {contains: ;}}]
-            direct_response:
-              status: 400
-              body: {inline_string: "federator: the semicolon makes this path ambiguous\n"}
           - name: rule 1 of grpcroute/shop/calls
             match:
               prefix: /
