@@ -31,6 +31,18 @@ const shopIngress = `
     {matches: [{path: {value: /east}}], backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: east, port: 8080}]}]}}
 `
 
+// otherHosts returns so many routes that the gateway has several tables, which releases may name and fill differently.
+func otherHosts() (routes string) {
+	const route = `---
+{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {namespace: shop, name: %[1]s},
+  spec: {parentRefs: [{name: edge}], hostnames: [%[1]s.test], rules: [{backendRefs: []}]}}
+`
+	for i := range 60 {
+		routes += fmt.Sprintf(route, fmt.Sprintf("%c%d", 'a'+i%3, i))
+	}
+	return routes
+}
+
 // shop is two regions in separate networks. Each has two east-west gateways, and a strict service of its own name on two
 // machines. All callers are in the west.
 type shop struct {
@@ -104,7 +116,7 @@ func startShop(t *testing.T, binary string) *shop {
 	for _, region := range shopRegions() {
 		s.Admin(region, "mtls", "require", "shop/"+region, "--force")
 	}
-	s.Admin("west", "apply", "-f", s.File("ingress.yaml", shopIngress))
+	s.Admin("west", "apply", "-f", s.File("ingress.yaml", shopIngress+otherHosts()))
 	return s
 }
 
