@@ -128,6 +128,7 @@ func describeCluster(local *localcatalog.Catalog, pods int) (services []localcat
 func heap() float64 {
 	var stats runtime.MemStats
 	runtime.GC()
+	runtime.GC() // the first leaves the free buffers in gRPC's pools, whose number depends on timing
 	runtime.ReadMemStats(&stats)
 	return float64(stats.HeapAlloc)
 }
