@@ -42,13 +42,16 @@ func dependencies() map[string][]dependency {
 }
 
 // callDependencies plays these callers in every region until ctx ends. They give "federator top"
-// and the web page's graph something to show.
-func (l *Lab) callDependencies(ctx context.Context) {
+// and the web page's graph something to show. It calls started once for each region, when its server of
+// [ordersService] has heard from xDS or has failed.
+func (l *Lab) callDependencies(ctx context.Context, started func()) {
 	var calling sync.WaitGroup
 	defer calling.Wait()
 	for _, s := range sites() {
 		calling.Go(func() {
-			if err := l.serveOrders(ctx, s); err != nil && ctx.Err() == nil {
+			once := sync.OnceFunc(started)
+			defer once()
+			if err := l.serveOrders(ctx, s, once); err != nil && ctx.Err() == nil {
 				l.Say("cannot serve %s in %s: %v", ordersService, s.region, err)
 			}
 		})

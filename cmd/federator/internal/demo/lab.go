@@ -269,13 +269,20 @@ func (l *Lab) writeManifest() error {
 func (l *Lab) manifest() string { return filepath.Join(l.dir, "dev.json") }
 
 // RunClients runs the demo clients until ctx ends. If a process exits, it prints how to restart it.
-func (l *Lab) RunClients(ctx context.Context) {
-	var asking sync.WaitGroup
+// It calls ready when the servers that the guide names have started.
+func (l *Lab) RunClients(ctx context.Context, ready func()) {
+	var asking, starting sync.WaitGroup
 	defer asking.Wait()
+	starting.Add(len(sites()))
+	asking.Go(func() { l.callDependencies(ctx, starting.Done) })
+	starting.Wait()
+	if ctx.Err() != nil {
+		return
+	}
+	ready()
 	asking.Go(func() { l.clients(ctx) })
 	asking.Go(func() { l.keepCalling(ctx) })
 	asking.Go(func() { l.showCalls(ctx) })
-	asking.Go(func() { l.callDependencies(ctx) })
 	asking.Go(func() { l.visitGateways(ctx) })
 	reported := map[*process]bool{}
 	tick := time.NewTicker(200 * time.Millisecond)

@@ -27,8 +27,9 @@ Require mTLS for shop/orders, whose gRPC server follows xDS, and see who may cal
   federator resolve shop/orders --as shop/frontend
 `
 
-// serveOrders publishes and serves [ordersService] in one region until ctx ends.
-func (l *Lab) serveOrders(ctx context.Context, s site) error {
+// serveOrders publishes and serves [ordersService] in one region until ctx ends. It calls configured after each answer of xDS
+// that starts or stops the server.
+func (l *Lab) serveOrders(ctx context.Context, s site, configured func()) error {
 	ip := fmt.Sprintf("127.10.%d.71", s.k)
 	_, port, _ := strings.Cut(l.at(s.region, "")[0].Address, ":")
 	path := filepath.Join(l.dir, s.region, "orders.yaml")
@@ -40,20 +41,19 @@ func (l *Lab) serveOrders(ctx context.Context, s site) error {
 	}
 	return l.asWorkload(ctx, s.region, ordersService, func(bootstrap []byte) error {
 		return l.serveWithEndpoints(ctx, s.region, net.JoinHostPort(ip, port), func(ctx context.Context, listener net.Listener) error {
-			return runOrdersServer(ctx, listener, bootstrap)
+			return runOrdersServer(ctx, listener, bootstrap, configured)
 		})
 	})
 }
 
-func runOrdersServer(ctx context.Context, listener net.Listener, bootstrap []byte) error {
+func runOrdersServer(ctx context.Context, listener net.Listener, bootstrap []byte, configured func()) error {
 	credentials, err := xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()})
 	if err != nil {
 		return err
 	}
-	// Without a callback, grpc-go logs every change of the serving mode as an error.
-	quiet := grpcxds.ServingModeCallback(func(net.Addr, grpcxds.ServingModeChangeArgs) {})
+	onChange := grpcxds.ServingModeCallback(func(net.Addr, grpcxds.ServingModeChangeArgs) { configured() })
 	own := grpcxds.BootstrapContentsForTesting(inprocess.Bootstrap(bootstrap)) // see startCallers
-	server, err := grpcxds.NewGRPCServer(grpc.Creds(credentials), quiet, own)
+	server, err := grpcxds.NewGRPCServer(grpc.Creds(credentials), onChange, own)
 	if err != nil {
 		return err
 	}

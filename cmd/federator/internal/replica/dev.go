@@ -70,9 +70,10 @@ func (a *app) dev(ctx context.Context, options demo.Options, story bool) error {
 		return err
 	}
 	lab.StartGateway(ctx)
-	lab.Say("%s\nThe web page shows all of this live, and can kill a region: %s", lab.Guide(), page.URL)
-	page.Ready()
-	lab.RunClients(ctx)
+	lab.RunClients(ctx, func() {
+		lab.Say("%s\nThe web page shows all of this live, and can kill a region: %s", lab.Guide(), page.URL)
+		page.Ready()
+	})
 	lab.Say("\nstopping the demo")
 	return nil
 }
