@@ -163,9 +163,13 @@ func undivided(hosts *part) *part {
 	return hosts
 }
 
+// tableLayout changes when a check moves from one table to another, so that an upgrade never combines two tables without it.
+// In release 0.4, the tables of hosts refused ambiguous paths.
+const tableLayout = "0.5"
+
 // tableName identifies a region of the hosts, or of one host's paths, and the filters that its requests have.
 func tableName(port *ingress.Port, kind string, r *region, host string, filters filterSet) string {
-	return portName(port) + "/" + kind + "-" + ir.Digest(append([]string{fmt.Sprint(filters), host, r.prefix}, r.excluded...)...)
+	return portName(port) + "/" + kind + "-" + ir.Digest(append([]string{tableLayout, fmt.Sprint(filters), host, r.prefix}, r.excluded...)...)
 }
 
 // addRoutes adds the tables of a port, and returns the name of the first.
@@ -178,8 +182,7 @@ func (b *build) addRoutes(port *ingress.Port) string {
 			r.table = b.newTable(name, undivided(join(r.parts)))
 		default:
 			hosts := join(r.parts)
-			// The first table of release 0.4 checks no paths. It leads to "hosts", so it must not find one of these under that name.
-			r.table = b.newTable(tableName(port, "checked-hosts", r, "", hosts.filters), hosts)
+			r.table = b.newTable(tableName(port, "hosts", r, "", hosts.filters), hosts)
 		}
 		b.addNeeds(&r.table.part)
 	}
