@@ -153,8 +153,7 @@ type fetcher struct {
 	// pins are the configured pins. learned holds the pins from the last response.
 	pins    []identity.KeyID
 	learned atomic.Pointer[[]identity.KeyID]
-	// resolved are the last addresses that DNS returned. They are used while DNS is unavailable.
-	resolved atomic.Pointer[[]string]
+	names   *lastAnswers
 	// failures selects the address that is tried first.
 	failures atomic.Uint32
 }
@@ -165,22 +164,18 @@ func (p *podTrust) fetcher() (*fetcher, identity.ID, error) {
 	if err != nil {
 		return nil, identity.ID{}, err
 	}
-	f := &fetcher{podTrust: *p, pins: pins}
+	f := &fetcher{podTrust: *p, pins: pins, names: newLastAnswers(net.DefaultResolver.LookupHost)}
 	f.learned.Store(&pins)
 	_, id, err := p.readToken(time.Now())
 	return f, id, err
 }
 
 func (f *fetcher) replicas(ctx context.Context) (enroll.Replicas, error) {
-	addresses, err := svid.Agents(ctx, net.DefaultResolver.LookupHost, rand.Shuffle, f.agents)
-	if err == nil {
-		f.resolved.Store(&addresses)
-	}
-	last := f.resolved.Load()
-	if last == nil {
+	addresses, err := svid.Agents(ctx, f.names.lookupHost, rand.Shuffle, f.agents)
+	if err != nil {
 		return enroll.Replicas{}, err
 	}
-	return enroll.Replicas{TrustDomain: f.trustDomain, Region: f.region, Pins: *f.learned.Load(), Addresses: rotated(*last, f.failures.Load())}, nil
+	return enroll.Replicas{TrustDomain: f.trustDomain, Region: f.region, Pins: *f.learned.Load(), Addresses: rotated(addresses, f.failures.Load())}, nil
 }
 
 func (f *fetcher) certify(ctx context.Context, key crypto.Signer) (*enroll.SVID, error) {
