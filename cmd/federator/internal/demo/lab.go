@@ -269,13 +269,13 @@ func (l *Lab) writeManifest() error {
 func (l *Lab) manifest() string { return filepath.Join(l.dir, "dev.json") }
 
 // RunClients runs the demo clients until ctx ends. If a process exits, it prints how to restart it.
-// It calls ready when the servers that the guide names have started.
+// It calls ready when the servers that the guide names have started, or after [ordersStartLimit].
 func (l *Lab) RunClients(ctx context.Context, ready func()) {
-	var asking, starting sync.WaitGroup
+	var asking sync.WaitGroup
 	defer asking.Wait()
-	starting.Add(len(sites()))
-	asking.Go(func() { l.callDependencies(ctx, starting.Done) })
-	starting.Wait()
+	started := make(chan struct{}, len(sites()))
+	asking.Go(func() { l.callDependencies(ctx, func() { started <- struct{}{} }) })
+	l.awaitOrders(ctx, started)
 	if ctx.Err() != nil {
 		return
 	}

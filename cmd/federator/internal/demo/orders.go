@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -26,6 +27,24 @@ Require mTLS for shop/orders, whose gRPC server follows xDS, and see who may cal
   federator mtls require shop/orders
   federator resolve shop/orders --as shop/frontend
 `
+
+// ordersStartLimit is how long the guide waits for the servers of [ordersService].
+const ordersStartLimit = 30 * time.Second
+
+// awaitOrders waits until the server of each region has started, and says so if that takes too long.
+func (l *Lab) awaitOrders(ctx context.Context, started <-chan struct{}) {
+	limit := time.After(ordersStartLimit)
+	for range sites() {
+		select {
+		case <-started:
+		case <-ctx.Done():
+			return
+		case <-limit:
+			l.Say("not all servers of %s have started after %v; going on without them", ordersService, ordersStartLimit)
+			return
+		}
+	}
+}
 
 // serveOrders publishes and serves [ordersService] in one region until ctx ends. It calls configured after each answer of xDS
 // that starts or stops the server.
