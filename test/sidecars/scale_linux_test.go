@@ -193,7 +193,7 @@ func TestPerformanceSidecarsOfOneReplica(t *testing.T) {
 		result.Record(t, result.Row{Table: "sidecars", What: what, Unit: unit, Value: value})
 	}
 	record("One replica configures 2,000 simulated sidecars that start at once", result.Seconds, time.Since(began).Seconds())
-	record("Heap for each of them, in the replica and the simulation together", result.Bytes, (heap()-before)/float64(count))
+	record("Live heap for each of them, in the replica and the simulation together", result.Bytes, (heap()-before)/float64(count))
 
 	var times []float64
 	for round := range 7 {

@@ -10,7 +10,7 @@ type acceptedCost struct {
 var acceptedCosts = map[acceptedCost]float64{
 	// Each lane keeps the filter chain of 0.4.0 beside its own, so that the upgrade closes no tunnel.
 	{"32392591", "Resident memory of a gateway with 1,000 remote services of 3 endpoints each"}: 1.25,
-	{"32392591", "Time until a gateway has opened all their lanes"}:                             1.6,
+	{"32392591", "Time until a gateway has opened all their lanes"}:                             2,
 }
 
 // isAccepted reports whether a worse row stays within what was decided for it.

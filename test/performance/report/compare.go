@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/suite"
@@ -20,6 +21,10 @@ const (
 	tolerance = 0.15
 	// A measurement is repeated up to maxTurns times for each commit while one of its rows looks worse. One run is too noisy.
 	maxTurns = 3
+	// A shared machine can be slow for minutes, which covers all turns of a short measurement. If such a measurement
+	// would fail, it gets up to maxExtraTurns more until it has taken slowPhase.
+	maxExtraTurns = 4
+	slowPhase     = 10 * time.Minute
 )
 
 // earlierCommit is a clone of the commit that the working tree is compared with.
@@ -92,6 +97,8 @@ func (e *earlierCommit) runBeside(current tree, m measurement) ([]result.Entry, 
 	}
 	var turns [][]result.Entry
 	var failure error
+	began := time.Now()
+	needsExtraTurn := func(c comparison) bool { return e.fails(c) && time.Since(began) < slowPhase }
 	rows, err := inTurns(
 		func() ([]result.Entry, error) { return e.run(e.measurements[i]) },
 		func() ([]result.Entry, error) {
@@ -99,7 +106,8 @@ func (e *earlierCommit) runBeside(current tree, m measurement) ([]result.Entry, 
 			entries, failure = current.run(m)
 			turns = append(turns, entries)
 			return entries, failure
-		})
+		},
+		needsExtraTurn)
 	if failure != nil {
 		return nil, failure
 	}
@@ -135,12 +143,14 @@ func (e *earlierCommit) report() []error {
 	fmt.Print("\n", tableOf(e.rows, e.name).Markdown(), "\n")
 	failures := e.failures
 	for _, c := range e.rows {
-		if c.isWorse() && !c.isAccepted(e.name) {
+		if e.fails(c) {
 			failures = append(failures, fmt.Errorf("%.0f %% worse than %s: %s", 100*(c.ratio()-1), e.name, c.what))
 		}
 	}
 	return failures
 }
+
+func (e *earlierCommit) fails(c comparison) bool { return c.isWorse() && !c.isAccepted(e.name) }
 
 // comparison has the values of one row in each turn.
 type comparison struct {
@@ -155,16 +165,17 @@ type comparison struct {
 // samples are the results of one row of one commit.
 type samples struct {
 	values []float64
-	// ratios has each value divided by its baseline, if that is one of [foreignBaselines].
+	// ratios has each value divided by its baseline, if that is one of [steadyBaselines].
 	ratios []float64
 }
 
-// foreignBaselines are programs that no commit changes. A ratio to them cancels the changing speed of a shared machine.
-var foreignBaselines = []string{"NSD", "a minimal Envoy"}
+// steadyBaselines cannot become slower unnoticed. They are programs that no commit changes, and a plain request through a
+// gateway, which has rows of its own. A ratio to them cancels the changing speed of a shared machine.
+var steadyBaselines = []string{"NSD", "a minimal Envoy", "without a limit"}
 
 func (s *samples) add(row *result.Row) {
 	s.values = append(s.values, row.Value)
-	if row.Baseline > 0 && slices.Contains(foreignBaselines, row.BaselineName) {
+	if row.Baseline > 0 && slices.Contains(steadyBaselines, row.BaselineName) {
 		s.ratios = append(s.ratios, row.Value/row.Baseline)
 	}
 }
@@ -192,7 +203,7 @@ func (c comparison) ratio() float64 {
 func (c comparison) isWorse() bool { return c.ratio() > 1+tolerance }
 
 // inTurns runs the two versions of one measurement.
-func inTurns(earlier, latest func() ([]result.Entry, error)) (all []comparison, err error) {
+func inTurns(earlier, latest func() ([]result.Entry, error), needsExtraTurn func(comparison) bool) (all []comparison, err error) {
 	add := func(entries []result.Entry, side func(*comparison) *samples) {
 		seen := map[[2]string]int{}
 		for _, e := range entries {
@@ -214,7 +225,13 @@ func inTurns(earlier, latest func() ([]result.Entry, error)) (all []comparison, 
 			side(&all[i]).add(e.Row)
 		}
 	}
-	for turn := 0; turn == 0 || turn < maxTurns && slices.ContainsFunc(all, comparison.isWorse); turn++ {
+	needs := func(turn int) bool {
+		if turn < maxTurns {
+			return turn == 0 || slices.ContainsFunc(all, comparison.isWorse)
+		}
+		return turn < maxTurns+maxExtraTurns && slices.ContainsFunc(all, needsExtraTurn)
+	}
+	for turn := 0; needs(turn); turn++ {
 		after, err := latest()
 		if err != nil {
 			return nil, err

@@ -40,9 +40,37 @@ func TestARowIsWorseOnlyIfItsMedianIs(t *testing.T) {
 				return []result.Entry{{Row: &row}, {Table: &result.Table{}}}, nil
 			}
 		}
-		rows, err := inTurns(runs(&test.earlier), runs(&test.latest))
+		rows, err := inTurns(runs(&test.earlier), runs(&test.latest), never)
 		if err != nil || len(rows) != 1 || rows[0].isWorse() != test.worse || len(test.latest) > 0 {
 			t.Errorf("%s: found %+v and %v, with %d runs left", name, rows, err, len(test.latest))
+		}
+	}
+}
+
+func never(comparison) bool { return false }
+
+func TestExtraTurnsOutlastASlowMachineButNotSlowerCode(t *testing.T) {
+	slowFor := func(turns int) func() ([]result.Entry, error) {
+		return func() ([]result.Entry, error) {
+			row := result.Row{What: "CPU", Unit: result.Seconds, Value: 10}
+			if turns > 0 {
+				row.Value = 16
+			}
+			turns--
+			return []result.Entry{{Row: &row}}, nil
+		}
+	}
+	for _, test := range []struct {
+		slowTurns, turns int
+		worse            bool
+	}{
+		{0, 1, false},
+		{3, 7, false},
+		{100, 7, true},
+	} {
+		rows, err := inTurns(slowFor(0), slowFor(test.slowTurns), comparison.isWorse)
+		if err != nil || rows[0].isWorse() != test.worse || len(rows[0].latest.values) != test.turns {
+			t.Errorf("expected %+v, found %+v and %v", test, rows, err)
 		}
 	}
 }
@@ -61,14 +89,14 @@ func TestAFailedTurnOfTheEarlierCommitLeavesItsOthers(t *testing.T) {
 	}
 	slower := func() ([]result.Entry, error) { return entries(20), nil }
 
-	rows, err := inTurns(failingAfter(1), slower)
+	rows, err := inTurns(failingAfter(1), slower, never)
 	if err != nil || len(rows) != 1 || !rows[0].isWorse() || len(rows[0].latest.values) != maxTurns {
 		t.Errorf("expected a worse row after %d turns, found %+v and %v", maxTurns, rows, err)
 	}
-	if _, err := inTurns(failingAfter(0), slower); err == nil {
+	if _, err := inTurns(failingAfter(0), slower, never); err == nil {
 		t.Error("expected an error if the earlier commit has no result")
 	}
-	if _, err := inTurns(failingAfter(maxTurns), failingAfter(0)); err == nil {
+	if _, err := inTurns(failingAfter(maxTurns), failingAfter(0), never); err == nil {
 		t.Error("expected an error if the working tree fails")
 	}
 }
@@ -88,7 +116,7 @@ func TestThePageGetsEachRowFromItsMedianTurn(t *testing.T) {
 	}
 }
 
-func TestOnlyAForeignBaselineExcusesASlowerRun(t *testing.T) {
+func TestOnlyASteadyBaselineExcusesASlowerRun(t *testing.T) {
 	for name, test := range map[string]struct {
 		baselineName    string
 		value, baseline float64
@@ -103,7 +131,7 @@ func TestOnlyAForeignBaselineExcusesASlowerRun(t *testing.T) {
 			row := result.Row{What: "CPU", Unit: result.Seconds, Value: value, Baseline: baseline, BaselineName: test.baselineName}
 			return func() ([]result.Entry, error) { return []result.Entry{{Row: &row}}, nil }
 		}
-		rows, err := inTurns(run(10, 10), run(test.value, test.baseline))
+		rows, err := inTurns(run(10, 10), run(test.value, test.baseline), never)
 		if err != nil || len(rows) != 1 || rows[0].isWorse() != test.worse {
 			t.Errorf("%s: found %+v and %v", name, rows, err)
 		}
@@ -119,7 +147,7 @@ func TestRowsWithTheSameTextAreComparedSeparately(t *testing.T) {
 			}, nil
 		}
 	}
-	rows, err := inTurns(run(10, 100), run(20, 90))
+	rows, err := inTurns(run(10, 100), run(20, 90), never)
 	if err != nil || len(rows) != 2 || !rows[0].isWorse() || rows[1].isWorse() {
 		t.Errorf("found %+v and %v; expected two rows, of which only the first is worse", rows, err)
 	}
