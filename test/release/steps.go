@@ -210,6 +210,7 @@ func steps() []step {
 		regressions("ingress", "Ingress.*|.*RegionalLimit.*|KubernetesRoute"),
 		regressions("changes", "HealthChange|Edit|KubernetesEdit|KubernetesHealth|RegionLoss|RouteChange.*|DNS"),
 		regressions("replicas", "Idle|RegionAtRest|Memory|Restart|Replay|GoldenSignalsInAReplica"),
-		regressions("scale", "Imports|Machines|Regions"),
+		regressions("imports", "Imports|Regions"),
+		regressions("machines", "Machines"),
 	}
 }

@@ -21,10 +21,10 @@ const (
 	tolerance = 0.15
 	// A measurement is repeated up to maxTurns times for each commit while one of its rows looks worse. One run is too noisy.
 	maxTurns = 3
-	// A shared machine can be slow for minutes, which covers all turns of a short measurement. If such a measurement
-	// would fail, it gets up to maxExtraTurns more until it has taken slowPhase.
-	maxExtraTurns = 4
-	slowPhase     = 10 * time.Minute
+	// A shared machine can be slow for minutes, and so in all turns of one commit. A measurement that would fail
+	// gets up to maxExtraTurns more, unless it has taken extraTurnsUntil.
+	maxExtraTurns   = 4
+	extraTurnsUntil = 40 * time.Minute
 )
 
 // earlierCommit is a clone of the commit that the working tree is compared with.
@@ -98,7 +98,7 @@ func (e *earlierCommit) runBeside(current tree, m measurement) ([]result.Entry, 
 	var turns [][]result.Entry
 	var failure error
 	began := time.Now()
-	needsExtraTurn := func(c comparison) bool { return e.fails(c) && time.Since(began) < slowPhase }
+	needsExtraTurn := func(c comparison) bool { return e.fails(c) && time.Since(began) < extraTurnsUntil }
 	rows, err := inTurns(
 		func() ([]result.Entry, error) { return e.run(e.measurements[i]) },
 		func() ([]result.Entry, error) {
@@ -237,6 +237,10 @@ func inTurns(earlier, latest func() ([]result.Entry, error), needsExtraTurn func
 			return nil, err
 		}
 		before, err := earlier()
+		for attempt := 1; err != nil && turn == 0 && attempt < maxTurns; attempt++ {
+			fmt.Printf("at the earlier commit, %v; trying again\n", err)
+			before, err = earlier()
+		}
 		switch {
 		case err == nil:
 			add(before, func(c *comparison) *samples { return &c.earlier })

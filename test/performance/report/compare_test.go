@@ -93,6 +93,16 @@ func TestAFailedTurnOfTheEarlierCommitLeavesItsOthers(t *testing.T) {
 	if err != nil || len(rows) != 1 || !rows[0].isWorse() || len(rows[0].latest.values) != maxTurns {
 		t.Errorf("expected a worse row after %d turns, found %+v and %v", maxTurns, rows, err)
 	}
+	attempts := 0
+	recovering := func() ([]result.Entry, error) {
+		if attempts++; attempts < maxTurns {
+			return nil, errors.New("the test failed")
+		}
+		return entries(20), nil
+	}
+	if rows, err := inTurns(recovering, slower, never); err != nil || len(rows[0].earlier.values) != 1 {
+		t.Errorf("expected the result of the earlier commit's last attempt, found %+v and %v", rows, err)
+	}
 	if _, err := inTurns(failingAfter(0), slower, never); err == nil {
 		t.Error("expected an error if the earlier commit has no result")
 	}
