@@ -71,6 +71,7 @@ func BenchmarkLoadReports(b *testing.B) {
 }
 
 func measureReplica(b *testing.B, name string, replica *fleet.Replica) {
+	usageOf(b, replica)         // a new series is zero in its first scrape
 	time.Sleep(3 * time.Second) // the work of the setup is not part of the case
 	b.Run(name, func(b *testing.B) {
 		start := time.Now()
