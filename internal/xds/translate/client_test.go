@@ -133,7 +133,7 @@ func (c *goldenCase) node(t *testing.T, kind string, printed bootstrap.Document)
 	if !c.Signals {
 		delete(node.GetMetadata().GetFields(), ir.SignalsMetadataKey)
 	}
-	if c.released {
+	if c.bootstrap == "0.4.0" {
 		delete(node.GetMetadata().GetFields(), ir.BootstrapMetadataKey)
 	}
 	if kind == envoy {

@@ -44,8 +44,8 @@ type goldenCase struct {
 	Egress    sidecar.Egress             `json:"egress"`
 
 	name string
-	// released gives the client a bootstrap of the latest release, 0.4.0.
-	released bool
+	// bootstrap is the release that printed the client's bootstrap. Empty stands for this build.
+	bootstrap string
 	// objects are the other documents.
 	objects string
 }

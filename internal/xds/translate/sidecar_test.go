@@ -35,7 +35,7 @@ func (c *goldenCase) translateForSidecar(t *testing.T) result {
 	view.External = external.NewDirectory(federated, "clusterset.local", nil, nil) // it does not run
 	view.Take(catalog.Changes{All: true}, time.Now())
 
-	node := sidecar.Node{Pod: pod.Name, Addresses: pod.Addresses, Secrets: xdsenvoy.DefaultSVID, SmallBuffers: !c.released}
+	node := sidecar.Node{Pod: pod.Name, Addresses: pod.Addresses, Secrets: xdsenvoy.DefaultSVID, SmallBuffers: c.bootstrap != "0.4.0"}
 	r := c.buildSidecar(t, view, sidecarxds.New(&node, pod.Namespace, xdsserver.Region+"-1"), c.Dials)
 	r.printed = r.bootstrap.Sidecar(node, xdsenvoy.DefaultSVID+"/admin.sock")
 	return r
@@ -46,7 +46,7 @@ func (c *goldenCase) buildSidecar(t *testing.T, view *ir.View, translator *sidec
 	identity, _ := catalog.SPIFFEID(xdsserver.TrustDomain, c.Identity)
 	client := translate.Client{Zone: "clusterset.local", Identity: identity, Place: catalog.Locality{Region: xdsserver.Region, Zone: c.Zone}}
 	client.Signals = c.Signals
-	client.Saturation = c.Signals && !c.released
+	client.Saturation = c.Signals && c.bootstrap != "0.4.0"
 	build := func(k translate.Kind, names []string) (out []*translate.Resource) {
 		byName := map[string]*translate.Resource{}
 		for _, name := range names {

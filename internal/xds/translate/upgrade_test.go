@@ -15,36 +15,46 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-var release = flag.Bool("release", false, "rewrite "+releasedFile+" for the Envoys of this release")
+var release = flag.Bool("release", false, "add the Envoys of this release to "+releasedFile)
 
 const releasedFile = "testdata/released.txt"
 
+// releases are those whose bootstraps the test plays. Code that reads goldenCase.bootstrap removes what they lack.
+var releases = []string{"0.4.0", "0.5.0"}
+
 // Envoy closes all connections of a listener whose own settings change, and those of a filter chain that changes. It warns the
-// clients of a chain that reads HTTP. Any other chain fails the requests that are on their way. So the Envoys of the latest
+// clients of a chain that reads HTTP. Any other chain fails the requests that are on their way. So the Envoys of each
 // release must get from this build what they got from their own.
 func TestAnUpgradeOfTheReplicasClosesNoTCPConnection(t *testing.T) {
 	var found []string
-	for _, c := range readCases(t) {
-		c.Signals = true
-		c.released = !*release
-		for _, kind := range slices.DeleteFunc(c.Clients, func(kind string) bool { return kind == proxyless }) {
-			for _, l := range c.play(t, kind).listeners {
-				for _, line := range lastingParts(t, l) {
-					found = append(found, fmt.Sprintf("%s.%s %s", c.name, kind, line))
-				}
-			}
-		}
-	}
-	if *release {
-		check(t, os.WriteFile(releasedFile, []byte(strings.Join(found, "\n")+"\n"), 0o644))
+	for _, bootstrap := range releases {
+		found = append(found, lastingPartsOfAllCases(t, bootstrap)...)
 	}
 	released, err := os.ReadFile(releasedFile)
 	check(t, err)
 	for line := range strings.Lines(string(released)) {
 		if line = strings.TrimSpace(line); !slices.Contains(found, line) {
-			t.Errorf("this has changed: %s; keep it as it was for the bootstraps of the latest release", line)
+			t.Errorf("this has changed: %s; keep it as it was for the bootstraps of that release", line)
 		}
 	}
+	if *release && !t.Failed() {
+		check(t, os.WriteFile(releasedFile, []byte(strings.Join(found, "\n")+"\n"), 0o644))
+	}
+}
+
+func lastingPartsOfAllCases(t *testing.T, bootstrap string) (parts []string) {
+	for _, c := range readCases(t) {
+		c.Signals = true
+		c.bootstrap = bootstrap
+		for _, kind := range slices.DeleteFunc(c.Clients, func(kind string) bool { return kind == proxyless }) {
+			for _, l := range c.play(t, kind).listeners {
+				for _, line := range lastingParts(t, l) {
+					parts = append(parts, fmt.Sprintf("%s %s.%s %s", bootstrap, c.name, kind, line))
+				}
+			}
+		}
+	}
+	return parts
 }
 
 // lastingParts describes each chain of a listener that forwards TCP. If there is one, it adds the listener's own settings.
