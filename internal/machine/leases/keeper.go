@@ -22,7 +22,7 @@ import (
 )
 
 // The pause between two updates batches the changes. Raft stores a changed service whole, so the pause grows with its size.
-// It also grows with the new endpoints, because many of them mean that more are about to come.
+// It also grows with each new endpoint after the first, because many of them mean that more are about to come.
 const (
 	minBatchPause    = 20 * time.Millisecond
 	maxBatchPause    = 400 * time.Millisecond
@@ -32,7 +32,8 @@ const (
 
 // batchPause returns the pause after an update. endpoints counts all those of its services, and arrivals the new ones.
 func batchPause(endpoints, arrivals int) time.Duration {
-	return min(minBatchPause+time.Duration(endpoints)*pausePerEndpoint+time.Duration(arrivals)*pausePerArrival, maxBatchPause)
+	further := max(arrivals-1, 0)
+	return min(minBatchPause+time.Duration(endpoints)*pausePerEndpoint+time.Duration(further)*pausePerArrival, maxBatchPause)
 }
 
 // Tokens decides about machines. Its errors are those of package enroll. With a context that has ended, it uses only local state.
