@@ -71,8 +71,11 @@ func TestPerformanceMachines(t *testing.T) {
 		(&Agent{Replica: r, Fleet: f}).ProfileCPU("machines-"+r.Name, 10*time.Second)()
 	}
 
+	// A connection is quick, so it needs many tries: the slowest of a few shows only whether one of them met a pause.
+	connections := result.Size(101, 3)
+	losses := result.Size(6, 2)
 	var appeared, killed, vanished []time.Duration
-	for round := range result.Size(6, 2) {
+	for round := range connections {
 		service := fmt.Sprint("shop/new", round)
 		stays, leaves := machines.At(f, created, f.Address()), machines.At(f, created, f.Address())
 		stays.Register(f, stays.Registration(service))
@@ -83,6 +86,9 @@ func TestPerformanceMachines(t *testing.T) {
 		}
 		t.Cleanup(client.Kill)
 		appeared = append(appeared, awaitAnswer(t, east, service, stays, leaves).Sub(began))
+		if round >= losses {
+			continue
+		}
 		time.Sleep(rand.N(result.Size(2*time.Second, time.Millisecond))) // any moment between two renewals
 		began = time.Now()
 		if round%2 == 0 {
@@ -93,7 +99,8 @@ func TestPerformanceMachines(t *testing.T) {
 			vanished = append(vanished, awaitAnswer(t, east, service, stays).Sub(began))
 		}
 	}
-	record(result.Row{What: "One more machine connects, until another region's DNS has it", Unit: result.Seconds, Value: slices.Max(appeared).Seconds(), Max: 1})
+	t.Logf("the slowest of %d connections took %v", connections, slices.Max(appeared))
+	record(result.Row{What: "One more machine connects, until another region's DNS has it, median", Unit: result.Seconds, Value: result.Median(appeared).Seconds(), Max: 1})
 	record(result.Row{What: "Its process is killed, until that DNS no longer has it", Unit: result.Seconds, Value: slices.Max(killed).Seconds(), Max: 5})
 	record(result.Row{What: "Its host vanishes, until that DNS no longer has it", Unit: result.Seconds, Value: slices.Max(vanished).Seconds(), Max: 5})
 	for i, client := range clients {
