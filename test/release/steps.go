@@ -171,7 +171,7 @@ func steps() []step {
 		{name: "ingress-faults", suites: "ingress", run: timeLimits, waits: true, needs: tools},
 		{name: "servers", suites: "servers", needs: servers},
 		{name: "sidecars", suites: "sidecars", needs: network},
-		{name: "xds", suites: "xds", waits: true, needs: slices.Concat(network, []string{"mvn", "javac"})},
+		{name: "xds", suites: "xds", needs: slices.Concat(network, []string{"mvn", "javac"})},
 		{name: "traffic", suites: "traffic", needs: network},
 		{name: "global-failover", suites: "globalfailover", waits: true, needs: slices.Concat(network, acme)},
 		{name: "signals", suites: "monitoring percentiles", serial: true, needs: slices.Concat(tools, []string{"prometheus"})},
