@@ -213,7 +213,7 @@ func TestScreenshot(t *testing.T) {
 		t.Skip("pass -screenshot FILE")
 	}
 	_, b := openDev(t)
-	b.do(chromedp.EmulateViewport(1440, 1080, chromedp.EmulateScale(1.25)))
+	b.do(chromedp.EmulateViewport(1440, 1080))
 	b.click("button[data-region=us-west]")
 	b.sees("us-west is out", "Latency, p99", "Where traffic goes")
 	b.until("!document.querySelector('.outdated, .alerts .notice') && document.getAnimations().length === 0")
