@@ -390,6 +390,9 @@ func TestManyArrivalsArePublishedInFewBatches(t *testing.T) {
 	if batches > 15 {
 		t.Errorf("expected at most 15 batches in four seconds, found %d", batches)
 	}
+	if pause := batchPause(100, 1); pause > 30*time.Millisecond {
+		t.Errorf("expected a short pause after one arrival, found %s", pause)
+	}
 	if pause := batchPause(100, 1); pause != batchPause(100, 0) {
 		t.Errorf("expected no longer pause after one arrival than after none, found %s", pause)
 	}
