@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -12,6 +13,14 @@ import (
 
 // MaxNames limits every list and map of a policy.
 const MaxNames = 256
+
+// The bounds of the fields of a policy.
+const (
+	maxSpreadWithin        = time.Second
+	maxRequestsPerEndpoint = 1_000_000
+	maxDemand              = 1_000_000_000
+	maxFailbackDelay       = 24 * time.Hour
+)
 
 // FieldError is what is wrong with one field of a policy.
 type FieldError struct {
@@ -55,6 +64,16 @@ func ValidatePolicy(name string, p catalog.Policy) []error {
 	}
 	if p.Safety != nil {
 		v.safety(named("safety"), *p.Safety)
+	}
+	v.groups(named("regionGroups"), p.RegionGroups, p.Weights)
+	if d := p.SpreadWithin; d != nil && (time.Duration(*d) < time.Millisecond || time.Duration(*d) > maxSpreadWithin) {
+		v.expect(named("spreadWithin"), "1ms to %s; found %s", maxSpreadWithin, time.Duration(*d))
+	}
+	if p.Capacity != nil {
+		v.capacity(named("capacity"), *p.Capacity)
+	}
+	if p.Failback != nil {
+		v.failback(named("failback"), *p.Failback)
 	}
 	return v.errs
 }
@@ -144,5 +163,55 @@ func (v *validator) weights(at field, weights map[string]uint32) {
 	}
 	if !any {
 		v.expect(at, "at least one weight above 0; found only zeros")
+	}
+}
+
+func (v *validator) groups(at field, groups [][]string, weights map[string]uint32) {
+	v.size(at, len(groups))
+	grouped, weighted := map[string]int{}, map[string]bool{}
+	for place := range weights {
+		region, _, _ := strings.Cut(place, "/")
+		weighted[region] = true
+	}
+	for i, group := range groups {
+		v.regions(at.index(i), group)
+		if len(group) < 2 {
+			v.expect(at.index(i), "at least two regions; found %d", len(group))
+		}
+		for j, region := range group {
+			if first, ok := grouped[region]; ok && first != i {
+				v.expect(at.index(i).index(j), "each region in one group only; found %q again", region)
+			}
+			if weighted[region] {
+				v.expect(at.index(i).index(j), "a region without weights, because weighted regions already share a priority; found %q", region)
+			}
+			grouped[region] = i
+		}
+	}
+}
+
+func (v *validator) capacity(at field, c catalog.Capacity) {
+	if c.RequestsPerEndpoint < 1 || c.RequestsPerEndpoint > maxRequestsPerEndpoint {
+		v.expect(at.dot("requestsPerEndpoint"), "1 to %d requests per second; found %d", maxRequestsPerEndpoint, c.RequestsPerEndpoint)
+	}
+	at = at.dot("unreportedDemand")
+	v.size(at, len(c.UnreportedDemand))
+	for _, from := range slices.Sorted(maps.Keys(c.UnreportedDemand)) {
+		_, err := catalog.ParseLocality(from)
+		v.add(at.key(from), err)
+		if rate := c.UnreportedDemand[from]; rate < 1 || rate > maxDemand {
+			v.expect(at.key(from), "1 to %d requests per second; found %d", maxDemand, rate)
+		}
+	}
+}
+
+func (v *validator) failback(at field, f catalog.Failback) {
+	switch {
+	case f.After == nil && !f.Manual:
+		v.expect(at, "either after, or manual: true; found neither")
+	case f.After != nil && f.Manual:
+		v.expect(at, "either after, or manual: true; found both")
+	case f.After != nil && (time.Duration(*f.After) < time.Second || time.Duration(*f.After) > maxFailbackDelay):
+		v.expect(at.dot("after"), "1s to 24h; found %s", time.Duration(*f.After))
 	}
 }

@@ -102,6 +102,7 @@ func New(region, authority string) *Catalog {
 		traffic:  newTrafficIndex(),
 		rollouts: newRolloutIndex(),
 		breakers: breakerIndex{},
+		demand:   map[ServiceName][]Demand{},
 	}
 	return c
 }

@@ -25,6 +25,7 @@ type composer struct {
 	rollouts    rolloutIndex
 	breakers    breakerIndex
 	maintenance maintenanceIndex
+	demand      map[ServiceName][]Demand
 }
 
 // serve rebuilds the services that a change affects, and adds them to d.services.
@@ -65,7 +66,7 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now tim
 		}
 	}
 	for name := range d.services {
-		m.services.setServed(name, m.withRollout(name, m.withTraffic(name, m.answering(name))))
+		m.services.setServed(name, m.withDemand(m.withRollout(name, m.withTraffic(name, m.answering(name)))))
 	}
 }
 

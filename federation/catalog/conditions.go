@@ -42,6 +42,7 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 		c.notePolicies(cond)
 	} else {
 		cond.Policies, cond.PolicyOrigins = c.cond.Policies, c.cond.PolicyOrigins
+		cond.Spreads = c.cond.Spreads
 	}
 	if d.affectsKinds(serverPolicyKinds...) {
 		d.mtls = true
@@ -98,6 +99,13 @@ func (c *Catalog) notePolicies(cond *Conditions) {
 		}
 	}
 	c.noteClusterPolicies(fromClusters, cond)
+	for _, p := range cond.Policies {
+		if p.SpreadWithin != nil {
+			cond.Spreads = append(cond.Spreads, time.Duration(*p.SpreadWithin))
+		}
+	}
+	slices.Sort(cond.Spreads)
+	cond.Spreads = slices.Compact(cond.Spreads)
 }
 
 func (c *Catalog) noteMTLS(cond *Conditions) {

@@ -83,6 +83,33 @@ type Policy struct {
 	Ramp *Duration `json:"ramp,omitempty"`
 	// Safety is what must remain of the service during drills and evacuations.
 	Safety *Safety `json:"safety,omitempty"`
+	// RegionGroups lists regions that share one priority, at the position of the best of them. A
+	// client's own region is never part of a group.
+	RegionGroups [][]string `json:"regionGroups,omitempty"`
+	// SpreadWithin lets regions that are ranked by round-trip time share one priority with the
+	// nearest of them, if they are at most this much further away.
+	SpreadWithin *Duration `json:"spreadWithin,omitempty"`
+	// Capacity limits the traffic that a locality gets while others have room.
+	Capacity *Capacity `json:"capacity,omitempty"`
+	// Failback delays the return of traffic to a locality that has failed.
+	Failback *Failback `json:"failback,omitempty"`
+}
+
+// Capacity declares how many requests the endpoints of a service can serve.
+type Capacity struct {
+	// RequestsPerEndpoint is the rate per second of an endpoint with the weight 1.
+	RequestsPerEndpoint uint32 `json:"requestsPerEndpoint"`
+	// UnreportedDemand is the requests per second of the clients that send no load reports, by
+	// the clients' locality ("region" or "region/zone").
+	UnreportedDemand map[string]uint32 `json:"unreportedDemand,omitempty"`
+}
+
+// Failback says when traffic returns to a locality that has failed. Exactly one field is set.
+type Failback struct {
+	// After is how long the locality must have been healthy, from 1s to 24h.
+	After *Duration `json:"after,omitempty"`
+	// Manual leaves the return to an operator.
+	Manual bool `json:"manual,omitempty"`
 }
 
 // Evacuation takes a region out of every resolution at once. It needs no vote

@@ -16,6 +16,9 @@ func (k ObjectKind) ProtocolFor(spec []byte) int {
 	if k == "machine" && hasMachineScope(spec) {
 		return machineProtocol
 	}
+	if k == KindClusterPolicy {
+		return kindindex.ResolutionOptions(string(k), spec)
+	}
 	if gate := kindindex.Stored[string(k)].Fields; gate != nil {
 		return max(k.Protocol(), gate(string(k), spec))
 	}

@@ -64,6 +64,9 @@ type Service struct {
 	Versions map[traffic.Target]*Service
 	// Breakers holds the unexpired decisions of failover on errors, by client region.
 	Breakers map[string]*BreakerDecision
+	// Demand is what the clients report, in order of locality and version. It is measured only for a
+	// service whose policy declares a capacity; see [Catalog.SetDemand].
+	Demand []Demand
 }
 
 // Backend is one cluster's part of a service.
@@ -142,6 +145,9 @@ type Conditions struct {
 	Policies map[string]Policy
 	// PolicyOrigins holds the origin of each policy that comes from a cluster.
 	PolicyOrigins map[string]PolicyOrigin
+	// Spreads has the distinct values of [Policy.SpreadWithin], in order. Without any, only the order
+	// of the round-trip times matters.
+	Spreads []time.Duration
 	// MTLS has the mTLS policies by "namespace/name".
 	MTLS map[string]*MTLS
 	// Access has the access policies in effect. The pointer changes only when they do.

@@ -16,7 +16,7 @@ import (
 // Protocol is the newest version of the state machine that this build
 // understands, MinProtocol the oldest.
 const (
-	Protocol    = 18
+	Protocol    = 19
 	MinProtocol = 1
 )
 

@@ -16,7 +16,7 @@ func ResolutionPolicyKind() *Kind {
 		Info: Info{
 			Name: KindResolutionPolicy, Plural: "resolutionpolicies", Aliases: []string{"policy", "policies", "respol"}, ShortForm: "Policy",
 			Namespaced: true, GlobalName: catalog.DefaultPolicy, StoredAs: catalog.KindPolicy, Role: catalog.RoleOperator,
-			Fields: kindindex.FixedOrder, Kubernetes: Resource{Component: kindindex.Core}, // package intents reads it
+			Fields: kindindex.ResolutionOptions, Kubernetes: Resource{Component: kindindex.Core}, // package intents reads it
 		},
 		Validate: locality.ValidatePolicy,
 		Read:     readPolicy,
@@ -42,6 +42,20 @@ type policySpec struct {
 	FailoverRegions         []string          `json:"failoverRegions,omitempty"`
 	Ramp                    *catalog.Duration `json:"ramp,omitempty"`
 	Safety                  *catalog.Safety   `json:"safety,omitempty"`
+	RegionGroups            [][]string        `json:"regionGroups,omitempty"`
+	SpreadWithin            *catalog.Duration `json:"spreadWithin,omitempty"`
+	Capacity                *capacitySpec     `json:"capacity,omitempty"`
+	Failback                *catalog.Failback `json:"failback,omitempty"`
+}
+
+type capacitySpec struct {
+	RequestsPerEndpoint uint32             `json:"requestsPerEndpoint"`
+	UnreportedDemand    []unreportedDemand `json:"unreportedDemand,omitempty"`
+}
+
+type unreportedDemand struct {
+	From              string `json:"from"`
+	RequestsPerSecond uint32 `json:"requestsPerSecond"`
 }
 
 type regionOrderFrom struct {
@@ -61,6 +75,7 @@ func readPolicy(d *Document) catalog.Policy {
 		RegionOrder: s.RegionOrder, RegionOrderFrom: map[string][]string{}, Weights: map[string]uint32{}, FailoverRegions: s.FailoverRegions,
 		FixedOrder:              s.FixedOrder,
 		OverprovisioningPercent: s.OverprovisioningPercent, PanicThresholdPercent: s.PanicThresholdPercent, Ramp: s.Ramp, Safety: s.Safety,
+		RegionGroups: s.RegionGroups, SpreadWithin: s.SpreadWithin, Failback: s.Failback,
 	}
 	if !d.OK() {
 		return p
@@ -83,13 +98,34 @@ func readPolicy(d *Document) catalog.Policy {
 		}
 		p.Weights[w.Place] = *w.Weight
 	}
+	if s.Capacity != nil {
+		p.Capacity = readCapacity(d, s.Capacity)
+	}
 	return p
+}
+
+func readCapacity(d *Document, s *capacitySpec) *catalog.Capacity {
+	c := &catalog.Capacity{RequestsPerEndpoint: s.RequestsPerEndpoint, UnreportedDemand: map[string]uint32{}}
+	for _, u := range s.UnreportedDemand {
+		if _, repeated := c.UnreportedDemand[u.From]; repeated {
+			d.Fail(Locate(d.Spec, []string{"capacity", "unreportedDemand"}), "spec.capacity.unreportedDemand: expected one entry for %q", u.From)
+		}
+		c.UnreportedDemand[u.From] = u.RequestsPerSecond
+	}
+	return c
 }
 
 func printPolicy(name string, p catalog.Policy) any {
 	s := policySpec{
 		RegionOrder: p.RegionOrder, FixedOrder: p.FixedOrder, FailoverRegions: p.FailoverRegions,
 		OverprovisioningPercent: p.OverprovisioningPercent, PanicThresholdPercent: p.PanicThresholdPercent, Ramp: p.Ramp, Safety: p.Safety,
+		RegionGroups: p.RegionGroups, SpreadWithin: p.SpreadWithin, Failback: p.Failback,
+	}
+	if c := p.Capacity; c != nil {
+		s.Capacity = &capacitySpec{RequestsPerEndpoint: c.RequestsPerEndpoint}
+		for _, from := range slices.Sorted(maps.Keys(c.UnreportedDemand)) {
+			s.Capacity.UnreportedDemand = append(s.Capacity.UnreportedDemand, unreportedDemand{from, c.UnreportedDemand[from]})
+		}
 	}
 	_, s.Service, _ = strings.Cut(name, "/")
 	for _, from := range slices.Sorted(maps.Keys(p.RegionOrderFrom)) {

@@ -42,8 +42,32 @@ func translate(p *v1alpha1.ResolutionPolicy) (catalog.ClusterPolicy, error) {
 			MinRegions: uint32(max(0, safety.MinRegions)), MinEndpointsPercent: uint32(max(0, safety.MinEndpointsPercent)), Gates: names(safety.Gates),
 		}
 	}
+	for _, group := range s.RegionGroups {
+		out.Policy.RegionGroups = append(out.Policy.RegionGroups, names(group))
+	}
+	out.Policy.Capacity = capacity(s.Capacity)
+	var spreadErr, failbackErr error
+	out.Policy.SpreadWithin, spreadErr = duration("spreadWithin", s.SpreadWithin)
+	if f := s.Failback; f != nil {
+		out.Policy.Failback = &catalog.Failback{Manual: f.Manual}
+		out.Policy.Failback.After, failbackErr = duration("failback.after", f.After)
+	}
 	service := catalog.ServiceName{Namespace: p.Namespace, Name: out.Service}
-	return out, errors.Join(append(locality.ValidatePolicy(service.String(), out.Policy), err)...)
+	return out, errors.Join(append(locality.ValidatePolicy(service.String(), out.Policy), err, spreadErr, failbackErr)...)
+}
+
+func capacity(c *v1alpha1.Capacity) *catalog.Capacity {
+	if c == nil {
+		return nil
+	}
+	out := &catalog.Capacity{RequestsPerEndpoint: uint32(max(0, c.RequestsPerEndpoint))}
+	for _, u := range c.UnreportedDemand {
+		if out.UnreportedDemand == nil {
+			out.UnreportedDemand = map[string]uint32{}
+		}
+		out.UnreportedDemand[string(u.From)] = uint32(max(0, u.RequestsPerSecond))
+	}
+	return out
 }
 
 func names(labels v1alpha1.Labels) []string {

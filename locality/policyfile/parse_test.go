@@ -38,6 +38,10 @@ spec:
     minRegions: 2
     minEndpointsPercent: 60
     gates: [shop-freeze, audit]
+  regionGroups: [[asia-east, asia-south]]
+  spreadWithin: 30ms
+  capacity: {requestsPerEndpoint: 200, unreportedDemand: {us-west/a: 50}}
+  failback: {after: 90s}
 ---
 # an empty document is nothing
 ---
@@ -54,9 +58,12 @@ func TestAPoliciesFileIsRead(t *testing.T) {
 			RegionOrder: []string{"us-west"}, RegionOrderFrom: map[string][]string{"asia-east": {"us-west"}}, FixedOrder: true,
 			Weights: map[string]uint32{"us-west": 90, "eu-central/a": 10}, OverprovisioningPercent: 150,
 			PanicThresholdPercent: &threshold, FailoverRegions: []string{"us-west", "eu-central"}, Ramp: &ramp,
-			Safety: &catalog.Safety{MinRegions: 2, MinEndpointsPercent: 60, Gates: []string{"shop-freeze", "audit"}},
+			Safety:       &catalog.Safety{MinRegions: 2, MinEndpointsPercent: 60, Gates: []string{"shop-freeze", "audit"}},
+			RegionGroups: [][]string{{"asia-east", "asia-south"}}, SpreadWithin: new(catalog.Duration(30 * time.Millisecond)),
+			Capacity: &catalog.Capacity{RequestsPerEndpoint: 200, UnreportedDemand: map[string]uint32{"us-west/a": 50}},
+			Failback: &catalog.Failback{After: &ramp},
 		}},
-		{Name: "shop/plain", Line: 29},
+		{Name: "shop/plain", Line: 33},
 	}
 	got, err := ParsePolicies([]byte(everything))
 	if err != nil {
@@ -99,7 +106,7 @@ func TestMistakesAreReportedWithTheirLines(t *testing.T) {
 		{"another kind", "kind: Drill\nname: default\nspec: {}", []string{`line 1: kind: expected "Policy", found "Drill"`}},
 		{"unknown fields", "kind: Policy\nname: default\nextra: 1\nspec:\n  regionOrdr:\n    - us-west\n", []string{
 			"line 3: extra: unknown field; expected one of kind, name, spec",
-			"line 5: spec.regionOrdr: unknown field; expected one of failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionOrder, regionOrderFrom, safety, weights",
+			"line 5: spec.regionOrdr: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
 		}},
 		{"wrong types", `kind: Policy
 name: 7
@@ -151,7 +158,7 @@ spec:
 			`line 4: spec.weights: expected key: value pairs, found "-1"`,
 			`line 6: policy "shop/checkout": overprovisioningPercent: expected 100 to 1000, or nothing for the default 140; found 7`,
 			`line 7: policy "shop/checkout": panicThresholdPercent: expected 0 (no panic) to 100; found 300`,
-			"line 8: spec.extra: unknown field; expected one of failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionOrder, regionOrderFrom, safety, weights",
+			"line 8: spec.extra: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
 			`line 12: policy "shop/checkout": regionOrder[2]: expected each region once; found "us-west" again`,
 			`line 13: spec.regionOrder[3]: expected text, found a list`,
 			`line 16: spec.regionOrderFrom.eu-central[0]: expected text, found a list`,
@@ -183,7 +190,7 @@ spec:
 			`line 4: ramp: expected 0s to 10m0s; found 1h0m0s`,
 		}},
 		{"a name thrice, one of them with a mistake", "kind: Policy\nname: default\nspec: {x: 1}\n---\nkind: Policy\nname: default\nspec: {}\n---\nkind: Policy\nname: default\nspec: {}\n", []string{
-			"line 3: spec.x: unknown field; expected one of failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionOrder, regionOrderFrom, safety, weights",
+			"line 3: spec.x: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
 			`line 6: name: expected each policy once, found "default" again (first at line 1)`,
 			`line 10: name: expected each policy once, found "default" again (first at line 1)`}},
 		{"a name twice", "kind: Policy\nname: default\nspec: {}\n---\nkind: Policy\nname: default\nspec: {}\n", []string{
@@ -194,7 +201,7 @@ spec:
 			"line 5: spec.weights: expected key: value pairs, found a list"}},
 		{"a key that is no name", "kind: Policy\nname: default\nspec: {[a]: 1, \"\\e[31m\": 1}\n", []string{
 			"line 3: spec: expected a name as key, found a list",
-			`line 3: spec."\x1b[31m": unknown field; expected one of failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionOrder, regionOrderFrom, safety, weights`}},
+			`line 3: spec."\x1b[31m": unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights`}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := ParsePolicies([]byte(tt.file))

@@ -63,6 +63,73 @@ spec:
           spec:
             description: Spec is what the policy says.
             properties:
+              capacity:
+                description: Capacity limits the traffic that a zone gets while other
+                  zones or regions have room.
+                properties:
+                  requestsPerEndpoint:
+                    description: RequestsPerEndpoint is the number of requests per
+                      second that an endpoint with the weight 1 should get at most.
+                    format: int32
+                    maximum: 1000000
+                    minimum: 1
+                    type: integer
+                  unreportedDemand:
+                    description: |-
+                      UnreportedDemand is the traffic of clients that send no load reports, such as those of DNS and kube-proxy. It is added to
+                      the measured demand.
+                    items:
+                      description: UnreportedDemand is the traffic of the clients
+                        in one region or zone that send no load reports.
+                      properties:
+                        from:
+                          description: From is the region ("us-west") or the zone
+                            ("us-west/a") of the clients.
+                          maxLength: 127
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(/[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$
+                          type: string
+                        requestsPerSecond:
+                          description: RequestsPerSecond is the rate of all those
+                            clients together.
+                          format: int32
+                          maximum: 1000000000
+                          minimum: 1
+                          type: integer
+                      required:
+                      - from
+                      - requestsPerSecond
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - from
+                    x-kubernetes-list-type: map
+                required:
+                - requestsPerEndpoint
+                type: object
+              failback:
+                description: Failback delays the return of traffic to a locality that
+                  has failed. By default, traffic returns as soon as it recovers.
+                properties:
+                  after:
+                    description: After is how long the locality must have been healthy
+                      before traffic returns, from 1s to 24h.
+                    maxLength: 16
+                    pattern: ^([0-9]{1,5}(h|m|s|ms))+$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: expected 1s to 24h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('24h')
+                  manual:
+                    description: Manual keeps traffic away until an operator returns
+                      it.
+                    type: boolean
+                type: object
+                x-kubernetes-validations:
+                - message: 'expected either after, or manual: true'
+                  rule: has(self.after) != (has(self.manual) && self.manual)
               failoverRegions:
                 description: FailoverRegions are the only regions that may ever get
                   traffic. The default is all regions.
@@ -109,6 +176,31 @@ spec:
                 x-kubernetes-validations:
                 - message: expected 0s to 10m
                   rule: duration(self) <= duration('10m')
+              regionGroups:
+                description: |-
+                  RegionGroups are lists of regions that share a failover, in proportion to their available endpoints. A group has the
+                  position of its best region. A client's own region stays first.
+                items:
+                  description: Labels is a list of names, each once.
+                  items:
+                    description: 'Label is a DNS label: the name of a region, a zone,
+                      a gate or a service.'
+                    maxLength: 63
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  maxItems: 32
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  x-kubernetes-validations:
+                  - message: expected each name once
+                    rule: self.all(x, self.exists_one(y, x == y))
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: expected at least two regions in each group
+                  rule: self.all(g, g.size() >= 2)
               regionOrder:
                 description: |-
                   RegionOrder is the order of the regions after the client's own. Regions that it
@@ -208,6 +300,16 @@ spec:
                 - message: 'a policy stays with its service: delete it and create
                     another'
                   rule: self == oldSelf
+              spreadWithin:
+                description: |-
+                  SpreadWithin lets the nearest region share a failover with those whose round-trip time is at most this much longer, from
+                  1ms to 1s.
+                maxLength: 16
+                pattern: ^([0-9]{1,5}(h|m|s|ms))+$
+                type: string
+                x-kubernetes-validations:
+                - message: expected 1ms to 1s
+                  rule: duration(self) >= duration('1ms') && duration(self) <= duration('1s')
               weights:
                 description: Weights are the relative weights of regions and zones.
                   At least one must be above 0.

@@ -73,6 +73,9 @@ func (i Intents) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, p *
 	if err != nil {
 		return err
 	}
+	if err := i.Members.RequireProtocol(catalog.KindClusterPolicy.ProtocolFor(spec)); err != nil {
+		return err
+	}
 	return i.put(ctx, origin.Key(), spec, seen)
 }
 

@@ -152,9 +152,9 @@ func (s Policies) Apply(ctx context.Context, r *pb.ApplyPolicyRequest) (*pb.Appl
 	if err != nil {
 		return nil, apierror.Refused(err)
 	}
-	if policy.FixedOrder {
-		if err := s.Known.RequireProtocol(catalog.KindPolicy.ProtocolFor(spec)); err != nil {
-			return nil, apierror.Unmet("OLD_REPLICAS", "fixedOrder: %v", err)
+	if protocol := catalog.KindPolicy.ProtocolFor(spec); protocol > 0 {
+		if err := s.Known.RequireProtocol(protocol); err != nil {
+			return nil, apierror.Unmet("OLD_REPLICAS", "policy %s: %v", r.GetName(), err)
 		}
 	}
 	out := &pb.ApplyPolicyResponse{Warnings: s.policyWarnings(r.GetName(), policy)}

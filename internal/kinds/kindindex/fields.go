@@ -21,6 +21,8 @@ const (
 	gatewayLogProtocol   = 16
 	responsesProtocol    = 17
 	externalAuthProtocol = 17
+	// FailoverProtocol came with shared failover, capacity, delayed failback and evacuations of less than a region.
+	FailoverProtocol = 19
 )
 
 // maxEarlierNetworks is the longest list of addresses that releases before tokenOptionsProtocol accept.
@@ -63,10 +65,31 @@ func TrafficOptions(_ string, spec []byte) int {
 	return requiredIf(traffic.UsesRateLimitScope(spec), traffic.IngressProtocol)
 }
 
-// FixedOrder is the gate of that field of resolution policies. An older replica would send clients to a standby region.
-func FixedOrder(_ string, spec []byte) int {
-	var policy struct{ FixedOrder bool }
-	return requiredIf(json.Unmarshal(spec, &policy) == nil && policy.FixedOrder, fixedOrderProtocol)
+// ResolutionOptions is the gate of the later fields of resolution policies, also of those from a cluster. An older replica
+// would apply the rest of the policy. It would send clients to a standby region, or to one that others count on having room.
+func ResolutionOptions(storedAs string, spec []byte) int {
+	// The search spares most policies the decoding. A region may have such a name too.
+	if !hasField(spec, "fixedOrder", "regionGroups", "spreadWithin", "capacity", "failback") {
+		return 0
+	}
+	type fields struct {
+		FixedOrder                                     bool
+		RegionGroups, SpreadWithin, Capacity, Failback any
+	}
+	var stored struct {
+		fields
+		FromCluster fields `json:"policy"`
+	}
+	if json.Unmarshal(spec, &stored) != nil {
+		return 0
+	}
+	for _, f := range []fields{stored.fields, stored.FromCluster} {
+		if f.RegionGroups != nil || f.SpreadWithin != nil || f.Capacity != nil || f.Failback != nil {
+			return FailoverProtocol
+		}
+	}
+	// Released replicas store a cluster's fixedOrder under any protocol, and must be able to replay that.
+	return requiredIf(storedAs == "policy" && stored.FixedOrder, fixedOrderProtocol)
 }
 
 // GatewayTargets is the gate of telemetry policies for Gateways, and of those with B3. An older replica would reject the policy.

@@ -28,7 +28,7 @@ var Stored = map[string]Entry{
 	"ingressgateway":          {Kind: "Gateway", Protocol: 13, Ingress: true},
 	"listenerset":             {Kind: "ListenerSet", Protocol: 13, Ingress: true},
 	"namespacepolicy":         {Kind: "NamespacePolicy", Protocol: 17},
-	"policy":                  {Kind: "ResolutionPolicy", Protocol: 0, Fields: FixedOrder},
+	"policy":                  {Kind: "ResolutionPolicy", Protocol: 0, Fields: ResolutionOptions},
 	"referencegrant":          {Kind: "ReferenceGrant", Protocol: 9, Fields: GatewayReferences, Ingress: true},
 	"rollout":                 {Kind: "Rollout", Protocol: 9},
 	"tcproute":                {Kind: "TCPRoute", Protocol: 13, Ingress: true},

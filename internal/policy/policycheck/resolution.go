@@ -89,6 +89,10 @@ func UnknownRegions(p catalog.Policy, known []string) []string {
 	note(p.RegionOrder...)
 	note(p.FailoverRegions...)
 	note(slices.Collect(maps.Keys(p.Weights))...)
+	note(slices.Concat(p.RegionGroups...)...)
+	if p.Capacity != nil {
+		note(slices.Collect(maps.Keys(p.Capacity.UnreportedDemand))...)
+	}
 	for from, order := range p.RegionOrderFrom {
 		note(from)
 		note(order...)

@@ -111,6 +111,65 @@ type ResolutionPolicySpec struct {
 	// Safety is what must remain of the service during drills and evacuations.
 	// +optional
 	Safety *Safety `json:"safety,omitempty"`
+	// RegionGroups are lists of regions that share a failover, in proportion to their available endpoints. A group has the
+	// position of its best region. A client's own region stays first.
+	// +optional
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:XValidation:rule="self.all(g, g.size() >= 2)",message="expected at least two regions in each group"
+	// +listType=atomic
+	RegionGroups []Labels `json:"regionGroups,omitempty"`
+	// SpreadWithin lets the nearest region share a failover with those whose round-trip time is at most this much longer, from
+	// 1ms to 1s.
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1ms') && duration(self) <= duration('1s')",message="expected 1ms to 1s"
+	SpreadWithin *Duration `json:"spreadWithin,omitempty"`
+	// Capacity limits the traffic that a zone gets while other zones or regions have room.
+	// +optional
+	Capacity *Capacity `json:"capacity,omitempty"`
+	// Failback delays the return of traffic to a locality that has failed. By default, traffic returns as soon as it recovers.
+	// +optional
+	Failback *Failback `json:"failback,omitempty"`
+}
+
+// Capacity declares how many requests the endpoints of a service can serve.
+type Capacity struct {
+	// RequestsPerEndpoint is the number of requests per second that an endpoint with the weight 1 should get at most.
+	// +required
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=1000000
+	RequestsPerEndpoint int32 `json:"requestsPerEndpoint"`
+	// UnreportedDemand is the traffic of clients that send no load reports, such as those of DNS and kube-proxy. It is added to
+	// the measured demand.
+	// +optional
+	// +kubebuilder:validation:MaxItems=64
+	// +listType=map
+	// +listMapKey=from
+	UnreportedDemand []UnreportedDemand `json:"unreportedDemand,omitempty"`
+}
+
+// UnreportedDemand is the traffic of the clients in one region or zone that send no load reports.
+type UnreportedDemand struct {
+	// From is the region ("us-west") or the zone ("us-west/a") of the clients.
+	// +required
+	From Place `json:"from"`
+	// RequestsPerSecond is the rate of all those clients together.
+	// +required
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=1000000000
+	RequestsPerSecond int32 `json:"requestsPerSecond"`
+}
+
+// Failback says when traffic returns to a locality that has failed.
+//
+// +kubebuilder:validation:XValidation:rule="has(self.after) != (has(self.manual) && self.manual)",message="expected either after, or manual: true"
+type Failback struct {
+	// After is how long the locality must have been healthy before traffic returns, from 1s to 24h.
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s') && duration(self) <= duration('24h')",message="expected 1s to 24h"
+	After *Duration `json:"after,omitempty"`
+	// Manual keeps traffic away until an operator returns it.
+	// +optional
+	Manual bool `json:"manual,omitempty"`
 }
 
 // Duration is a length of time, such as "90s" or "1h30m".

@@ -1,0 +1,43 @@
+package catalog
+
+import "slices"
+
+// Demand is the rate at which the clients in one locality call a service, wherever their requests go.
+type Demand struct {
+	Client Locality
+	// Version is the backend that a route or a rollout sends the requests to. It is the zero value for
+	// the service itself.
+	Version           ServiceName
+	RequestsPerSecond uint32
+}
+
+// SetDemand replaces the demand of the given services, and keeps that of all others. An empty list
+// removes it. The caller must not change the lists afterwards.
+//
+// Demand is not a record of a region. It changes too often for the Raft log, and is worthless when it is old.
+func (c *Catalog) SetDemand(demand map[ServiceName][]Demand) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	dirty := newDirty()
+	for name, list := range demand {
+		if slices.Equal(c.composer.demand[name], list) {
+			continue
+		}
+		c.composer.demand[name] = list
+		if len(list) == 0 {
+			delete(c.composer.demand, name)
+		}
+		dirty.services[name] = struct{}{}
+	}
+	c.rebuildExisting(dirty)
+}
+
+// withDemand returns a service with its demand. s may be nil.
+func (m *composer) withDemand(s *Service) *Service {
+	if s == nil || len(m.demand[s.Name]) == 0 {
+		return s
+	}
+	measured := *s
+	measured.Demand = m.demand[s.Name]
+	return &measured
+}
