@@ -176,6 +176,8 @@ type Drill struct {
 	// Objective is how long after the ramp answers may still contain the scope. The report
 	// says whether it was met.
 	Objective Duration `json:"objective,omitempty"`
+	// Calls says how much worse calls may get. Regions of releases before it ignore it, and judge no calls.
+	Calls CallBudget `json:"calls,omitzero"`
 	// Forced: the operator started the drill although its plan was unsafe. Safety rules do not
 	// abort it, but it still never leaves a service without endpoints.
 	Forced bool    `json:"forced,omitempty"`
@@ -274,6 +276,8 @@ type Schedule struct {
 	Shape Shape     `json:"shape"`
 	// Objective is how long after the ramp an answer may still name the scope. It decides the verdict.
 	Objective Duration `json:"objective,omitempty"`
+	// Calls says how much worse the calls of applications may get before the drill is aborted.
+	Calls CallBudget `json:"calls,omitzero"`
 	// Alarms abort a drill if they fail.
 	Alarms []Alarm `json:"alarms,omitempty"`
 }

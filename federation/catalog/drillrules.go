@@ -60,6 +60,7 @@ func ValidateDrill(d Drill) error {
 		errs = append(errs, ValidateScheduleName(d.Schedule))
 	}
 	errs = append(errs, d.faultErrors()...)
+	errs = append(errs, d.Calls.validate())
 	return errors.Join(append(errs, validateDrillFields(d.Kind, d.Scope, d.Shape, d.Objective, d.Alarms)...)...)
 }
 
@@ -211,6 +212,7 @@ func ValidateSchedule(name string, s Schedule) error {
 	for i, w := range s.Blocked {
 		errs = append(errs, inField(w.Validate(), "blocked", strconv.Itoa(i)))
 	}
+	errs = append(errs, inField(s.Calls.validate(), "calls"))
 	if s.Kind == DrillFault {
 		errs = append(errs, inField(fmt.Errorf("kind %q: a fault cannot be scheduled; expected %s or %s", s.Kind, DrillEvacuate, DrillIsolate), "kind"))
 	}

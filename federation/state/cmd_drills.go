@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
 // The size limits of drill texts, in bytes.
@@ -32,8 +33,11 @@ type StartDrill struct {
 
 func (*StartDrill) kind() Type { return TypeStartDrill }
 
-// needs keeps a fault away from the replicas of earlier releases, which do not know the field.
+// needs keeps a fault and a budget away from the replicas of earlier releases, which do not know these fields.
 func (s *StartDrill) needs() int {
+	if s.Drill.Calls != (catalog.CallBudget{}) {
+		return kindindex.FailoverProtocol
+	}
 	if s.Drill.Fault != nil {
 		return TrafficProtocol
 	}
@@ -46,7 +50,7 @@ func (s *StartDrill) audit() (string, string) {
 	for _, extra := range []struct {
 		is   bool
 		text string
-	}{{d.Fault != nil, ", " + d.Fault.Describe()}, {d.Forced, ", forced"}, {d.Schedule != "", ", by schedule " + d.Schedule}, {d.Reason != "", ": " + d.Reason}, {s.Failed != "", "; failed: " + s.Failed}} {
+	}{{d.Fault != nil, ", " + d.Fault.Describe()}, {d.Forced, ", forced"}, {d.Calls.RecordOnly, ", only recording calls"}, {d.Schedule != "", ", by schedule " + d.Schedule}, {d.Reason != "", ": " + d.Reason}, {s.Failed != "", "; failed: " + s.Failed}} {
 		if extra.is {
 			detail += extra.text
 		}

@@ -7,6 +7,15 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
+func TestACallBudgetRequiresTheFailoverProtocol(t *testing.T) {
+	drill := versionOf(&StartDrill{Drill: catalog.Drill{Calls: catalog.CallBudget{RecordOnly: true}}})
+	schedule := catalog.KindSchedule.ProtocolFor(encodeValue(catalog.Schedule{Calls: catalog.CallBudget{RecordOnly: true}}))
+	plain := catalog.KindSchedule.ProtocolFor(encodeValue(catalog.Schedule{}))
+	if drill != 19 || schedule != 19 || plain != 0 {
+		t.Errorf("expected the protocols 19, 19 and 0, found %d, %d and %d", drill, schedule, plain)
+	}
+}
+
 func TestOnlyDrillsWithAFaultRequireTheTrafficProtocol(t *testing.T) {
 	plain, fault := versionOf(&StartDrill{}), versionOf(&StartDrill{Drill: catalog.Drill{Fault: &traffic.Fault{}}})
 	if plain != DrillProtocol || fault != TrafficProtocol {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
 // The names of the kinds that belong to no feature.
@@ -54,7 +55,7 @@ func DrillScheduleKind() *Kind {
 	return Declare(Declaration[catalog.Schedule]{
 		Info: Info{
 			Name: KindDrillSchedule, Plural: "drillschedules", Aliases: []string{"schedule", "schedules"}, ShortForm: "DrillSchedule",
-			StoredAs: catalog.KindSchedule, Role: catalog.RoleOperator,
+			StoredAs: catalog.KindSchedule, Role: catalog.RoleOperator, Fields: kindindex.CallBudget,
 		},
 		Validate: func(name string, s catalog.Schedule) []error {
 			s.Region = cmp.Or(s.Region, "local") // the agent fills in its own region

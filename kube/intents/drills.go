@@ -168,6 +168,9 @@ func (in *Drills) drill(o *v1alpha1.Drill) (catalog.Drill, error) {
 		}
 		*part.to = *v
 	}
+	if o.Spec.Calls != nil {
+		d.Calls = catalog.CallBudget(*o.Spec.Calls)
+	}
 	if err := setDrillFault(&d, o.Spec.Fault); err != nil {
 		return d, err
 	}

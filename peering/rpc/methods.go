@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/api/tappb"
+	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/internal/api/writespb"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/pb"
@@ -135,6 +136,9 @@ var methods = map[string]need{
 	supportpb.Support_GetProfile_FullMethodName: operator,
 
 	kindspb.Previews_Judge_FullMethodName: replica,
+
+	whatifpb.WhatIf_Analyze_FullMethodName:      viewer,
+	whatifpb.CallGraph_ListCalls_FullMethodName: replica,
 
 	kindspb.Objects_List_FullMethodName:   viewer,
 	kindspb.Objects_Apply_FullMethodName:  operator,

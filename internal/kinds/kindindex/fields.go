@@ -92,6 +92,11 @@ func ResolutionOptions(storedAs string, spec []byte) int {
 	return requiredIf(storedAs == "policy" && stored.FixedOrder, fixedOrderProtocol)
 }
 
+// CallBudget is the gate of that field of drill schedules. An older coordinator would start the drills without it.
+func CallBudget(_ string, spec []byte) int {
+	return requiredIf(hasField(spec, "calls"), FailoverProtocol)
+}
+
 // GatewayTargets is the gate of telemetry policies for Gateways, and of those with B3. An older replica would reject the policy.
 func GatewayTargets(_ string, spec []byte) int {
 	if hasField(spec, "b3") {

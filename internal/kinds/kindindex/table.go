@@ -31,6 +31,7 @@ var Stored = map[string]Entry{
 	"policy":                  {Kind: "ResolutionPolicy", Protocol: 0, Fields: ResolutionOptions},
 	"referencegrant":          {Kind: "ReferenceGrant", Protocol: 9, Fields: GatewayReferences, Ingress: true},
 	"rollout":                 {Kind: "Rollout", Protocol: 9},
+	"schedule":                {Kind: "DrillSchedule", Protocol: 0, Fields: CallBudget},
 	"tcproute":                {Kind: "TCPRoute", Protocol: 13, Ingress: true},
 	"telemetrypolicy":         {Kind: "TelemetryPolicy", Protocol: 9, Fields: GatewayTargets, Ingress: true},
 	"tlsroute":                {Kind: "TLSRoute", Protocol: 13, Ingress: true},

@@ -1,6 +1,10 @@
 package v1alpha1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/federator/federator/internal/rollout/canary"
+)
 
 // Drill takes traffic of one service of its namespace away from a region, a zone or a
 // cluster, on purpose, for a bounded time, in every region of the federation. It
@@ -64,10 +68,29 @@ type DrillSpec struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="duration(self) <= duration('24h')",message="expected 0s to 24h"
 	Objective *Duration `json:"objective,omitempty"`
+	// Calls says how much worse the calls of applications may get before the drill is aborted.
+	// +optional
+	Calls *DrillCalls `json:"calls,omitempty"`
 	// Reason is shown in the report.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	Reason string `json:"reason,omitempty"`
+}
+
+// DrillCalls is the budget for the calls of applications during a drill.
+type DrillCalls struct {
+	// MaxErrorIncreasePercent is by how many percentage points the error rate of a service may rise. The default is 2.
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self >= 0.01 && self <= 100.0",message="expected 0.01 to 100"
+	MaxErrorIncreasePercent canary.Percent `json:"maxErrorIncreasePercent,omitempty"`
+	// MaxLatencyIncreasePercent is by how much a call may exceed the earlier 99th percentile before it is slow. The default is 100.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=100000
+	MaxLatencyIncreasePercent int32 `json:"maxLatencyIncreasePercent,omitempty"`
+	// RecordOnly lists worse calls in the report, but neither aborts nor fails the drill.
+	// +optional
+	RecordOnly bool `json:"recordOnly,omitempty"`
 }
 
 // DrillFault is what a drill injects during its hold.

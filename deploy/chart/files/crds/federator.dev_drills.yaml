@@ -77,6 +77,31 @@ spec:
           spec:
             description: Spec is what is drilled. It never changes.
             properties:
+              calls:
+                description: Calls says how much worse the calls of applications may
+                  get before the drill is aborted.
+                properties:
+                  maxErrorIncreasePercent:
+                    description: MaxErrorIncreasePercent is by how many percentage
+                      points the error rate of a service may rise. The default is
+                      2.
+                    type: number
+                    x-kubernetes-validations:
+                    - message: expected 0.01 to 100
+                      rule: self >= 0.01 && self <= 100.0
+                  maxLatencyIncreasePercent:
+                    description: MaxLatencyIncreasePercent is by how much a call may
+                      exceed the earlier 99th percentile before it is slow. The default
+                      is 100.
+                    format: int32
+                    maximum: 100000
+                    minimum: 1
+                    type: integer
+                  recordOnly:
+                    description: RecordOnly lists worse calls in the report, but neither
+                      aborts nor fails the drill.
+                    type: boolean
+                type: object
               fault:
                 description: |-
                   Fault makes the xDS clients in the scope's region delay or fail requests to the
