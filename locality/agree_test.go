@@ -197,6 +197,12 @@ func drawPolicy(t *rapid.T) catalog.Policy {
 		p.Weights = rapid.MapOfN(rapid.SampledFrom([]string{"us-west", "us-west/a", "us-west/b", "eu-central", "asia-east/a"}),
 			rapid.SampledFrom([]uint32{0, 1, 2, 10, 50, 90, 100}), 0, 4).Draw(t, "weights")
 	}
+	if rapid.IntRange(0, 2).Draw(t, "grouped") == 0 {
+		p.RegionGroups = [][]string{regions.Draw(t, "group")}
+	}
+	if rapid.IntRange(0, 2).Draw(t, "spread") == 0 {
+		p.SpreadWithin = new(catalog.Duration(time.Duration(rapid.SampledFrom([]int{1, 3, 30, 200}).Draw(t, "within")) * time.Millisecond))
+	}
 	if rapid.Bool().Draw(t, "safe") {
 		p.Safety = &catalog.Safety{
 			MinRegions: rapid.Uint32Range(0, 3).Draw(t, "regions"), MinEndpointsPercent: rapid.Uint32Range(0, 20).Draw(t, "endpoints") * 5,

@@ -11,9 +11,10 @@ import (
 // first, which gives each cluster its share. The backends are then resolved within their cluster.
 func (s *splitter) byCluster(splits []*traffic.Split) Resolution {
 	backends := s.backendsByCluster(splits)
-	outer := resolveSet(s.withStandIns(backends, false), setOptions{})
+	options := setOptions{demandPart: demandPart{everyVersion: true}}
+	outer := resolveSet(s.withStandIns(backends, false), options)
 	if !outer.ready() {
-		outer = resolveSet(s.withStandIns(backends, true), setOptions{})
+		outer = resolveSet(s.withStandIns(backends, true), options)
 	}
 	m := newMixer(s.in)
 	m.addExclusions(&outer, "")

@@ -55,6 +55,13 @@
 // evacuations and before the drills. It must leave a healthy or degraded endpoint, and obeys the
 // safety rules. A probing or half-open breaker moves only part of the traffic (breaker.go).
 //
+// # Groups and capacity
+//
+// Regions of a group, or within a policy's spread of the nearest one, share a priority (rank.go). A
+// capacity then moves what would overload a locality to the nearest spare capacity. Every replica
+// divides the demand of all clients in the same way (divide.go), and takes the shares of one client
+// from the result (capacity.go). [DemandOf] lists that demand, and [Loads] what each locality gets.
+//
 // # Networks
 //
 // A client reaches the regions of other networks through gateways (network.go). Such a region is

@@ -12,7 +12,7 @@ import (
 )
 
 // Equivalent reports whether every service resolves alike under both conditions:
-// round-trip times count by their order only, and gateways only by the paths that they make.
+// round-trip times count by their order and the groups that they form, and gateways only by the paths that they make.
 func Equivalent(a, b *catalog.Conditions) bool {
 	if a == b {
 		return true
@@ -24,8 +24,31 @@ func Equivalent(a, b *catalog.Conditions) bool {
 	x.RTT, y.RTT, x.Distances, y.Distances = nil, nil, nil, nil
 	x.Prefixes, x.Networks, y.Prefixes, y.Networks = nil, nil, nil, nil // which place clients
 	x.Topology, y.Topology = nil, nil
-	return reflect.DeepEqual(&x, &y) && sameOrder(a.RTT, b.RTT) && maps.EqualFunc(a.Distances, b.Distances, sameOrder) &&
+	alike := func(x, y map[string]time.Duration) bool { return sameOrder(x, y) && sameGroups(x, y, a.Spreads) }
+	return reflect.DeepEqual(&x, &y) && alike(a.RTT, b.RTT) && maps.EqualFunc(a.Distances, b.Distances, alike) &&
 		samePaths(a.Topology, b.Topology)
+}
+
+// sameGroups reports whether each spread has the same regions within it, given that the regions rank alike.
+func sameGroups(a, b map[string]time.Duration, spreads []time.Duration) bool {
+	if len(spreads) == 0 || maps.Equal(a, b) {
+		return true
+	}
+	within := func(d time.Duration) int {
+		i, _ := slices.BinarySearch(spreads, d)
+		return i
+	}
+	for r := range a {
+		if within(a[r]) != within(b[r]) { // the measuring region is at distance 0
+			return false
+		}
+		for o := range a {
+			if within(a[r]-a[o]) != within(b[r]-b[o]) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // samePaths reports whether both topologies have the same networks, and the same paths to them.

@@ -43,6 +43,7 @@ func Explain(res Resolution) []Step {
 	e := explainer{res: res}
 	e.context()
 	e.trafficRules()
+	e.capacity()
 	for _, o := range res.Ignored {
 		e.say(StepIgnored, o.String(), "%s", e.ignored(o))
 	}
@@ -67,6 +68,7 @@ func Remarks(res Resolution) []string {
 	}
 	e.pinAndIsolation()
 	e.trafficRules()
+	e.capacity()
 	for _, o := range res.Ignored {
 		e.say(StepIgnored, o.String(), "%s", e.ignored(o))
 	}
@@ -161,6 +163,7 @@ func (e *explainer) policyTerms() string {
 	if len(p.Weights) > 0 {
 		add("weights %s", weightList(p.Weights))
 	}
+	terms = append(terms, sharingTerms(p)...)
 	if len(p.FailoverRegions) > 0 {
 		add("only %s may serve", strings.Join(p.FailoverRegions, ", "))
 	}
@@ -212,6 +215,9 @@ func (e *explainer) priority(i int) {
 	}
 	if p.Weighted {
 		text += fmt.Sprintf("; shared by weights %s from policy %s", weightList(e.policy().Weights), e.res.Policy)
+	}
+	if !p.Weighted && p.Localities[0].Region != p.Localities[len(p.Localities)-1].Region {
+		text += "; its regions share it by their available endpoints"
 	}
 	if p.Panic {
 		text += "; panic: too few endpoints are available in this priority and overall, so health is ignored and all endpoints get traffic"

@@ -33,6 +33,8 @@ type plan struct {
 	// flat is set if there are safety rules and the client cannot use the service's other networks.
 	// The rules concern the whole service, so they are evaluated there.
 	flat *plan
+	// demandPart selects the demand that falls on these endpoints.
+	demandPart demandPart
 }
 
 // setOptions adapt the resolution of a set of endpoints to its role in a split.
@@ -42,13 +44,15 @@ type setOptions struct {
 	// its share, and has already evaluated the safety rules and the drill.
 	outer *Resolution
 	// noPanic turns panic mode off.
-	noPanic bool
+	noPanic    bool
+	demandPart demandPart
 	// failing is set by [resolveSet].
 	failing []catalog.Locality
 }
 
 func (p *plan) apply(o setOptions) {
 	p.rampSuffix, p.failing = o.rampSuffix, o.failing
+	p.demandPart = o.demandPart
 	if o.noPanic {
 		p.policy.PanicThresholdPercent = new(uint32(0))
 	}
@@ -56,6 +60,7 @@ func (p *plan) apply(o setOptions) {
 		return
 	}
 	p.policy.Safety = nil
+	p.demandPart.none = true
 	if p.drill != nil && slices.ContainsFunc(o.outer.Ignored, drilled(p.drill, "").sameExclusion) {
 		p.drill = nil
 	}
@@ -75,6 +80,7 @@ type region struct {
 	fixed          bool // that position also ranks it before the client's region
 	rtt            time.Duration
 	rank           int // in the priority order, once ranked
+	level          int // the priority that it opens for its group, or [unranked]
 	// weighted is true if the policy's weights list the region or one of its zones, and zoned if
 	// they list a zone. ownWeight is true if they list the region itself, with weight.
 	weighted, zoned, ownWeight bool
@@ -97,6 +103,7 @@ type place struct {
 	panic          bool
 	stale          bool
 	own            bool // it holds the endpoints of the preferred cluster
+	pool           int  // see [plan.pools]
 	first, next    int  // where its endpoints go
 }
 

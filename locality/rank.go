@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Levels of places that are not in the priority order.
@@ -28,6 +29,7 @@ func (p *plan) rank() int {
 	levels, shared := 0, -1
 	for rank, r := range order {
 		r.rank = rank
+		r.level = unranked
 		switch {
 		case r.out:
 		case r.weighted && shared >= 0:
@@ -38,8 +40,13 @@ func (p *plan) rank() int {
 			}
 		case r.why == SameRegion:
 			levels = p.enterOwn(r, levels)
-		case p.enter(r, levels):
-			levels++
+		default:
+			if level, ok := p.groupLevel(r, order[:rank]); ok {
+				p.enter(r, level)
+			} else if p.enter(r, levels) {
+				r.level = levels
+				levels++
+			}
 		}
 	}
 	slices.SortFunc(p.places, func(a, b place) int {
@@ -47,6 +54,28 @@ func (p *plan) rank() int {
 			cmp.Compare(p.regions[a.region].rank, p.regions[b.region].rank), strings.Compare(a.Zone, b.Zone))
 	})
 	return levels
+}
+
+// groupLevel returns the level of a better region that r shares a priority with. Only the best region of a group has a
+// level, so distances are measured from it. A region that the policy's groups list is not grouped by distance.
+func (p *plan) groupLevel(r *region, better []*region) (level int, ok bool) {
+	if len(p.policy.RegionGroups) == 0 && p.policy.SpreadWithin == nil {
+		return 0, false
+	}
+	groupOf := func(r *region) int {
+		return slices.IndexFunc(p.policy.RegionGroups, func(group []string) bool { return slices.Contains(group, r.name) })
+	}
+	group := groupOf(r)
+	for _, best := range better {
+		if best.level == unranked || groupOf(best) != group {
+			continue
+		}
+		measured := r.why == ByMeasurement && best.why == ByMeasurement
+		if group >= 0 || measured && p.policy.SpreadWithin != nil && r.rtt-best.rtt <= time.Duration(*p.policy.SpreadWithin) {
+			return best.level, true
+		}
+	}
+	return 0, false
 }
 
 // classify determines the reason for a region's rank.

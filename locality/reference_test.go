@@ -16,7 +16,7 @@ import (
 type refPlace struct {
 	at                              catalog.Locality
 	total, healthy, degraded, alive int64
-	sum                             int64 // of endpoint weights
+	sum, healthySum, degradedSum    int64 // of endpoint weights
 	factor, share                   *big.Rat
 	taken                           bool // is in a weighted level
 }
@@ -65,8 +65,10 @@ func refGather(in Input, without catalog.Scope) []*refPlace {
 			switch b.Health[i] {
 			case catalog.Healthy:
 				p.healthy, p.alive = p.healthy+1, p.alive+1
+				p.healthySum += int64(e.Weight)
 			case catalog.Degraded:
 				p.degraded, p.alive = p.degraded+1, p.alive+1
+				p.degradedSum += int64(e.Weight)
 			case catalog.Unknown:
 				p.alive++
 			}
@@ -188,6 +190,7 @@ func refLadder(in Input, policy catalog.Policy, places []*refPlace) [][]*refPlac
 		return rest
 	}
 	var out [][]*refPlace
+	shared := map[string]bool{}
 	for _, r := range refRank(in, policy, regions) {
 		switch {
 		case weighted(r):
@@ -198,11 +201,43 @@ func refLadder(in Input, policy catalog.Policy, places []*refPlace) [][]*refPlac
 		case r == in.Client.Region && in.Client.Zone != "":
 			out = append(out, of(func(p *refPlace) bool { return p.at == in.Client }))
 			out = append(out, of(func(p *refPlace) bool { return p.at.Region == r && p.at != in.Client }))
-		default:
-			out = append(out, of(func(p *refPlace) bool { return p.at.Region == r }))
+		case !shared[r]:
+			members := of(func(p *refPlace) bool {
+				return !shared[p.at.Region] && !weighted(p.at.Region) && refJoins(in, policy, r, p.at.Region)
+			})
+			for _, p := range members {
+				shared[p.at.Region] = true
+			}
+			out = append(out, members)
 		}
 	}
 	return slices.DeleteFunc(out, func(level []*refPlace) bool { return len(level) == 0 })
+}
+
+// refJoins reports whether a region that has no priority yet joins that of the best such region.
+func refJoins(in Input, policy catalog.Policy, best, region string) bool {
+	if best == region || best == in.Client.Region || region == in.Client.Region {
+		return best == region
+	}
+	for _, group := range policy.RegionGroups {
+		if slices.Contains(group, best) || slices.Contains(group, region) {
+			return slices.Contains(group, best) && slices.Contains(group, region)
+		}
+	}
+	order, ok := policy.RegionOrderFrom[in.Client.Region]
+	if !ok {
+		order = policy.RegionOrder
+	}
+	rtt, published := in.Conditions.Distances[in.Client.Region]
+	if !published {
+		rtt = maps.Clone(in.Conditions.RTT)
+		rtt[in.Conditions.Region] = 0
+	}
+	byDistance := func(r string) bool {
+		_, measured := rtt[r]
+		return measured && !slices.Contains(order, r)
+	}
+	return policy.SpreadWithin != nil && byDistance(best) && byDistance(region) && catalog.Duration(rtt[region]-rtt[best]) <= *policy.SpreadWithin
 }
 
 func refConfigured(policy catalog.Policy, level []*refPlace, p *refPlace) *big.Rat {
@@ -258,6 +293,11 @@ func refLoad(in Input, policy catalog.Policy, places []*refPlace, threshold int6
 	for _, l := range levels {
 		if l.panic {
 			refShare(l.places, l.healthyLoad+l.degradedLoad, func(p *refPlace) *big.Rat { return rat(p.sum, 1) })
+			continue
+		}
+		if first := l.places[0]; !first.taken && first.at.Region != l.places[len(l.places)-1].at.Region {
+			refShare(l.places, l.healthyLoad, func(p *refPlace) *big.Rat { return mulRat(rat(p.healthySum, 1), p.factor) })
+			refShare(l.places, l.degradedLoad, func(p *refPlace) *big.Rat { return rat(p.degradedSum, 1) })
 			continue
 		}
 		scaled := func(p *refPlace, part *big.Rat) *big.Rat {

@@ -61,6 +61,14 @@ func (p *plan) levels(n int) []level {
 
 // load divides the loads of the levels among their places.
 func (p *plan) load(levels []level) {
+	p.loadByHealth(levels)
+	if p.policy.Capacity != nil {
+		p.limitToCapacity(levels)
+	}
+}
+
+// loadByHealth is like [plan.load], and ignores the capacity.
+func (p *plan) loadByHealth(levels []level) {
 	places := p.places[p.ranked():]
 	for i := range levels {
 		end := 0
@@ -100,7 +108,8 @@ func (p *plan) ranked() int {
 }
 
 // share divides the load of one level among its places: by configured weight
-// times min(1, overprovisioning * available), or in panic by what there is.
+// times min(1, overprovisioning * available), or in panic by what there is. A group
+// of regions divides it by the weights of the available endpoints.
 func (p *plan) share(l *level, places []place) {
 	const percent = Unit / 100
 	p.configure(places)
@@ -110,6 +119,15 @@ func (p *plan) share(l *level, places []place) {
 		}
 		split(l.load*percent, len(places), func(i int) uint64 { return places[i].weightAll },
 			func(i int, part uint64) { places[i].share.healthy = part })
+		return
+	}
+	if first := places[0].region; first != places[len(places)-1].region && !p.regions[first].weighted {
+		split(l.healthyLoad*percent, len(places),
+			func(i int) uint64 { return places[i].weightHealthy * max(1, places[i].factor) },
+			func(i int, part uint64) { places[i].share.healthy = part })
+		split(l.degradedLoad*percent, len(places),
+			func(i int) uint64 { return places[i].weightDegraded },
+			func(i int, part uint64) { places[i].share.degraded = part })
 		return
 	}
 	effective := func(at *place, part, unit uint64) uint64 {

@@ -171,14 +171,27 @@ func (s *splitter) versionName(b *backend) string {
 
 // divide resolves the backends of a split, and adds them to m with their parts of the whole.
 func (s *splitter) divide(m *mixer, of *traffic.Split, backends []*backend, options setOptions, whole portion) {
+	resolve := func(b *backend, share uint32) {
+		options.rampSuffix = rampSuffix(s.in.Service.Name, b.target)
+		options.demandPart = demandPart{elsewhere: uint64(Unit - share)}
+		if s.versionName(b) != "" {
+			options.demandPart.version = b.Service
+		}
+		b.res = resolveSet(b.in, options)
+	}
 	for _, b := range backends {
 		if b.weight > 0 {
-			options.rampSuffix = rampSuffix(s.in.Service.Name, b.target)
-			b.res = resolveSet(b.in, options)
+			resolve(b, b.Configured)
 		}
 	}
 	stable := s.stable(of, backends)
 	achieve(backends, stable)
+	for _, b := range backends {
+		// A backend that takes over another's share also takes over its declared demand.
+		if b.Achieved > b.Configured && s.in.Conditions.Policies[b.res.Policy].Capacity != nil {
+			resolve(b, b.Achieved)
+		}
+	}
 	add := func(b *backend) {
 		if b.Achieved == 0 || whole == (portion{}) {
 			return

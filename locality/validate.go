@@ -65,6 +65,9 @@ func ValidatePolicy(name string, p catalog.Policy) []error {
 	if p.Safety != nil {
 		v.safety(named("safety"), *p.Safety)
 	}
+	if p.FixedOrder && (len(p.RegionGroups) > 0 || p.SpreadWithin != nil || p.Capacity != nil) {
+		v.expect(named("fixedOrder"), "no regionGroups, spreadWithin or capacity beside it, because they make several regions active")
+	}
 	v.groups(named("regionGroups"), p.RegionGroups, p.Weights)
 	if d := p.SpreadWithin; d != nil && (time.Duration(*d) < time.Millisecond || time.Duration(*d) > maxSpreadWithin) {
 		v.expect(named("spreadWithin"), "1ms to %s; found %s", maxSpreadWithin, time.Duration(*d))

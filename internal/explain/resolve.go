@@ -60,6 +60,7 @@ func (s *Explainer) Resolve(r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
 	}
 	out := resolution(shown, cond)
 	addLanes(out, &shown, service)
+	addLoads(out, locality.Loads(in))
 	out.Headless = service.Headless
 	out.From = from.String()
 	out.FromReason = from.reason
@@ -86,6 +87,28 @@ func (s *Explainer) Resolve(r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
 		out.Explanation = append(out.Explanation, why)
 	}
 	return out, nil
+}
+
+// addLoads adds to each locality what all clients send there, and its capacity.
+func addLoads(out *pb.ResolveResponse, loads []locality.Load) {
+	for _, p := range out.GetPriorities() {
+		for _, l := range p.GetLocalities() {
+			var requests, capacity float64
+			for _, load := range loads {
+				version := ""
+				if load.Version != nil {
+					version = load.Version.Service.String()
+				}
+				if load.Region == l.GetRegion() && load.Zone == l.GetZone() && version == l.GetVersion() {
+					requests += load.Requests
+					capacity += load.Capacity
+				}
+			}
+			if capacity > 0 {
+				l.Reason += fmt.Sprintf(", %.0f of %.0f requests/s", requests, capacity)
+			}
+		}
+	}
 }
 
 // splitRemarks explains a split that address records do not follow. res is the resolution for
@@ -254,6 +277,8 @@ func resolvedLocality(p *locality.Priority, l *locality.Locality, distances map[
 	reason := rankWords[l.Why]
 	if p.Weighted {
 		reason = "policy's weights"
+	} else if p.Localities[0].Region != p.Localities[len(p.Localities)-1].Region {
+		reason = "shared by available endpoints"
 	}
 	if l.OwnCluster {
 		reason = "own cluster, " + reason

@@ -18,6 +18,7 @@ kind: Policy
 name: default
 spec:
   regionOrder: [us-west, eu-central]
+  fixedOrder: true
 ---
 kind: Policy
 name: shop/checkout
@@ -26,7 +27,6 @@ spec:
     - us-west
   regionOrderFrom:
     asia-east: [us-west]
-  fixedOrder: true
   weights:
     us-west: 90
     eu-central/a: 10
@@ -53,9 +53,9 @@ spec: {}
 func TestAPoliciesFileIsRead(t *testing.T) {
 	ramp, threshold := catalog.Duration(90*time.Second), uint32(0)
 	want := []NamedPolicy{
-		{Name: "default", Line: 2, Spec: catalog.Policy{RegionOrder: []string{"us-west", "eu-central"}}},
-		{Name: "shop/checkout", Line: 7, Spec: catalog.Policy{
-			RegionOrder: []string{"us-west"}, RegionOrderFrom: map[string][]string{"asia-east": {"us-west"}}, FixedOrder: true,
+		{Name: "default", Line: 2, Spec: catalog.Policy{RegionOrder: []string{"us-west", "eu-central"}, FixedOrder: true}},
+		{Name: "shop/checkout", Line: 8, Spec: catalog.Policy{
+			RegionOrder: []string{"us-west"}, RegionOrderFrom: map[string][]string{"asia-east": {"us-west"}},
 			Weights: map[string]uint32{"us-west": 90, "eu-central/a": 10}, OverprovisioningPercent: 150,
 			PanicThresholdPercent: &threshold, FailoverRegions: []string{"us-west", "eu-central"}, Ramp: &ramp,
 			Safety:       &catalog.Safety{MinRegions: 2, MinEndpointsPercent: 60, Gates: []string{"shop-freeze", "audit"}},
@@ -79,6 +79,7 @@ func TestEveryFieldOfAPolicyCanBeWritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	policies[1].Spec.FixedOrder = policies[0].Spec.FixedOrder // it excludes other fields
 	full := reflect.ValueOf(policies[1].Spec)
 	for _, of := range []reflect.Value{full, reflect.ValueOf(*policies[1].Spec.Safety)} {
 		for i := range of.NumField() {

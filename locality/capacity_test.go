@@ -1,0 +1,439 @@
+package locality
+
+import (
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"pgregory.net/rapid"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+// rates are requests per second by locality.
+type rates = map[string]float64
+
+// withDemand sets the measured demand, and a capacity of 100 requests per second for each endpoint.
+func (in Input) withDemand(demand rates) Input {
+	policy, _ := in.Conditions.Policy(checkout)
+	if policy.Capacity == nil {
+		policy.Capacity = &catalog.Capacity{RequestsPerEndpoint: 100}
+	}
+	in.Service.Demand = nil
+	for from, rate := range demand {
+		client, _ := catalog.ParseLocality(from)
+		in.Service.Demand = append(in.Service.Demand, catalog.Demand{Client: client, RequestsPerSecond: uint32(rate)})
+	}
+	return in.policy(policy)
+}
+
+func requestsOf(loads []Load) rates {
+	out := rates{}
+	for _, l := range loads {
+		name := l.String()
+		if l.Version != nil {
+			name += " " + l.Version.Service.Name
+		}
+		if l.Requests > 0.01 {
+			out[name] += l.Requests
+		}
+	}
+	return out
+}
+
+// percentages returns the shares of a resolution by locality.
+func percentages(res Resolution) rates {
+	out := rates{}
+	for _, p := range res.Priorities {
+		for _, l := range p.Localities {
+			if l.Weight > 0 {
+				out[l.String()] += float64(l.Weight) / 10_000
+			}
+		}
+	}
+	return out
+}
+
+var nearly = cmpopts.EquateApprox(0, 0.05)
+
+func TestCapacityDividesDemand(t *testing.T) {
+	three := func(west string) Input {
+		return world("asia-east/a hhhh", "eu-central/a hhhh", west).
+			distances("us-west", "eu-central 84, asia-east 110").
+			distances("asia-east", "eu-central 100, us-west 110")
+	}
+	declared := catalog.Policy{Capacity: &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west": 400}}}
+	heavy := three("us-west/a hh")
+	heavy.Service.Backends[2].Set.Endpoints[0].Weight = 3
+	ramping := three("us-west/a hhhh")
+	ramping.Ramp = Factors{{Region: "us-west", Zone: "a"}: Unit * 3 / 4}
+	isolated := three("us-west/a hh /b hh")
+	isolated.Conditions.Isolated = true
+
+	for _, c := range []struct {
+		name   string
+		in     Input
+		demand rates
+		want   rates
+	}{
+		{"demand that fits stays", three("us-west/a hh /b hh"), rates{"us-west/a": 200}, rates{"us-west/a": 200}},
+		{"the own region comes first", three("us-west/a hh /b hh"), rates{"us-west/a": 300}, rates{"us-west/a": 200, "us-west/b": 100}},
+		{
+			"a locality serves its own clients first", three("us-west/a hh"), rates{"us-west/a": 500, "eu-central/a": 300},
+			rates{"us-west/a": 200, "eu-central/a": 400, "asia-east/a": 200},
+		},
+		{
+			"a failure is divided at once", three("us-west/a uuuu"), rates{"us-west/a": 300, "eu-central/a": 250, "asia-east/a": 100},
+			rates{"eu-central/a": 400, "asia-east/a": 250},
+		},
+		{
+			"the users of a lost region still count", three("us-west/a hhhh").reach("eu-central", catalog.Out),
+			rates{"us-west/a": 300, "eu-central/a": 300}, rates{"us-west/a": 400, "asia-east/a": 200},
+		},
+		{
+			"demand beyond all capacity is spread", three("us-west/a hh"), rates{"us-west/a": 2000},
+			rates{"us-west/a": 400, "eu-central/a": 800, "asia-east/a": 800},
+		},
+		{
+			"degraded endpoints come last", world("eu-central/a h", "us-west/a hhhd"), rates{"us-west/a": 450},
+			rates{"us-west/a": 350, "eu-central/a": 100},
+		},
+		{
+			"health still moves traffic, in case some demand is not reported", three("us-west/a hhuu"), rates{"us-west/a": 100},
+			rates{"us-west/a": 70, "eu-central/a": 30},
+		},
+		{"weight multiplies the rate", heavy, rates{"us-west/a": 500}, rates{"us-west/a": 400, "eu-central/a": 100}},
+		{"a ramp limits the capacity", ramping, rates{"us-west/a": 400}, rates{"us-west/a": 300, "eu-central/a": 100}},
+		{
+			"declared demand is added", three("us-west/a hhh /b h").policy(declared), rates{"us-west/b": 100},
+			rates{"us-west/a": 300, "us-west/b": 100, "eu-central/a": 100},
+		},
+		{
+			"the weights of a policy hold up to the capacity", three("us-west/a hh").policy(catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}),
+			rates{"us-west/a": 300}, rates{"us-west/a": 200, "eu-central/a": 100},
+		},
+		{
+			"an evacuated region takes no overflow", three("us-west/a hh").evacuate("eu-central", 0), rates{"us-west/a": 300},
+			rates{"us-west/a": 200, "asia-east/a": 100},
+		},
+		{
+			"a partial drill moves its share of the overflow", three("us-west/a hh").drill("d", "eu-central", 25), rates{"us-west/a": 600},
+			rates{"us-west/a": 200, "eu-central/a": 300, "asia-east/a": 100},
+		},
+		{
+			"failoverRegions is never crossed", three("us-west/a hh").policy(catalog.Policy{FailoverRegions: []string{"us-west"}}),
+			rates{"us-west/a": 600}, rates{"us-west/a": 600},
+		},
+		{"an isolated region counts only its own clients", isolated, rates{"us-west/a": 300}, rates{"us-west/a": 200, "us-west/b": 100}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if diff := cmp.Diff(c.want, requestsOf(Loads(c.in.withDemand(c.demand))), nearly); diff != "" {
+				t.Errorf("-want +got:\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestCapacityIsSharedInProportionByCompetingRegions(t *testing.T) {
+	in := world("af-south/a hhhhhhhh", "asia-east/a u", "eu-central/a hh", "us-west/a u").
+		policy(catalog.Policy{RegionOrder: []string{"eu-central", "af-south"}}).
+		withDemand(rates{"us-west/a": 300, "asia-east/a": 100})
+	for _, client := range []string{"us-west/a", "asia-east/a"} {
+		if diff := cmp.Diff(rates{"eu-central/a": 50, "af-south/a": 50}, percentages(Resolve(in.from(client))), nearly); diff != "" {
+			t.Errorf("%s: -want +got:\n%s", client, diff)
+		}
+	}
+}
+
+func TestCapacityAppliesToAClientOfUnknownZone(t *testing.T) {
+	in := world("eu-central/a hhhh", "us-west/a hh /b hh").withDemand(rates{"us-west/a": 250, "us-west/b": 250}).from("us-west")
+	if diff := cmp.Diff(rates{"us-west/a": 40, "us-west/b": 40, "eu-central/a": 20}, percentages(Resolve(in)), nearly); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
+}
+
+func TestCapacityIsSeparateForEachVersion(t *testing.T) {
+	v2 := catalog.ServiceName{Namespace: "shop", Name: "checkout-v2"}
+	split := func(canary ...string) Input {
+		in := world("eu-central/a hhhhhhhh", "us-west/a hhhh")
+		backends := []traffic.Backend{{Service: traffic.Name(checkout), Weight: 1}, {Service: traffic.Name(v2), Weight: 1}}
+		in.Service.Ports = []catalog.Port{{Number: 80, Protocol: catalog.TCP}}
+		version := &catalog.Service{Name: v2, Ports: in.Service.Ports, Backends: world(canary...).Service.Backends}
+		for _, b := range version.Backends {
+			for i := range b.Set.Endpoints {
+				b.Set.Endpoints[i].Address = b.Set.Endpoints[i].Address.Next().Next().Next().Next().Next().Next().Next().Next()
+			}
+		}
+		for _, b := range slices.Concat(in.Service.Backends, version.Backends) {
+			b.Set.Ports = in.Service.Ports
+		}
+		in.Service.Traffic = &traffic.Config{Splits: []traffic.Split{{Port: 80, Backends: backends}}}
+		in.Service.Versions = map[traffic.Target]*catalog.Service{backends[0].Target(): new(*in.Service), backends[1].Target(): version}
+		in.Port = 80
+		return in
+	}
+	west := catalog.Locality{Region: "us-west", Zone: "a"}
+	measured := split("eu-central/a hhh", "us-west/a h").withDemand(rates{"us-west/a": 300})
+	measured.Service.Demand = append(measured.Service.Demand, catalog.Demand{Client: west, Version: v2, RequestsPerSecond: 300})
+	declared := catalog.Policy{Capacity: &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west/a": 600}}}
+	both := rates{"us-west/a": 300, "us-west/a checkout-v2": 100, "eu-central/a checkout-v2": 200}
+
+	for name, c := range map[string]struct {
+		in   Input
+		want rates
+	}{
+		"measured":         {measured, both},
+		"declared":         {split("eu-central/a hhh", "us-west/a h").policy(declared), both},
+		"a version failed": {split("us-west/a u").policy(declared), rates{"us-west/a": 400, "eu-central/a": 200}},
+	} {
+		if diff := cmp.Diff(c.want, requestsOf(Loads(c.in)), nearly); diff != "" {
+			t.Errorf("%s: -want +got:\n%s", name, diff)
+		}
+	}
+}
+
+func TestRemarksExplainTheCapacity(t *testing.T) {
+	in := func() Input { return world("eu-central/a hhhh", "us-west/a hh") }
+	for want, in := range map[string]Input{
+		"no demand is known": in().withDemand(nil),
+		"demand is 500 requests/s, of which 400 come from us-west/a; the available capacity is 600": in().withDemand(rates{"us-west/a": 400, "eu-central/a": 100}),
+		"us-west/a is full, so it gets 50 % of this client's traffic instead of 100 %":              in().withDemand(rates{"us-west/a": 400}),
+		"demand exceeds all capacity": in().withDemand(rates{"us-west/a": 700}),
+	} {
+		if got := strings.Join(Remarks(Resolve(in)), "\n"); !strings.Contains(got, want) {
+			t.Errorf("expected %q in:\n%s", want, got)
+		}
+	}
+}
+
+var testClients = []string{"af-south/a", "asia-east/a", "asia-east/b", "eu-central/a", "eu-central", "sa-east", "us-west/a", "us-west/b"}
+
+func drawDemand(t *rapid.T, most int) rates {
+	demand := rates{}
+	for _, client := range testClients {
+		if rapid.Bool().Draw(t, client) {
+			demand[client] = float64(rapid.IntRange(1, most).Draw(t, "rate"))
+		}
+	}
+	return demand
+}
+
+// drawSteadyInput leaves out what makes an overload correct: panic mode, isolation, and a drill that is under way.
+func drawSteadyInput(t *rapid.T) Input {
+	in := drawInput(t)
+	policy, _ := in.Conditions.Policy(checkout)
+	policy.PanicThresholdPercent = new(uint32(0))
+	in.Conditions.Isolated = false
+	for i := range in.Conditions.Drills {
+		in.Conditions.Drills[i].Share = Unit
+	}
+	return in.policy(policy)
+}
+
+func TestCapacityKeepsTheInvariantsOfAResolution(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		in := drawInput(t)
+		usual := Resolve(in)
+		in = in.withDemand(drawDemand(t, rapid.SampledFrom([]int{10, 1000, math.MaxUint32}).Draw(t, "most")))
+		res := Resolve(in)
+		checkInvariants(t, in, res)
+		if res.Empty() != usual.Empty() || !reflect.DeepEqual(res.Omitted, usual.Omitted) {
+			t.Errorf("the capacity turns %s into %s", ladder(usual), ladder(res))
+		}
+		// Another replica has the same demand in another order.
+		slices.Reverse(in.Service.Demand)
+		if other := Resolve(in); !reflect.DeepEqual(res.Priorities, other.Priorities) {
+			t.Errorf("one replica has %s, and another %s", ladder(res), ladder(other))
+		}
+	})
+}
+
+func TestCapacityChangesNothingWithoutAnOverload(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		in := drawInput(t)
+		usual := Resolve(in)
+		// The smallest pool is a tenth of one endpoint, which serves 10 requests a second.
+		if res := Resolve(in.withDemand(drawDemand(t, 1))); !reflect.DeepEqual(res.Priorities, usual.Priorities) {
+			t.Errorf("the capacity turns %s into %s", ladder(usual), ladder(res))
+		}
+	})
+}
+
+func sumLoads(loads []Load) (requests, capacity float64) {
+	for _, l := range loads {
+		requests += l.Requests
+		capacity += l.Capacity
+	}
+	return requests, capacity
+}
+
+// Each client resolves on its own, so this also shows that they all arrive at the same division.
+func TestCapacityIsExceededOnlyIfEveryLocalityIsFull(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		demand := drawDemand(t, 1500)
+		loads := Loads(drawSteadyInput(t).withDemand(demand))
+		requests, capacity := sumLoads(loads)
+		if capacity == 0 {
+			return
+		}
+		var sent float64
+		for _, rate := range demand {
+			sent += rate
+		}
+		if math.Abs(sent-requests) > 0.01 {
+			t.Errorf("%f of %f requests arrive", requests, sent)
+		}
+		for _, l := range loads {
+			if l.Requests > l.Capacity*max(1, requests/capacity)+0.5 {
+				t.Errorf("%s gets %f of %f, while all get %f of %f", l, l.Requests, l.Capacity, requests, capacity)
+			}
+		}
+	})
+}
+
+// served returns what each locality gets if the clients follow the input, and really send at the given rates.
+func served(in Input, real rates) rates {
+	out := rates{}
+	for client, rate := range real {
+		for at, percent := range percentages(Resolve(in.from(client))) {
+			out[at] += rate * percent / 100
+		}
+	}
+	return out
+}
+
+func TestCapacityOverloadsNothingWhenReportsAreTooHigh(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		in := drawSteadyInput(t).withDemand(nil)
+		loads := Loads(in)
+		_, capacity := sumLoads(loads)
+		real, reported, sum := drawDemand(t, 1000), rates{}, 0.0
+		for _, rate := range real {
+			sum += rate
+		}
+		utilization := rapid.Float64Range(0.5, 0.9).Draw(t, "utilization")
+		for _, client := range testClients {
+			real[client] = math.Floor(real[client] * utilization * capacity / max(1, sum))
+			reported[client] = real[client] + math.Floor(capacity*rapid.SampledFrom([]float64{0, 0, 0, 0, 0.05, 0.2, 1, 1000}).Draw(t, "lie"))
+		}
+		got := served(in.withDemand(reported), real)
+		for _, l := range loads {
+			if got[l.String()] > l.Capacity+0.5 {
+				t.Errorf("%s gets %f of %f; the clients send %v and report %v", l, got[l.String()], l.Capacity, real, reported)
+			}
+		}
+	})
+}
+
+func TestCapacityRefusesNoMoreRequestsWhenReportsAreMissing(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		in := drawSteadyInput(t).withDemand(nil)
+		for _, b := range in.Service.Backends { // the loads would hide an overload of only the degraded endpoints
+			for i, h := range b.Health {
+				if h == catalog.Degraded {
+					b.Health[i] = catalog.Healthy
+				}
+			}
+		}
+		real, reported := drawDemand(t, 600), rates{}
+		for _, client := range testClients {
+			if real[client] > 0 && rapid.Bool().Draw(t, "reports") {
+				reported[client] = real[client]
+			}
+		}
+		loads := Loads(in)
+		refused := func(got rates) (sum float64) {
+			for _, l := range loads {
+				sum += max(0, got[l.String()]-l.Capacity)
+			}
+			return sum
+		}
+		usual := refused(served(in, real))
+		if got := refused(served(in.withDemand(reported), real)); got > usual+0.5 {
+			t.Errorf("%f requests are refused instead of %f; the clients send %v and report %v", got, usual, real, reported)
+		}
+	})
+}
+
+func TestGroupsShareAFailover(t *testing.T) {
+	within := func(d time.Duration) catalog.Policy { return catalog.Policy{SpreadWithin: new(catalog.Duration(d))} }
+	group := func(regions ...string) catalog.Policy { return catalog.Policy{RegionGroups: [][]string{regions}} }
+	four := func(west string) Input {
+		return world("af-south/a hhhh", "asia-east/a hhhu", "eu-central/a h", west).distances("us-west", "eu-central 80, asia-east 110, af-south 130")
+	}
+	for _, c := range []struct {
+		name string
+		in   Input
+		want rates
+	}{
+		{"by list", four("us-west/a u").policy(group("af-south", "eu-central")), rates{"eu-central/a": 20, "af-south/a": 80}},
+		{"the own region stays first", four("us-west/a h").policy(group("us-west", "eu-central")), rates{"us-west/a": 100}},
+		{"by distance from the nearest", four("us-west/a u").policy(within(30 * time.Millisecond)), rates{"eu-central/a": 25, "asia-east/a": 75}},
+		{"too far", four("us-west/a u").policy(within(29 * time.Millisecond)), rates{"eu-central/a": 100}},
+		{
+			"an excluded region is not the nearest", four("us-west/a u").policy(within(20*time.Millisecond)).reach("eu-central", catalog.Out),
+			rates{"asia-east/a": 42.86, "af-south/a": 57.14},
+		},
+	} {
+		if diff := cmp.Diff(c.want, percentages(Resolve(c.in)), nearly); diff != "" {
+			t.Errorf("%s: -want +got:\n%s", c.name, diff)
+		}
+	}
+}
+
+func TestEquivalentNoticesAChangeOfGroups(t *testing.T) {
+	at := func(asia string) *catalog.Conditions {
+		c := world().distances("us-west", "eu-central 80, asia-east "+asia).Conditions
+		c.Spreads = []time.Duration{30 * time.Millisecond}
+		return c
+	}
+	if !Equivalent(at("100"), at("110")) || Equivalent(at("110"), at("111")) {
+		t.Error("expected a difference only when asia-east leaves the group of eu-central")
+	}
+}
+
+func TestValidatePolicyChecksGroupsCapacityAndFailback(t *testing.T) {
+	duration := func(d time.Duration) *catalog.Duration { return new(catalog.Duration(d)) }
+	capacity := func(from string, rate uint32) *catalog.Capacity {
+		return &catalog.Capacity{RequestsPerEndpoint: 1, UnreportedDemand: map[string]uint32{from: rate}}
+	}
+	for want, p := range map[string]catalog.Policy{
+		"regionGroups[0]: expected at least two regions":            {RegionGroups: [][]string{{"a"}}},
+		"regionGroups[1][0]: expected each region in one group":     {RegionGroups: [][]string{{"a", "b"}, {"b", "c"}}},
+		"regionGroups[0][1]: expected a region without weights":     {RegionGroups: [][]string{{"a", "b"}}, Weights: weights("b/z", 1)},
+		"spreadWithin: expected 1ms to 1s":                          {SpreadWithin: duration(0)},
+		"capacity.requestsPerEndpoint: expected 1 to 1000000":       {Capacity: &catalog.Capacity{}},
+		`capacity.unreportedDemand["a"]: expected 1 to`:             {Capacity: capacity("a", 0)},
+		`capacity.unreportedDemand["a/b/c"]: `:                      {Capacity: capacity("a/b/c", 1)},
+		"fixedOrder: expected no regionGroups":                      {FixedOrder: true, RegionOrder: []string{"a"}, Capacity: capacity("a", 1)},
+		"failback: expected either after, or manual: true; found n": {Failback: &catalog.Failback{}},
+		"failback: expected either after, or manual: true; found b": {Failback: &catalog.Failback{After: duration(time.Minute), Manual: true}},
+		"failback.after: expected 1s to 24h":                        {Failback: &catalog.Failback{After: duration(25 * time.Hour)}},
+	} {
+		if errs := ValidatePolicy("default", p); len(errs) != 1 || !strings.HasPrefix(errs[0].Error(), want) {
+			t.Errorf("expected %q, found %v", want, errs)
+		}
+	}
+}
+
+func TestLaterFieldsOfAPolicyRequireTheirProtocol(t *testing.T) {
+	for spec, want := range map[string]int{
+		`{"regionGroups":[["a","b"]]}`:           19,
+		`{"spreadWithin":"30ms"}`:                19,
+		`{"capacity":{"requestsPerEndpoint":1}}`: 19,
+		`{"failback":{"manual":true}}`:           19,
+		`{"weights":{"capacity":1}}`:             0,
+	} {
+		applied := catalog.KindPolicy.ProtocolFor([]byte(spec))
+		fromCluster := catalog.KindClusterPolicy.ProtocolFor([]byte(`{"service":"a","policy":` + spec + `}`))
+		if applied != want || fromCluster != want {
+			t.Errorf("%s requires protocol %d, and %d from a cluster; want %d", spec, applied, fromCluster, want)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package locality
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// capacity explains the demand and the capacity of the service, and what they change for this client.
+func (e *explainer) capacity() {
+	in := e.res.in
+	if e.policy().Capacity == nil || in.Service == nil || in.Pin != "" {
+		return
+	}
+	demand := DemandOf(in.Service, in.Conditions)
+	if len(demand) == 0 {
+		e.say(StepContext, "", "no demand is known, so the capacity has no effect; sidecars, gateways and gRPC clients report "+
+			"their demand, and for other clients set capacity.unreportedDemand")
+		return
+	}
+	var requests, capacity, own float64
+	for _, l := range Loads(in) {
+		requests += l.Requests
+		capacity += l.Capacity
+	}
+	for _, d := range demand {
+		if d.Client == e.res.Client || e.res.Client.Zone == "" && d.Client.Region == e.res.Client.Region {
+			own += float64(d.RequestsPerSecond)
+		}
+	}
+	e.say(StepContext, "", "demand is %.0f requests/s, of which %.0f come from %s; the available capacity is %.0f requests/s",
+		requests, own, e.res.Client, capacity)
+	if e.res.Panic {
+		e.say(StepContext, "", "the capacity has no effect in panic mode")
+		return
+	}
+	if requests > capacity+0.5 {
+		e.say(StepContext, "", "demand exceeds all capacity, so traffic is spread in proportion to capacity; add endpoints")
+		return
+	}
+	usual := Resolve(withoutCapacity(in, e.res.Policy))
+	for i := range usual.Priorities {
+		for j := range usual.Priorities[i].Localities {
+			l := &usual.Priorities[i].Localities[j]
+			if now := e.res.weightOf(l); now+Unit/10_000 <= l.Weight {
+				e.say(StepContext, l.String(), "%s%s is full, so it gets %s of this client's traffic instead of %s; "+
+					"the rest goes to the nearest spare capacity", l, l.qualifier(), percent(now), percent(l.Weight))
+			}
+		}
+	}
+}
+
+// withoutCapacity returns the input with a policy that declares no capacity.
+func withoutCapacity(in Input, policyName string) Input {
+	policy := in.Conditions.Policies[policyName]
+	policy.Capacity = nil
+	in.Conditions = new(*in.Conditions)
+	in.Conditions.Policies = map[string]catalog.Policy{policyName: policy}
+	return in
+}
+
+// weightOf returns the share of a locality of another resolution, or 0 if this one does not have it.
+func (r *Resolution) weightOf(other *Locality) uint32 {
+	same := func(l Locality) bool {
+		return l.OwnCluster == other.OwnCluster && l.hasLoad(Load{Locality: other.Locality, Version: other.Version})
+	}
+	for _, p := range r.Priorities {
+		if i := slices.IndexFunc(p.Localities, same); i >= 0 {
+			return p.Localities[i].Weight
+		}
+	}
+	return 0
+}
+
+// sharingTerms lists what a policy sets about groups and capacity.
+func sharingTerms(p catalog.Policy) (terms []string) {
+	for _, group := range p.RegionGroups {
+		terms = append(terms, strings.Join(group, ", ")+" share a priority")
+	}
+	if p.SpreadWithin != nil {
+		terms = append(terms, fmt.Sprintf("regions within %s of the nearest share a priority", time.Duration(*p.SpreadWithin)))
+	}
+	if p.Capacity != nil {
+		terms = append(terms, fmt.Sprintf("capacity %d requests/s for each endpoint", p.Capacity.RequestsPerEndpoint))
+	}
+	return terms
+}
