@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/lostwrites"
 	"github.com/federator/federator/federation/internal/xdsclients"
+	"github.com/federator/federator/internal/demand"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/eastwest/lanes"
 	"github.com/federator/federator/internal/eastwest/tunnel"
@@ -37,6 +38,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		eastwest.Feature(r.gatewayRegistrar(), &eastwest.Leader{Monitor: r.gateways, Raft: r.region, Regions: r.members.Regions, Log: r.log}),
 		lanes.Feature(lanes.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Others: r.members.Others, Log: r.log}),
 		r.load.Feature(),
+		r.demand.Feature(),
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
 		r.drills.Feature(r.clock.Guard),
 		r.rollouts.Feature(callers.Meta),
@@ -84,6 +86,7 @@ func (r *Replica) openFeatures() error {
 		Store: loadreport.NewStore(), Region: r.info.Replica.Region, TrustDomain: r.info.TrustDomain,
 		Members: r.members, Dial: r.peers.Dial, IsLeader: r.region.IsLeader, Metrics: r.metrics, Names: serviceNames{r},
 	})
+	r.demand = demand.NewExchange(demand.Config{Region: r.info.Replica.Region, Catalog: r.catalog, Members: r.members, Dial: r.peers.Dial})
 	r.external = external.NewDirectory(r.catalog, r.cfg.Zone, lookup.System, r.log)
 	r.health = health.NewMonitor(r.catalog)
 	r.rollouts = &rolloutrun.Runner{

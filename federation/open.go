@@ -34,7 +34,6 @@ import (
 	"github.com/federator/federator/internal/machine/hostendpoints"
 	"github.com/federator/federator/internal/machine/leases"
 	"github.com/federator/federator/internal/machine/lookup"
-	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/xds"
 	"github.com/federator/federator/kube"
 	kubeexports "github.com/federator/federator/kube/exports"
@@ -179,7 +178,7 @@ func (r *Replica) openXDS() error {
 	r.xds = &xdsserver.Server{
 		Server: xds.New(xds.Config{
 			Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics,
-			Reported:         func(report lrs.Report) { report.CountIn(r.load) },
+			Reported:         r.countLoad,
 			GatewayNamespace: r.names.namespace, Local: r.kube.Directory(), Ingress: r.ingress.Store, External: r.external, Signals: r.load.ReceiveGolden,
 			SyncIngress: r.ingress.Sync, PodZone: r.kube.PodZone,
 		}),

@@ -33,6 +33,7 @@ import (
 	"github.com/federator/federator/federation/internal/registry"
 	"github.com/federator/federator/federation/internal/xdsserver"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/demand"
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/egress/external"
@@ -134,6 +135,7 @@ type Replica struct {
 	gateways   *eastwest.Monitor
 	leases     *leases.Keeper
 	load       *loadreport.Exchange
+	demand     *demand.Exchange
 	rollouts   *rolloutrun.Runner
 	ingress    *compile.Follower
 	external   *external.Directory

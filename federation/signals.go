@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/signals/loadreport"
+	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/signals/taprelay"
 )
 
@@ -30,6 +31,12 @@ func (r *Replica) taps(meta func(context.Context) state.Meta) feature.Feature {
 		Local:    r.xds.Taps.Watch,
 	}
 	return server.Feature()
+}
+
+// countLoad takes the load report of one of this replica's clients.
+func (r *Replica) countLoad(report lrs.Report) {
+	report.CountIn(r.load)
+	r.demand.Count(report)
 }
 
 // serviceNames tells "top" which services clients can call.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -55,13 +56,13 @@ func (s loadReporting) StreamLoadStats(stream lrsv3.LoadReportingService_StreamL
 		Ingress:    isIngress,
 		Signals:    c.Signals,
 		Saturation: c.Saturation,
-		Region:     c.currentRegion,
+		Locality:   c.currentLocality,
 	}, &s.readers)
 }
 
-func (c *client) currentRegion() string {
+func (c *client) currentLocality() catalog.Locality {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.locate()
-	return c.Place.Region
+	return c.Place
 }

@@ -109,5 +109,5 @@ func (s *Server) regionOfSender(ctx context.Context, conn Conn) string {
 		Client:           translate.Client{Address: from.Addr().Unmap()},
 		declaredLocality: catalog.Locality{Region: header(ir.SignalsRegionHeader), Zone: header(ir.SignalsZoneHeader)},
 	}
-	return c.currentRegion()
+	return c.currentLocality().Region
 }

@@ -3,6 +3,7 @@ package rpc
 import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/acmepb"
+	"github.com/federator/federator/internal/api/demandpb"
 	"github.com/federator/federator/internal/api/keysetspb"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
@@ -85,6 +86,9 @@ var methods = map[string]need{
 	loadpb.LoadExchange_Summary_FullMethodName: replica,
 	loadpb.Load_Top_FullMethodName:             viewer,
 	loadpb.Load_History_FullMethodName:         viewer,
+
+	demandpb.Demand_GetMeasured_FullMethodName:  sibling,
+	demandpb.Demand_GetPublished_FullMethodName: replica,
 
 	regionpb.Leadership_Transfer_FullMethodName:   operator,
 	regionpb.Leadership_HandOver_FullMethodName:   sibling,

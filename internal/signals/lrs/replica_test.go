@@ -37,7 +37,7 @@ func (r *replica) sender(account string, node *corev3.Node) Sender {
 		Identity: identity.WorkloadID(trustDomain, "shop", account).String(),
 		Node:     node,
 		Envoy:    node.GetUserAgentName() == "envoy",
-		Region:   func() string { return "r" },
+		Locality: func() catalog.Locality { return catalog.Locality{Region: "r"} },
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -41,6 +42,7 @@ type Report struct {
 	Envoy        bool
 	Ingress      bool
 	ClientRegion string
+	ClientZone   string
 	// Signals is true if the client also sends golden signals, which have all its requests except mirrored ones.
 	Signals bool
 	Loads   []Load
@@ -60,6 +62,8 @@ type Load struct {
 	Mirrored bool
 	// Requests includes the Errors, and those include the requests that the caller abandoned.
 	Requests, Errors uint64
+	// Period is the time that the counts cover, according to the client.
+	Period time.Duration
 	// Timed requests came with the server's handling time, and Seconds is the sum of those times.
 	Timed   uint64
 	Seconds float64
@@ -108,8 +112,8 @@ type Sender struct {
 	Signals bool
 	// Saturation is [translate.Client.Saturation].
 	Saturation bool
-	// Region returns where it is now.
-	Region func() string
+	// Locality returns where it is now.
+	Locality func() catalog.Locality
 }
 
 // reporter is the state of one stream.
@@ -135,7 +139,8 @@ func (s *Server) Serve(stream lrsv3.LoadReportingService_StreamLoadStatsServer, 
 
 // newReport returns a report without entries.
 func (c *reporter) newReport() Report {
-	return Report{Caller: c.Identity, Envoy: c.Envoy, Ingress: c.Ingress, Signals: c.Signals, ClientRegion: c.Region()}
+	at := c.Locality()
+	return Report{Caller: c.Identity, Envoy: c.Envoy, Ingress: c.Ingress, Signals: c.Signals, ClientRegion: at.Region, ClientZone: at.Zone}
 }
 
 // deliver completes a report, and passes it on unless it is empty.
@@ -269,6 +274,7 @@ func (s *Server) readLoads(clusters []*endpointv3.ClusterStats, report *Report, 
 			}
 			load.Destination = destinationOf(service, stats.GetLocality())
 			load.Local = local
+			load.Period = cluster.GetLoadReportInterval().AsDuration()
 			if !possible || len(report.Loads) >= maxLoads || !s.destinations.accept(&load.Destination, s.view, now) {
 				report.Ignored++
 				continue

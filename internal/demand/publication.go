@@ -1,0 +1,75 @@
+package demand
+
+import (
+	"math/rand/v2"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/demandpb"
+)
+
+// maxSilentServices limits how many services without demand a publication remembers for its readers.
+const maxSilentServices = 10_000
+
+// publication is the demand of one region, as its leader publishes it.
+type publication struct {
+	run, sequence uint64
+	filters       map[key]*filter
+	// changed has the sequence number of each service's last change.
+	changed map[catalog.ServiceName]uint64
+}
+
+// newPublication continues from the rates that the previous leader published, so that an election moves no traffic.
+func newPublication(previous rates) *publication {
+	p := &publication{run: newRun(), filters: map[key]*filter{}, changed: map[catalog.ServiceName]uint64{}}
+	for k, rate := range previous {
+		p.filters[k] = &filter{published: uint32(rate)}
+	}
+	return p
+}
+
+func newRun() uint64 { return max(1, rand.Uint64()) }
+
+// step takes the region's measurements of one second.
+func (p *publication) step(measured rates) {
+	for k := range measured {
+		if p.filters[k] == nil && len(p.filters) < maxKeys {
+			p.filters[k] = new(filter)
+		}
+	}
+	next := p.sequence + 1
+	for k, f := range p.filters {
+		if f.step(measured[k]) {
+			p.sequence = next
+			p.changed[k.service] = next
+		}
+		if f.published == 0 {
+			delete(p.filters, k)
+		}
+	}
+	if len(p.changed) > len(p.filters)+maxSilentServices {
+		p.run = newRun()
+		clear(p.changed)
+	}
+}
+
+// after returns what a reader lacks.
+func (p *publication) after(cursor *demandpb.Cursor) *demandpb.Published {
+	out := &demandpb.Published{Cursor: &demandpb.Cursor{Run: p.run, Sequence: p.sequence}}
+	all := cursor.GetRun() != p.run
+	if !all && cursor.GetSequence() == p.sequence {
+		return out
+	}
+	services := encoder{}
+	for name, sequence := range p.changed {
+		if !all && sequence > cursor.GetSequence() {
+			services.service(name) // it may have no rates any more
+		}
+	}
+	for k, f := range p.filters {
+		if all || services[k.service] != nil {
+			services.add(k, float64(f.published))
+		}
+	}
+	out.Services = services.list()
+	return out
+}
