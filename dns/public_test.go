@@ -1,10 +1,12 @@
 package dns
 
 import (
+	"encoding/json"
 	"net"
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	mdns "github.com/miekg/dns"
 
@@ -207,4 +209,14 @@ func TestThePublicZoneHasOtherRecords(t *testing.T) {
 	} {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
+}
+
+func TestPublicAnswersFollowAScopedEvacuation(t *testing.T) {
+	f, s := newPublicFixture(t)
+	scope := catalog.Scope{Region: "us-west", Cluster: "us-west-1"}
+	spec, _ := json.Marshal(catalog.ScopedEvacuation{Scope: scope, Target: 1_000_000, Started: epoch, Shape: catalog.Shape{Hold: catalog.Duration(time.Hour)}})
+	f.upsert("us-west", object(catalog.KindScopedEvacuation, scope.Key(catalog.KindScopedEvacuation).Name, string(spec)))
+	s.apply(catalog.Changes{All: true}, epoch)
+	publicCase("www.", stranger, "203.0.113.101").run(t, s)
+	publicCase("main.pr.", stranger, "203.0.113.6").run(t, s) // it has no other gateway
 }

@@ -5,17 +5,22 @@ import (
 	"errors"
 	"net"
 
+	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/lostwrites"
 	"github.com/federator/federator/federation/internal/xdsclients"
 	"github.com/federator/federator/internal/demand"
+	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/eastwest/lanes"
 	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/grants"
+	"github.com/federator/federator/internal/evacuation"
+	"github.com/federator/federator/internal/failback"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/machine/hostendpoints"
 	"github.com/federator/federator/internal/machine/lookup"
 	"github.com/federator/federator/internal/machine/maintenancerun"
@@ -34,6 +39,11 @@ func (r *Replica) listFeatures() []feature.Feature {
 	callers := provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance}
 	appliedHosts := hostendpoints.NewApplied(r.info.Replica, r.catalog, r.region, lookup.System, r.log)
 	examine := func(ctx context.Context) error { return r.health.Run(ctx, r.operatorServer().Examine) }
+	store := &objectapi.Store{
+		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Started: r.started, Now: r.clock.Now,
+		Catalog: r.catalog, Known: r.members, Raft: r.region, Proposer: r.region, Meta: callers.Meta,
+	}
+	plans := &drillrun.Service{Store: store, MeasuredTraffic: r.drills.MeasuredTraffic}
 	features := []feature.Feature{
 		eastwest.Feature(r.gatewayRegistrar(), &eastwest.Leader{Monitor: r.gateways, Raft: r.region, Regions: r.members.Regions, Log: r.log}),
 		lanes.Feature(lanes.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Others: r.members.Others, Log: r.log}),
@@ -41,6 +51,12 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.demand.Feature(),
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
 		r.drills.Feature(r.clock.Guard),
+		(&evacuation.Service{Store: store, World: func(context.Context) drill.World {
+			w := plans.World()
+			w.Traffic = plans.MeasuredTraffic()
+			return w
+		}, Load: r.load.Store}).Feature(r.region),
+		failback.Feature(&failback.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Log: r.log}, &failback.Service{Store: store}),
 		r.rollouts.Feature(callers.Meta),
 		r.taps(callers.Meta),
 		r.injection(),

@@ -46,20 +46,20 @@ func failingAt(breakers []catalog.Breaker, part uint64, reporting bool) (failing
 	return failing
 }
 
-// resolveSet resolves the endpoints in in.Service.Backends under the breakers of the client's
+// resolveUnderBreakers resolves the endpoints in in.Service.Backends under the breakers of the client's
 // region. It applies no split.
 //
 // A breaker that moves only part of a locality's traffic works like a partial drill: the service
 // is resolved with and without the locality, and the results are mixed. With several breakers
 // there is one resolution for each distinct part.
-func resolveSet(in Input, options setOptions) Resolution {
+func resolveUnderBreakers(in Input, options setOptions) Resolution {
 	breakers := breakersOf(in)
 	if len(breakers) == 0 {
 		return resolveOnce(in, options)
 	}
-	if outer := options.outer; outer != nil {
+	if ignored := options.ignored(); len(ignored) > 0 {
 		breakers = slices.DeleteFunc(slices.Clone(breakers), func(b catalog.Breaker) bool {
-			return slices.ContainsFunc(outer.Ignored, func(o Omission) bool { return o.Cause == Failing && o.Locality == b.Locality })
+			return slices.ContainsFunc(ignored, func(o Omission) bool { return o.Cause == Failing && o.Locality == b.Locality })
 		})
 	}
 	parts := []uint64{Unit}

@@ -1,9 +1,7 @@
 package locality
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/federator/federator/federation/catalog"
 )
@@ -19,6 +17,7 @@ func (p *plan) choose() {
 	p.evacuate()
 	p.dropZeroWeights()
 	p.excludeFailing()
+	p.excludeHeld()
 	p.admitDrill()
 }
 
@@ -68,49 +67,6 @@ func (p *plan) dropOthersIfIsolated() {
 	}
 }
 
-// evacuate excludes the evacuated regions, the oldest evacuation first. It ignores an evacuation
-// that would leave no usable endpoint, or that is not forced and would break a safety rule.
-func (p *plan) evacuate() {
-	if len(p.in.Conditions.Evacuations) == 0 {
-		return
-	}
-	for _, i := range p.evacuated() {
-		r := &p.regions[i]
-		left := p.any(func(o *region) bool { return o != r })
-		serving := p.any(func(o *region) bool { return o != r && o.serving > 0 })
-		rule := ""
-		if left && (serving || r.serving == 0) && !p.in.Conditions.Evacuations[r.name].Forced {
-			rule = p.broken(Omission{Locality: catalog.Locality{Region: r.name}, Cause: Evacuated}, func(at *place) endpointCounts {
-				if at.region == i {
-					return endpointCounts{}
-				}
-				return at.endpointCounts
-			})
-		}
-		if rule != "" {
-			p.ignored = append(p.ignored, Omission{Locality: catalog.Locality{Region: r.name}, Cause: Evacuated, Rule: rule})
-			continue
-		}
-		p.omitIf(left && (serving || r.serving == 0), r, Evacuated)
-	}
-}
-
-// evacuated returns the regions under evacuation, by start and then by name.
-func (p *plan) evacuated() []int {
-	evacuations := p.in.Conditions.Evacuations
-	var order []int
-	for i := range p.regions {
-		if _, ok := evacuations[p.regions[i].name]; ok && !p.regions[i].out {
-			order = append(order, i)
-		}
-	}
-	slices.SortFunc(order, func(a, b int) int {
-		x, y := p.regions[a].name, p.regions[b].name
-		return cmp.Or(evacuations[x].Started.Compare(evacuations[y].Started), strings.Compare(x, y))
-	})
-	return order
-}
-
 // dropZeroWeights leaves out the places that the policy weighs 0. If nothing that
 // may serve were left, the policy's weights do not count at all.
 func (p *plan) dropZeroWeights() {
@@ -120,7 +76,7 @@ func (p *plan) dropZeroWeights() {
 	keep := p.weightsCount(func(at *place) endpointCounts { return at.endpointCounts })
 	for i := range p.places {
 		at := &p.places[i]
-		if p.regions[at.region].out || at.weight > 0 {
+		if !p.isIn(at) || at.weight > 0 {
 			continue
 		}
 		o := (Omission{Locality: at.Locality, Cause: ZeroWeight})

@@ -41,6 +41,9 @@
 // removed all, so that a drill that starts can also finish. A drill must leave a healthy or
 // degraded endpoint; an evacuation only one that is not known to be dead.
 //
+// An evacuation of a zone, a cluster or one service may be partial too, and several can apply to one service
+// (evacuation.go). A hold excludes a locality whose failback is delayed, after the breakers (hold.go).
+//
 // # Splits
 //
 // A split divides the traffic of a port among versions. Each version is resolved as above, under

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/federator/federator/federation/catalog"
 )
 
 func (e *explainer) ignored(o Omission) string {
@@ -19,6 +21,11 @@ func (e *explainer) ignored(o Omission) string {
 		return fmt.Sprintf("%s has no path: %s; it is used anyway, because no reachable region has endpoints", o, e.cause(o))
 	case WeIsolated:
 		return fmt.Sprintf("%s used although this region is isolated: this region has no usable endpoint", o)
+	case Held:
+		if o.Rule == "" {
+			return fmt.Sprintf("%s used although its failback is delayed: too few endpoints are available elsewhere", o)
+		}
+		return fmt.Sprintf("%s used although its failback is delayed: that %s", o, o.Rule)
 	case ZeroWeight:
 		return fmt.Sprintf("%s: weight 0 ignored, along with all other weights of policy %s: %s", o, e.res.Policy, otherwise)
 	}
@@ -39,12 +46,13 @@ func (e *explainer) cause(o Omission) string {
 	case WeIsolated:
 		return "this region is isolated and has usable endpoints"
 	case Evacuated:
-		ev := e.conditions().Evacuations[o.Region]
-		text := "evacuated until " + ev.Until().UTC().Format(time.RFC3339)
-		if ev.Reason != "" {
-			text += fmt.Sprintf(" (%q)", ev.Reason)
+		if ev := e.res.scopedEvacuation(o); ev != nil {
+			return evacuatedUntil(ev.Until(), ev.Reason)
 		}
-		return text
+		ev := e.conditions().Evacuations[o.Region]
+		return evacuatedUntil(ev.Until(), ev.Reason)
+	case Held:
+		return e.held(o.Locality)
 	case ZeroWeight:
 		return fmt.Sprintf("weight 0 from policy %s", e.res.Policy)
 	case Drilled:
@@ -57,4 +65,38 @@ func (e *explainer) cause(o Omission) string {
 		return e.otherNetwork(o.Region)
 	}
 	return o.Cause.String()
+}
+
+func evacuatedUntil(until time.Time, reason string) string {
+	text := "evacuated until " + until.UTC().Format(time.RFC3339)
+	if reason != "" {
+		text += fmt.Sprintf(" (%q)", reason)
+	}
+	return text
+}
+
+// partialEvacuations reports the evacuations that move only part of the traffic, and so omit nothing.
+func (e *explainer) partialEvacuations() {
+	for _, ev := range e.res.partialEvacuations() {
+		at := scoped(ev).omission().String()
+		e.say(StepContext, at, "%s loses %s of its traffic: it is partly %s", at, percent(ev.Share), evacuatedUntil(ev.Until(), ev.Reason))
+	}
+}
+
+// held says until when the failback to a locality is delayed.
+func (e *explainer) held(at catalog.Locality) string {
+	var until time.Time
+	for _, h := range e.res.in.Service.Holds {
+		switch {
+		case h.Locality != at || !h.AppliesTo(e.res.Client.Region):
+		case h.Recovered.IsZero():
+			return fmt.Sprintf("it is failing, and policy %s will delay the failback", e.res.Policy)
+		case h.Until.IsZero():
+			return fmt.Sprintf("it has recovered, and policy %s leaves the failback to an operator: federator failback %s --service %s",
+				e.res.Policy, at, e.res.Service)
+		case h.Until.After(until):
+			until = h.Until
+		}
+	}
+	return fmt.Sprintf("it has recovered, and policy %s delays the failback until %s", e.res.Policy, until.UTC().Format(time.RFC3339))
 }

@@ -15,6 +15,7 @@ func (e *explainer) trafficRules() {
 	for _, b := range e.res.Breakers() {
 		e.say(StepContext, b.Locality.String(), "%s", e.breaker(&b))
 	}
+	e.partialEvacuations()
 	e.localCluster()
 	switch {
 	case e.res.Unsplit == "":

@@ -173,6 +173,8 @@ type Endpoint struct {
 	Health catalog.Health `json:"health"`
 	// Drilled: it is in the scope of the drill that acts.
 	Drilled bool `json:"drilled,omitempty"`
+	// Evacuating is the part of its traffic that a partial evacuation moves, in parts per million.
+	Evacuating uint32 `json:"evacuating,omitempty"`
 	// Port is the number to connect to. It is 0 if [Input.Port] is 0, or if the endpoint's
 	// cluster does not expose that port.
 	Port uint16 `json:"port,omitempty"`
@@ -184,13 +186,15 @@ type Endpoint struct {
 }
 
 // Omission is a locality that is left out. Zone is empty where the whole region
-// is, Cluster is set where a drill takes only the endpoints of that cluster.
+// is, Cluster is set where a drill or an evacuation takes only the endpoints of that cluster.
 type Omission struct {
 	catalog.Locality
 	Cluster string `json:"cluster,omitempty"`
 	Cause   Cause  `json:"cause"`
 	// Drill is the ID of the drill, if that is the cause.
 	Drill string `json:"drill,omitempty"`
+	// Evacuation is the name of the object of a scoped evacuation, if that is the cause.
+	Evacuation string `json:"evacuation,omitempty"`
 	// Rule explains why the exclusion was ignored. It begins with a verb, as in "would leave 1
 	// region serving, the policy asks for 2". It is empty if the exclusion would have left no
 	// usable endpoint.
@@ -269,9 +273,9 @@ func (r Reason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 type Cause uint8
 
 // The causes. They are applied in this order: NotPinned, NotAllowed, OtherNetwork, RegionOut and
-// NoPath, WeIsolated, Evacuated, ZeroWeight, Failing, Drilled. The first three always apply, and so does
+// NoPath, WeIsolated, Evacuated, ZeroWeight, Failing, Held, Drilled. The first three always apply, and so does
 // NoPath if there is no lane to try. The others are ignored, the last first, if they would leave no endpoint.
-// Evacuations, breakers and drills are also ignored if they would break a safety rule ([Safety]).
+// Evacuations, breakers, holds and drills are also ignored if they would break a safety rule ([Safety]).
 const (
 	NotPinned    Cause = iota // the name asked for pins another region
 	NotAllowed                // the policy's failoverRegions do not list it
@@ -283,9 +287,10 @@ const (
 	Failing                   // its breaker is open, because too many requests fail there
 	NoPath                    // it is in another network, and the path to it is not up or has no open lane
 	OtherNetwork              // it is in another network, and the client cannot use gateways
+	Held                      // it has failed, and the policy delays the failback
 )
 
-var causeNames = [...]string{"not-pinned", "not-in-failover-regions", "out", "isolated", "evacuated", "zero-weight", "drilled", "failing", "no-path", "other-network"}
+var causeNames = [...]string{"not-pinned", "not-in-failover-regions", "out", "isolated", "evacuated", "zero-weight", "drilled", "failing", "no-path", "other-network", "held"}
 
 // String returns the name of the cause.
 func (c Cause) String() string { return nameOf(causeNames[:], int(c)) }

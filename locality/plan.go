@@ -35,6 +35,10 @@ type plan struct {
 	flat *plan
 	// demandPart selects the demand that falls on these endpoints.
 	demandPart demandPart
+	// evacuatedClusters are those whose endpoints no longer count in their places.
+	evacuatedClusters []string
+	// decided are the exclusions that an earlier resolution has ignored; see [setOptions.ignored].
+	decided []Omission
 }
 
 // setOptions adapt the resolution of a set of endpoints to its role in a split.
@@ -43,11 +47,23 @@ type setOptions struct {
 	// outer is set for a backend of a cluster's split. It is the resolution that gave the cluster
 	// its share, and has already evaluated the safety rules and the drill.
 	outer *Resolution
+	// whole is set for a part of a partial evacuation. It is the resolution that has evaluated the safety rules.
+	whole *Resolution
 	// noPanic turns panic mode off.
 	noPanic    bool
 	demandPart demandPart
-	// failing is set by [resolveSet].
+	// failing is set by [resolveUnderBreakers].
 	failing []catalog.Locality
+}
+
+// ignored returns the exclusions that the outer and the whole resolution have ignored.
+func (o setOptions) ignored() (ignored []Omission) {
+	for _, earlier := range []*Resolution{o.outer, o.whole} {
+		if earlier != nil {
+			ignored = append(ignored, earlier.Ignored...)
+		}
+	}
+	return ignored
 }
 
 func (p *plan) apply(o setOptions) {
@@ -56,12 +72,13 @@ func (p *plan) apply(o setOptions) {
 	if o.noPanic {
 		p.policy.PanicThresholdPercent = new(uint32(0))
 	}
-	if o.outer == nil {
+	if o.outer == nil && o.whole == nil {
 		return
 	}
 	p.policy.Safety = nil
-	p.demandPart.none = true
-	if p.drill != nil && slices.ContainsFunc(o.outer.Ignored, drilled(p.drill, "").sameExclusion) {
+	p.demandPart.none = p.demandPart.none || o.outer != nil
+	p.decided = o.ignored()
+	if p.drill != nil && slices.ContainsFunc(p.decided, drilled(p.drill, "").sameExclusion) {
 		p.drill = nil
 	}
 }

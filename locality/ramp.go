@@ -135,11 +135,11 @@ func (c *rampState) next(now time.Time, over time.Duration) time.Time {
 
 // Availability returns the healthy fraction of each locality of the service, in parts per million,
 // as input for a [Ramp]. An excluded locality has 0, and so has one whose breaker is open or
-// half-open for the replica's own region. Drills are not considered: they have their own
+// half-open for the replica's own region. Drills and partial evacuations are not considered: they have their own
 // ramp, and an aborted drill returns all traffic at once. The result depends only on in.Service,
 // in.Conditions and in.DirectOnly.
 func Availability(in Input) map[catalog.Locality]uint32 {
-	in = Input{Service: in.Service, Conditions: in.Conditions, DirectOnly: in.DirectOnly}
+	in = Input{Service: withEvacuationsFrom(in.Service, Unit), Conditions: in.Conditions, DirectOnly: in.DirectOnly}
 	p := newPlan(in)
 	defer p.release(p.borrow())
 	p.drill, p.failing = nil, failingAt(breakersOf(in), Unit, false)

@@ -200,7 +200,7 @@ func (p *plan) describe(to *Locality, at *place) {
 func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints []Endpoint) {
 	for i := range p.in.Service.Backends {
 		b := &p.in.Service.Backends[i]
-		if b.Set == nil {
+		if b.Set == nil || p.isEvacuated(b) {
 			continue
 		}
 		first := 0

@@ -119,7 +119,7 @@ func forVersion(name string) string {
 
 // sameExclusion reports whether two omissions are of the same locality for the same cause.
 func (o Omission) sameExclusion(other Omission) bool {
-	return o.Locality == other.Locality && o.Cause == other.Cause && o.Drill == other.Drill
+	return o.Locality == other.Locality && o.Cause == other.Cause && o.Drill == other.Drill && o.Evacuation == other.Evacuation
 }
 
 // judge evaluates the safety rules for the endpoints in in.Service.Backends.

@@ -115,7 +115,7 @@ func changedAvailability(before, after Input) (was, is map[catalog.Locality]uint
 	unchanged := len(old)+len(next) == 0
 	switch {
 	case unchanged && before.Conditions == after.Conditions && CanTunnel(before.Service) == CanTunnel(after.Service) &&
-		len(before.Service.Breakers)+len(after.Service.Breakers) == 0:
+		!hasOwnExclusions(before.Service) && !hasOwnExclusions(after.Service):
 		return nil, nil
 	case len(old) < len(before.Service.Backends) && before.Conditions.Topology == after.Conditions.Topology &&
 		CanTunnel(before.Service) == CanTunnel(after.Service) && excludesNothing(before) && excludesNothing(after):
@@ -167,5 +167,10 @@ func excludesNothing(in Input) bool {
 		}
 	}
 	policy, _ := c.Policy(in.Service.Name)
-	return !c.Isolated && len(c.Evacuations)+len(in.Service.Breakers)+len(policy.FailoverRegions)+len(policy.Weights) == 0
+	return !c.Isolated && !hasOwnExclusions(in.Service) && len(c.Evacuations)+len(policy.FailoverRegions)+len(policy.Weights) == 0
+}
+
+// hasOwnExclusions reports whether a service carries exclusions that are not among the conditions.
+func hasOwnExclusions(s *catalog.Service) bool {
+	return len(s.Breakers)+len(s.Evacuations)+len(s.Holds) > 0
 }

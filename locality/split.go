@@ -301,6 +301,10 @@ func (r *Resolution) excluded(stable *Resolution) (lost uint64, cause string) {
 		switch o.Cause {
 		case Drilled:
 			part = uint64(min(actingDrill(r.in.Conditions.Drills, r.Service).Share, Unit))
+		case Evacuated:
+			if e := r.scopedEvacuation(o); e != nil {
+				part = uint64(e.Share)
+			}
 		case Failing:
 			breakers := r.Breakers()
 			part = moved(&breakers[slices.IndexFunc(breakers, func(b catalog.Breaker) bool { return b.Locality == o.Locality })], r.in.Reporting)

@@ -12,7 +12,7 @@ func (k ObjectKind) comesFromCluster() bool {
 	if kind, ok := traffic.KindOf(string(k)); ok {
 		return string(k) == kind.StoredFromClusterAs()
 	}
-	return k == KindClusterPolicy || k == KindClusterAccessPolicy || k == KindClusterMTLS
+	return k == KindClusterPolicy || k == KindClusterAccessPolicy || k == KindClusterMTLS || k == KindClusterEvacuation
 }
 
 // ForeignClusterObjects returns the objects from Kubernetes clusters that have no effect, because

@@ -26,6 +26,8 @@ type composer struct {
 	breakers    breakerIndex
 	maintenance maintenanceIndex
 	demand      map[ServiceName][]Demand
+	evacuations evacuationIndex
+	failback    failbackIndex
 }
 
 // serve rebuilds the services that a change affects, and adds them to d.services.
@@ -65,8 +67,13 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now tim
 			d.services[name] = struct{}{}
 		}
 	}
+	evacuationsChanged := m.updateEvacuations(d)
+	holdsChanged := m.updateFailback(d)
 	for name := range d.services {
-		m.services.setServed(name, m.withDemand(m.withRollout(name, m.withTraffic(name, m.answering(name)))))
+		m.services.setServed(name, m.withExclusions(m.withDemand(m.withRollout(name, m.withTraffic(name, m.answering(name))))))
+	}
+	if evacuationsChanged || holdsChanged {
+		m.updateAllExclusions(d)
 	}
 }
 

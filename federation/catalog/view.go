@@ -67,6 +67,10 @@ type Service struct {
 	// Demand is what the clients report, in order of locality and version. It is measured only for a
 	// service whose policy declares a capacity; see [Catalog.SetDemand].
 	Demand []Demand
+	// Evacuations are the scoped ones that concern the service, in the order of [Catalog.ScopedEvacuations].
+	Evacuations []*ActiveEvacuation
+	// Holds delay the return of traffic to localities that have failed.
+	Holds []Hold
 }
 
 // Backend is one cluster's part of a service.

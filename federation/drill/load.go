@@ -134,7 +134,7 @@ func effectKey(g *Group) string {
 func signature(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.Service) []byte {
 	_, policy := c.Policy(s.Name)
 	b = append(append(b, policy...), 0)
-	if len(s.Versions) > 0 || len(s.Breakers) > 0 { // such a service is equivalent to no other
+	if len(s.Versions)+len(s.Breakers)+len(s.Evacuations)+len(s.Holds) > 0 { // such a service is equivalent to no other
 		return append(append(b, 0xfe), s.Name.String()...)
 	}
 	for _, d := range c.Drills {

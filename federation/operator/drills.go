@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/drillrun"
+	"github.com/federator/federator/internal/evacuation"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -47,19 +48,21 @@ func (s *Server) ReportDrill(ctx context.Context, r *pb.ReportDrillRequest) (*pb
 	return s.drills().ReportDrill(ctx, r)
 }
 
-// ListEvacuations lists the active evacuations.
+func (s *Server) evacuations() *evacuation.Service { return &evacuation.Service{Store: s.store()} }
+
+// ListEvacuations lists the active evacuations of whole regions.
 func (s *Server) ListEvacuations(ctx context.Context, r *pb.ListEvacuationsRequest) (*pb.ListEvacuationsResponse, error) {
-	return s.drills().ListEvacuations(ctx, r)
+	return s.evacuations().ListEvacuations(ctx, r)
 }
 
 // Evacuate moves all traffic away from a region.
 func (s *Server) Evacuate(ctx context.Context, r *pb.EvacuateRequest) (*pb.EvacuationInfo, error) {
-	return s.drills().Evacuate(ctx, r)
+	return s.evacuations().Evacuate(ctx, r)
 }
 
 // StopEvacuation ends the evacuation of a region.
 func (s *Server) StopEvacuation(ctx context.Context, r *pb.StopEvacuationRequest) (*pb.StopEvacuationResponse, error) {
-	return s.drills().StopEvacuation(ctx, r)
+	return s.evacuations().StopEvacuation(ctx, r)
 }
 
 // CreateGate creates a gate, or replaces its list of operators. The gate is closed afterwards.

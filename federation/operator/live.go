@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/drillrun"
+	"github.com/federator/federator/internal/evacuation"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -15,7 +16,8 @@ import (
 // second. The caller passes all services, so that they need not be sorted again. Do not rely on
 // the counts of regions and clusters.
 func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
-	v := s.briefSnapshot(services, &issuer.Snapshot{Renewal: s.Renewal()}, &drillrun.Snapshot{Drills: s.Catalog.Drills()})
+	evacuations := &evacuation.Snapshot{Scoped: s.Catalog.ScopedEvacuations()}
+	v := s.briefSnapshot(services, &issuer.Snapshot{Renewal: s.Renewal()}, evacuations, &drillrun.Snapshot{Drills: s.Catalog.Drills()})
 	if len(v.Conditions.Evacuations) > 0 {
 		v.Objects = s.Catalog.Objects()
 	}

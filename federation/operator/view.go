@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/drillrun"
+	"github.com/federator/federator/internal/evacuation"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/kinds/corekinds"
@@ -33,7 +34,8 @@ func (s *Server) briefSnapshot(services []*catalog.Service, features ...feature.
 // snapshot takes a snapshot of everything that this replica knows.
 func (s *Server) snapshot() *diagnose.View {
 	drills := &drillrun.Snapshot{Drills: s.Catalog.Drills(), Gates: s.Catalog.Gates()}
-	v := s.briefSnapshot(s.Catalog.Services(), s.snapshotCertificates(), drills)
+	evacuations := &evacuation.Snapshot{Scoped: s.Catalog.ScopedEvacuations()}
+	v := s.briefSnapshot(s.Catalog.Services(), s.snapshotCertificates(), evacuations, drills)
 	v.CacheError = s.CacheError()
 	v.Refusals = s.Catalog.Refusals()
 	v.Objects = s.store().All()

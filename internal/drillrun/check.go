@@ -26,7 +26,7 @@ import (
 //
 // Problem schedule-cannot-run (warning): A [scheduled drill](drills.md#schedule-drills) could not start if it were due now.
 
-// Snapshot has the drills and gates of one moment. Evacuations and schedules are among the objects of the facts.
+// Snapshot has the drills and gates of one moment. Schedules are among the objects of the facts.
 type Snapshot struct {
 	Drills []catalog.DrillView // oldest first
 	Gates  map[string]catalog.Gate
@@ -35,7 +35,6 @@ type Snapshot struct {
 // Examine implements [feature.Snapshot].
 func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 	return []feature.Examination{
-		{Name: "evacuations", Area: feature.Changes, Problems: checkEvacuations(facts)},
 		{Name: "drills", Area: feature.Changes, Problems: s.checkDrills(facts)},
 		{Name: "drill gates", Area: feature.Schedules, Problems: s.checkGates(facts)},
 		{Name: "scheduled drills", Area: feature.Schedules, Problems: s.checkSchedules(facts)},
@@ -44,7 +43,6 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 
 // WriteStatus implements [feature.StatusWriter].
 func (s *Snapshot) WriteStatus(facts *feature.Facts, out *pb.StatusResponse) {
-	out.Evacuations = evacuations(facts)
 	for i := range s.Drills {
 		if !isOver(&s.Drills[i]) {
 			out.Drills = append(out.Drills, drillInfo(facts, &s.Drills[i]))

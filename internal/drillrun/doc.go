@@ -4,6 +4,6 @@
 //	a drill or a schedule ─> drillrun, which asks federation/drill ─> ballots ─> Raft ─> catalog ─> locality ─> clients
 //	DNS answers, loadreport ─> Sampler ─> samples ─> Raft ─> federation/drill ─> the report
 //
-// The [Service] takes the operator's calls, and writes drills, gates, schedules and evacuations to the region's Raft
+// The [Service] takes the operator's calls, and writes drills, gates and schedules to the region's Raft
 // state. The [Runner] on each leader reads them from the catalog, and acts. A [Snapshot] shows them in check and status.
 package drillrun

@@ -215,6 +215,11 @@ func (r *Runner) World(now time.Time) *world {
 		failing: func(string) string { return "" },
 		blocked: func(name string) bool { return blocked(r.Catalog.Schedules()[name], now) },
 	}
+	for _, e := range r.Catalog.ScopedEvacuations() {
+		if !e.FromCluster() { // a namespace must not be able to prevent scheduled drills
+			w.evacuations = append(w.evacuations, e.Scope.String())
+		}
+	}
 	slices.Sort(w.Members)
 	for _, region := range w.Members {
 		w.Older[region] = older(r.Members.Of(region))

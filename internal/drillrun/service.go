@@ -25,7 +25,10 @@ import (
 // evacuation. Finding that out resolves every service.
 const MaxJudgedServices = 200
 
-// Service answers the operator's calls about drills, their gates and schedules, and evacuations.
+// maxReason limits the reason for stopping a drill, in bytes.
+const maxReason = 256
+
+// Service answers the operator's calls about drills, and their gates and schedules.
 type Service struct {
 	*objectapi.Store
 	// Random generates the IDs of drills.
@@ -34,7 +37,7 @@ type Service struct {
 	MeasuredTraffic func() drill.Traffic
 }
 
-// facts returns what the descriptions of drills and evacuations need.
+// facts returns what the descriptions of drills need.
 func (s *Service) facts(services []*catalog.Service) *feature.Facts {
 	return &feature.Facts{Now: s.Now(), Conditions: s.Catalog.Conditions(), Services: services, Members: s.Known.Regions()}
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -92,4 +93,25 @@ func Records[Entry any](f *Facts, kind catalog.ObjectKind) (all []Record[Entry])
 		}
 	}
 	return all
+}
+
+// DeleteOwn deletes the objects of a kind that this region wrote last, and whose spec is obsolete. It leaves an object
+// alone that has changed meanwhile, and does nothing unless [MayWrite].
+func DeleteOwn[Spec any](ctx context.Context, raft Raft, c *catalog.Catalog, kind catalog.ObjectKind, obsolete func(*catalog.Object, *Spec) bool) error {
+	var about state.About
+	raft.Read(func(s *state.State) { about = s.About() })
+	for _, o := range c.Objects() {
+		if o.Kind != kind || o.Deleted || o.Version.Region != about.Region || !MayWrite(about) {
+			continue
+		}
+		var spec Spec
+		if json.Unmarshal(o.Spec, &spec) != nil || !obsolete(o, &spec) {
+			continue
+		}
+		_, err := raft.Propose(ctx, raft.Meta(), &state.PutObject{ObjectKey: o.ObjectKey, Deleted: true, Seen: &o.Version})
+		if err != nil && !errors.Is(err, state.ErrConflict) {
+			return err
+		}
+	}
+	return nil
 }

@@ -119,6 +119,13 @@ func (w World) Disruption(r *canary.Rollout, without []string) string {
 			return "region " + region + " is evacuated"
 		}
 	}
+	if w.Service != nil {
+		for _, e := range w.Service.Evacuations {
+			if !slices.Contains(without, e.Scope.Region) {
+				return "region " + e.Scope.String() + " is evacuated"
+			}
+		}
+	}
 	return w.missingPath(without)
 }
 

@@ -157,7 +157,7 @@ func listable(a netip.Addr) bool {
 }
 
 // parts divides the endpoints that serve into bins. Endpoints of one locality whose
-// kinds have different shares (degraded beside healthy, drilled beside not) are in
+// kinds have different shares (degraded beside healthy, drilled or evacuated beside not) are in
 // bins of their own.
 func (c *chooser) parts() []part {
 	var parts []part
@@ -166,20 +166,21 @@ func (c *chooser) parts() []part {
 			continue
 		}
 		first := len(parts)
-		var sums [4]uint64
 		var whole uint64
-		var index [4]int
+		kinds, sums := make([]endpointKind, 0, 4), make([]uint64, 0, 4) // of parts[first:]
 		for i := range at.Endpoints {
 			e := &at.Endpoints[i]
 			if e.Weight == 0 || !c.eligible(e) {
 				continue
 			}
-			k := kindOf(at, e)
-			if sums[k] == 0 {
-				index[k] = len(parts)
+			k := slices.Index(kinds, kindOf(at, e))
+			if k < 0 {
+				k = len(kinds)
+				kinds = append(kinds, kindOf(at, e))
+				sums = append(sums, 0)
 				parts = append(parts, part{Locality: at})
 			}
-			p := &parts[index[k]]
+			p := &parts[first+k]
 			p.ready = append(p.ready, scored{e, c.score(e)})
 			if _, ready := c.wasListed(e); ready {
 				p.held++
@@ -188,9 +189,7 @@ func (c *chooser) parts() []part {
 			whole += uint64(e.Weight)
 		}
 		for k, sum := range sums {
-			if sum > 0 {
-				parts[index[k]].share = uint64(at.Weight) * sum / whole
-			}
+			parts[first+k].share = uint64(at.Weight) * sum / whole
 		}
 		for i := first; i < len(parts); i++ {
 			slices.SortFunc(parts[i].ready, compareScored)
@@ -199,16 +198,15 @@ func (c *chooser) parts() []part {
 	return parts
 }
 
-// kindOf tells apart the endpoints of one locality that have different shares.
-func kindOf(at *locality.Locality, e *locality.Endpoint) int {
-	k := 0
-	if e.Drilled {
-		k++
-	}
-	if e.Health == catalog.Degraded && at.Serving&locality.ServeAll == 0 {
-		k += 2
-	}
-	return k
+// endpointKind tells apart the endpoints of one locality that have different shares.
+type endpointKind struct {
+	drilled, degraded bool
+	evacuating        uint32
+}
+
+func kindOf(at *locality.Locality, e *locality.Endpoint) endpointKind {
+	degraded := e.Health == catalog.Degraded && at.Serving&locality.ServeAll == 0
+	return endpointKind{drilled: e.Drilled, degraded: degraded, evacuating: e.Evacuating}
 }
 
 // split makes the bins of the parts: localities without an endpoint of this family

@@ -235,8 +235,11 @@ type StatusResponse struct {
 	Health string `protobuf:"bytes,21,opt,name=health,proto3" json:"health,omitempty"`
 	// The first reasons why it is not healthy, the worst first.
 	HealthReasons []string `protobuf:"bytes,22,rep,name=health_reasons,json=healthReasons,proto3" json:"health_reasons,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Those of a zone, a cluster or a service, and the partial or gradual ones. They are listed apart from
+	// evacuations, so that an older reader does not take one for the evacuation of its whole region.
+	ScopedEvacuations []*EvacuationInfo `protobuf:"bytes,23,rep,name=scoped_evacuations,json=scopedEvacuations,proto3" json:"scoped_evacuations,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -419,6 +422,13 @@ func (x *StatusResponse) GetHealth() string {
 func (x *StatusResponse) GetHealthReasons() []string {
 	if x != nil {
 		return x.HealthReasons
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetScopedEvacuations() []*EvacuationInfo {
+	if x != nil {
+		return x.ScopedEvacuations
 	}
 	return nil
 }
@@ -4806,7 +4816,15 @@ type EvacuationInfo struct {
 	// Set if resolution ignores it for some services, with the rules that say so.
 	Ignored string `protobuf:"bytes,8,opt,name=ignored,proto3" json:"ignored,omitempty"`
 	// The safety rules of policies do not hold it up.
-	Forced        bool `protobuf:"varint,9,opt,name=forced,proto3" json:"forced,omitempty"`
+	Forced bool `protobuf:"varint,9,opt,name=forced,proto3" json:"forced,omitempty"`
+	// Unset if all traffic leaves the whole region at once.
+	Scope *EvacuationScope `protobuf:"bytes,10,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The regions whose clients may not follow it, each with the reason.
+	NotFollowedBy []string `protobuf:"bytes,11,rep,name=not_followed_by,json=notFollowedBy,proto3" json:"not_followed_by,omitempty"`
+	// What xDS clients still send to the scope. Only the service Evacuations sets them.
+	RequestsPerSecond *float64 `protobuf:"fixed64,12,opt,name=requests_per_second,json=requestsPerSecond,proto3,oneof" json:"requests_per_second,omitempty"`
+	// Requests in progress, and open TCP connections.
+	Open          *float64 `protobuf:"fixed64,13,opt,name=open,proto3,oneof" json:"open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4904,6 +4922,131 @@ func (x *EvacuationInfo) GetForced() bool {
 	return false
 }
 
+func (x *EvacuationInfo) GetScope() *EvacuationScope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
+func (x *EvacuationInfo) GetNotFollowedBy() []string {
+	if x != nil {
+		return x.NotFollowedBy
+	}
+	return nil
+}
+
+func (x *EvacuationInfo) GetRequestsPerSecond() float64 {
+	if x != nil && x.RequestsPerSecond != nil {
+		return *x.RequestsPerSecond
+	}
+	return 0
+}
+
+func (x *EvacuationInfo) GetOpen() float64 {
+	if x != nil && x.Open != nil {
+		return *x.Open
+	}
+	return 0
+}
+
+// EvacuationScope is what an evacuation takes from its region.
+type EvacuationScope struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Zone    string                 `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"`
+	Cluster string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// NAMESPACE/NAME.
+	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	// The share of the traffic that it moves in the end, and the share that it has moved now.
+	Percent      float64 `protobuf:"fixed64,4,opt,name=percent,proto3" json:"percent,omitempty"`
+	MovedPercent float64 `protobuf:"fixed64,5,opt,name=moved_percent,json=movedPercent,proto3" json:"moved_percent,omitempty"`
+	// ramp, hold or return.
+	Phase string `protobuf:"bytes,6,opt,name=phase,proto3" json:"phase,omitempty"`
+	// CLUSTER/NAMESPACE/NAME, if it comes from an Evacuation in Kubernetes.
+	KubernetesObject string `protobuf:"bytes,7,opt,name=kubernetes_object,json=kubernetesObject,proto3" json:"kubernetes_object,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *EvacuationScope) Reset() {
+	*x = EvacuationScope{}
+	mi := &file_federator_v1_operator_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EvacuationScope) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EvacuationScope) ProtoMessage() {}
+
+func (x *EvacuationScope) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_v1_operator_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EvacuationScope.ProtoReflect.Descriptor instead.
+func (*EvacuationScope) Descriptor() ([]byte, []int) {
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *EvacuationScope) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *EvacuationScope) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *EvacuationScope) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *EvacuationScope) GetPercent() float64 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
+
+func (x *EvacuationScope) GetMovedPercent() float64 {
+	if x != nil {
+		return x.MovedPercent
+	}
+	return 0
+}
+
+func (x *EvacuationScope) GetPhase() string {
+	if x != nil {
+		return x.Phase
+	}
+	return ""
+}
+
+func (x *EvacuationScope) GetKubernetesObject() string {
+	if x != nil {
+		return x.KubernetesObject
+	}
+	return ""
+}
+
 // ListEvacuationsRequest asks for all.
 type ListEvacuationsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4915,7 +5058,7 @@ type ListEvacuationsRequest struct {
 
 func (x *ListEvacuationsRequest) Reset() {
 	*x = ListEvacuationsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[59]
+	mi := &file_federator_v1_operator_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4927,7 +5070,7 @@ func (x *ListEvacuationsRequest) String() string {
 func (*ListEvacuationsRequest) ProtoMessage() {}
 
 func (x *ListEvacuationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[59]
+	mi := &file_federator_v1_operator_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4940,7 +5083,7 @@ func (x *ListEvacuationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEvacuationsRequest.ProtoReflect.Descriptor instead.
 func (*ListEvacuationsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{59}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListEvacuationsRequest) GetPage() *Page {
@@ -4962,7 +5105,7 @@ type ListEvacuationsResponse struct {
 
 func (x *ListEvacuationsResponse) Reset() {
 	*x = ListEvacuationsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[60]
+	mi := &file_federator_v1_operator_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4974,7 +5117,7 @@ func (x *ListEvacuationsResponse) String() string {
 func (*ListEvacuationsResponse) ProtoMessage() {}
 
 func (x *ListEvacuationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[60]
+	mi := &file_federator_v1_operator_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4987,7 +5130,7 @@ func (x *ListEvacuationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEvacuationsResponse.ProtoReflect.Descriptor instead.
 func (*ListEvacuationsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{60}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListEvacuationsResponse) GetEvacuations() []*EvacuationInfo {
@@ -5018,7 +5161,7 @@ type EvacuateRequest struct {
 
 func (x *EvacuateRequest) Reset() {
 	*x = EvacuateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[61]
+	mi := &file_federator_v1_operator_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5173,7 @@ func (x *EvacuateRequest) String() string {
 func (*EvacuateRequest) ProtoMessage() {}
 
 func (x *EvacuateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[61]
+	mi := &file_federator_v1_operator_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5186,7 @@ func (x *EvacuateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuateRequest.ProtoReflect.Descriptor instead.
 func (*EvacuateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{61}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *EvacuateRequest) GetRegion() string {
@@ -5084,7 +5227,7 @@ type StopEvacuationRequest struct {
 
 func (x *StopEvacuationRequest) Reset() {
 	*x = StopEvacuationRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[62]
+	mi := &file_federator_v1_operator_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5096,7 +5239,7 @@ func (x *StopEvacuationRequest) String() string {
 func (*StopEvacuationRequest) ProtoMessage() {}
 
 func (x *StopEvacuationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[62]
+	mi := &file_federator_v1_operator_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5109,7 +5252,7 @@ func (x *StopEvacuationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopEvacuationRequest.ProtoReflect.Descriptor instead.
 func (*StopEvacuationRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{62}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *StopEvacuationRequest) GetRegion() string {
@@ -5128,7 +5271,7 @@ type StopEvacuationResponse struct {
 
 func (x *StopEvacuationResponse) Reset() {
 	*x = StopEvacuationResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[63]
+	mi := &file_federator_v1_operator_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5140,7 +5283,7 @@ func (x *StopEvacuationResponse) String() string {
 func (*StopEvacuationResponse) ProtoMessage() {}
 
 func (x *StopEvacuationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[63]
+	mi := &file_federator_v1_operator_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5153,7 +5296,7 @@ func (x *StopEvacuationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopEvacuationResponse.ProtoReflect.Descriptor instead.
 func (*StopEvacuationResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{63}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{64}
 }
 
 // PlanDrillRequest describes a drill as StartDrillRequest does.
@@ -5166,7 +5309,7 @@ type PlanDrillRequest struct {
 
 func (x *PlanDrillRequest) Reset() {
 	*x = PlanDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[64]
+	mi := &file_federator_v1_operator_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5178,7 +5321,7 @@ func (x *PlanDrillRequest) String() string {
 func (*PlanDrillRequest) ProtoMessage() {}
 
 func (x *PlanDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[64]
+	mi := &file_federator_v1_operator_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5191,7 +5334,7 @@ func (x *PlanDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDrillRequest.ProtoReflect.Descriptor instead.
 func (*PlanDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{64}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PlanDrillRequest) GetSpec() []byte {
@@ -5213,7 +5356,7 @@ type PlanDrillResponse struct {
 
 func (x *PlanDrillResponse) Reset() {
 	*x = PlanDrillResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[65]
+	mi := &file_federator_v1_operator_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5225,7 +5368,7 @@ func (x *PlanDrillResponse) String() string {
 func (*PlanDrillResponse) ProtoMessage() {}
 
 func (x *PlanDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[65]
+	mi := &file_federator_v1_operator_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5238,7 +5381,7 @@ func (x *PlanDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDrillResponse.ProtoReflect.Descriptor instead.
 func (*PlanDrillResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{65}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PlanDrillResponse) GetPlan() []byte {
@@ -5267,7 +5410,7 @@ type StartDrillRequest struct {
 
 func (x *StartDrillRequest) Reset() {
 	*x = StartDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[66]
+	mi := &file_federator_v1_operator_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5279,7 +5422,7 @@ func (x *StartDrillRequest) String() string {
 func (*StartDrillRequest) ProtoMessage() {}
 
 func (x *StartDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[66]
+	mi := &file_federator_v1_operator_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5292,7 +5435,7 @@ func (x *StartDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartDrillRequest.ProtoReflect.Descriptor instead.
 func (*StartDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{66}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StartDrillRequest) GetSpec() []byte {
@@ -5314,7 +5457,7 @@ type StopDrillRequest struct {
 
 func (x *StopDrillRequest) Reset() {
 	*x = StopDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[67]
+	mi := &file_federator_v1_operator_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5326,7 +5469,7 @@ func (x *StopDrillRequest) String() string {
 func (*StopDrillRequest) ProtoMessage() {}
 
 func (x *StopDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[67]
+	mi := &file_federator_v1_operator_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5339,7 +5482,7 @@ func (x *StopDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopDrillRequest.ProtoReflect.Descriptor instead.
 func (*StopDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{67}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *StopDrillRequest) GetId() string {
@@ -5367,7 +5510,7 @@ type ExtendDrillRequest struct {
 
 func (x *ExtendDrillRequest) Reset() {
 	*x = ExtendDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[68]
+	mi := &file_federator_v1_operator_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5379,7 +5522,7 @@ func (x *ExtendDrillRequest) String() string {
 func (*ExtendDrillRequest) ProtoMessage() {}
 
 func (x *ExtendDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[68]
+	mi := &file_federator_v1_operator_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5392,7 +5535,7 @@ func (x *ExtendDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendDrillRequest.ProtoReflect.Descriptor instead.
 func (*ExtendDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{68}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ExtendDrillRequest) GetId() string {
@@ -5420,7 +5563,7 @@ type ListDrillsRequest struct {
 
 func (x *ListDrillsRequest) Reset() {
 	*x = ListDrillsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[69]
+	mi := &file_federator_v1_operator_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5432,7 +5575,7 @@ func (x *ListDrillsRequest) String() string {
 func (*ListDrillsRequest) ProtoMessage() {}
 
 func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[69]
+	mi := &file_federator_v1_operator_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5445,7 +5588,7 @@ func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsRequest.ProtoReflect.Descriptor instead.
 func (*ListDrillsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{69}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListDrillsRequest) GetPage() *Page {
@@ -5467,7 +5610,7 @@ type ListDrillsResponse struct {
 
 func (x *ListDrillsResponse) Reset() {
 	*x = ListDrillsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[70]
+	mi := &file_federator_v1_operator_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5622,7 @@ func (x *ListDrillsResponse) String() string {
 func (*ListDrillsResponse) ProtoMessage() {}
 
 func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[70]
+	mi := &file_federator_v1_operator_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5635,7 @@ func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsResponse.ProtoReflect.Descriptor instead.
 func (*ListDrillsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{70}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListDrillsResponse) GetDrills() []*DrillInfo {
@@ -5519,7 +5662,7 @@ type GetDrillRequest struct {
 
 func (x *GetDrillRequest) Reset() {
 	*x = GetDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[71]
+	mi := &file_federator_v1_operator_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5531,7 +5674,7 @@ func (x *GetDrillRequest) String() string {
 func (*GetDrillRequest) ProtoMessage() {}
 
 func (x *GetDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[71]
+	mi := &file_federator_v1_operator_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5544,7 +5687,7 @@ func (x *GetDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDrillRequest.ProtoReflect.Descriptor instead.
 func (*GetDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{71}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GetDrillRequest) GetId() string {
@@ -5595,7 +5738,7 @@ type DrillInfo struct {
 
 func (x *DrillInfo) Reset() {
 	*x = DrillInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[72]
+	mi := &file_federator_v1_operator_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5607,7 +5750,7 @@ func (x *DrillInfo) String() string {
 func (*DrillInfo) ProtoMessage() {}
 
 func (x *DrillInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[72]
+	mi := &file_federator_v1_operator_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5620,7 +5763,7 @@ func (x *DrillInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillInfo.ProtoReflect.Descriptor instead.
 func (*DrillInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{72}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DrillInfo) GetId() string {
@@ -5809,7 +5952,7 @@ type DrillBallot struct {
 
 func (x *DrillBallot) Reset() {
 	*x = DrillBallot{}
-	mi := &file_federator_v1_operator_proto_msgTypes[73]
+	mi := &file_federator_v1_operator_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5821,7 +5964,7 @@ func (x *DrillBallot) String() string {
 func (*DrillBallot) ProtoMessage() {}
 
 func (x *DrillBallot) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[73]
+	mi := &file_federator_v1_operator_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5834,7 +5977,7 @@ func (x *DrillBallot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillBallot.ProtoReflect.Descriptor instead.
 func (*DrillBallot) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{73}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DrillBallot) GetRegion() string {
@@ -5897,7 +6040,7 @@ type DrillAck struct {
 
 func (x *DrillAck) Reset() {
 	*x = DrillAck{}
-	mi := &file_federator_v1_operator_proto_msgTypes[74]
+	mi := &file_federator_v1_operator_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5909,7 +6052,7 @@ func (x *DrillAck) String() string {
 func (*DrillAck) ProtoMessage() {}
 
 func (x *DrillAck) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[74]
+	mi := &file_federator_v1_operator_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5922,7 +6065,7 @@ func (x *DrillAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillAck.ProtoReflect.Descriptor instead.
 func (*DrillAck) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{74}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DrillAck) GetPhase() string {
@@ -5951,7 +6094,7 @@ type ReportDrillRequest struct {
 
 func (x *ReportDrillRequest) Reset() {
 	*x = ReportDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[75]
+	mi := &file_federator_v1_operator_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5963,7 +6106,7 @@ func (x *ReportDrillRequest) String() string {
 func (*ReportDrillRequest) ProtoMessage() {}
 
 func (x *ReportDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[75]
+	mi := &file_federator_v1_operator_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5976,7 +6119,7 @@ func (x *ReportDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportDrillRequest.ProtoReflect.Descriptor instead.
 func (*ReportDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{75}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReportDrillRequest) GetId() string {
@@ -6006,7 +6149,7 @@ type ReportDrillResponse struct {
 
 func (x *ReportDrillResponse) Reset() {
 	*x = ReportDrillResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[76]
+	mi := &file_federator_v1_operator_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6018,7 +6161,7 @@ func (x *ReportDrillResponse) String() string {
 func (*ReportDrillResponse) ProtoMessage() {}
 
 func (x *ReportDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[76]
+	mi := &file_federator_v1_operator_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6031,7 +6174,7 @@ func (x *ReportDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportDrillResponse.ProtoReflect.Descriptor instead.
 func (*ReportDrillResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{76}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ReportDrillResponse) GetId() string {
@@ -6066,7 +6209,7 @@ type CreateGateRequest struct {
 
 func (x *CreateGateRequest) Reset() {
 	*x = CreateGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[77]
+	mi := &file_federator_v1_operator_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6078,7 +6221,7 @@ func (x *CreateGateRequest) String() string {
 func (*CreateGateRequest) ProtoMessage() {}
 
 func (x *CreateGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[77]
+	mi := &file_federator_v1_operator_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6091,7 +6234,7 @@ func (x *CreateGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGateRequest.ProtoReflect.Descriptor instead.
 func (*CreateGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{77}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CreateGateRequest) GetName() string {
@@ -6119,7 +6262,7 @@ type OpenGateRequest struct {
 
 func (x *OpenGateRequest) Reset() {
 	*x = OpenGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[78]
+	mi := &file_federator_v1_operator_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6131,7 +6274,7 @@ func (x *OpenGateRequest) String() string {
 func (*OpenGateRequest) ProtoMessage() {}
 
 func (x *OpenGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[78]
+	mi := &file_federator_v1_operator_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6144,7 +6287,7 @@ func (x *OpenGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenGateRequest.ProtoReflect.Descriptor instead.
 func (*OpenGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{78}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *OpenGateRequest) GetName() string {
@@ -6171,7 +6314,7 @@ type CloseGateRequest struct {
 
 func (x *CloseGateRequest) Reset() {
 	*x = CloseGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[79]
+	mi := &file_federator_v1_operator_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6183,7 +6326,7 @@ func (x *CloseGateRequest) String() string {
 func (*CloseGateRequest) ProtoMessage() {}
 
 func (x *CloseGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[79]
+	mi := &file_federator_v1_operator_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6196,7 +6339,7 @@ func (x *CloseGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseGateRequest.ProtoReflect.Descriptor instead.
 func (*CloseGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{79}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *CloseGateRequest) GetName() string {
@@ -6217,7 +6360,7 @@ type ListGatesRequest struct {
 
 func (x *ListGatesRequest) Reset() {
 	*x = ListGatesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[80]
+	mi := &file_federator_v1_operator_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6229,7 +6372,7 @@ func (x *ListGatesRequest) String() string {
 func (*ListGatesRequest) ProtoMessage() {}
 
 func (x *ListGatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[80]
+	mi := &file_federator_v1_operator_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6242,7 +6385,7 @@ func (x *ListGatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGatesRequest.ProtoReflect.Descriptor instead.
 func (*ListGatesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{80}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListGatesRequest) GetPage() *Page {
@@ -6265,7 +6408,7 @@ type ListGatesResponse struct {
 
 func (x *ListGatesResponse) Reset() {
 	*x = ListGatesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[81]
+	mi := &file_federator_v1_operator_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6277,7 +6420,7 @@ func (x *ListGatesResponse) String() string {
 func (*ListGatesResponse) ProtoMessage() {}
 
 func (x *ListGatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[81]
+	mi := &file_federator_v1_operator_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6290,7 +6433,7 @@ func (x *ListGatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGatesResponse.ProtoReflect.Descriptor instead.
 func (*ListGatesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{81}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListGatesResponse) GetGates() []*GateInfo {
@@ -6325,7 +6468,7 @@ type GateInfo struct {
 
 func (x *GateInfo) Reset() {
 	*x = GateInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[82]
+	mi := &file_federator_v1_operator_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6337,7 +6480,7 @@ func (x *GateInfo) String() string {
 func (*GateInfo) ProtoMessage() {}
 
 func (x *GateInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[82]
+	mi := &file_federator_v1_operator_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6350,7 +6493,7 @@ func (x *GateInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GateInfo.ProtoReflect.Descriptor instead.
 func (*GateInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{82}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *GateInfo) GetName() string {
@@ -6419,7 +6562,7 @@ type DeleteGateRequest struct {
 
 func (x *DeleteGateRequest) Reset() {
 	*x = DeleteGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[83]
+	mi := &file_federator_v1_operator_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6431,7 +6574,7 @@ func (x *DeleteGateRequest) String() string {
 func (*DeleteGateRequest) ProtoMessage() {}
 
 func (x *DeleteGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[83]
+	mi := &file_federator_v1_operator_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6444,7 +6587,7 @@ func (x *DeleteGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{83}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DeleteGateRequest) GetName() string {
@@ -6463,7 +6606,7 @@ type DeleteGateResponse struct {
 
 func (x *DeleteGateResponse) Reset() {
 	*x = DeleteGateResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[84]
+	mi := &file_federator_v1_operator_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6475,7 +6618,7 @@ func (x *DeleteGateResponse) String() string {
 func (*DeleteGateResponse) ProtoMessage() {}
 
 func (x *DeleteGateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[84]
+	mi := &file_federator_v1_operator_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6488,7 +6631,7 @@ func (x *DeleteGateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGateResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{84}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{85}
 }
 
 // ApplyScheduleRequest writes one. Spec is at most 64 KiB of strict JSON of
@@ -6504,7 +6647,7 @@ type ApplyScheduleRequest struct {
 
 func (x *ApplyScheduleRequest) Reset() {
 	*x = ApplyScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[85]
+	mi := &file_federator_v1_operator_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6516,7 +6659,7 @@ func (x *ApplyScheduleRequest) String() string {
 func (*ApplyScheduleRequest) ProtoMessage() {}
 
 func (x *ApplyScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[85]
+	mi := &file_federator_v1_operator_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6529,7 +6672,7 @@ func (x *ApplyScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ApplyScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{85}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ApplyScheduleRequest) GetName() string {
@@ -6565,7 +6708,7 @@ type ApplyScheduleResponse struct {
 
 func (x *ApplyScheduleResponse) Reset() {
 	*x = ApplyScheduleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[86]
+	mi := &file_federator_v1_operator_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6577,7 +6720,7 @@ func (x *ApplyScheduleResponse) String() string {
 func (*ApplyScheduleResponse) ProtoMessage() {}
 
 func (x *ApplyScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[86]
+	mi := &file_federator_v1_operator_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6590,7 +6733,7 @@ func (x *ApplyScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyScheduleResponse.ProtoReflect.Descriptor instead.
 func (*ApplyScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{86}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ApplyScheduleResponse) GetSchedule() *ScheduleInfo {
@@ -6625,7 +6768,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[87]
+	mi := &file_federator_v1_operator_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6637,7 +6780,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[87]
+	mi := &file_federator_v1_operator_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6650,7 +6793,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{87}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListSchedulesRequest) GetPage() *Page {
@@ -6672,7 +6815,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[88]
+	mi := &file_federator_v1_operator_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6684,7 +6827,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[88]
+	mi := &file_federator_v1_operator_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6697,7 +6840,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{88}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListSchedulesResponse) GetSchedules() []*ScheduleInfo {
@@ -6735,7 +6878,7 @@ type ScheduleInfo struct {
 
 func (x *ScheduleInfo) Reset() {
 	*x = ScheduleInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[89]
+	mi := &file_federator_v1_operator_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6747,7 +6890,7 @@ func (x *ScheduleInfo) String() string {
 func (*ScheduleInfo) ProtoMessage() {}
 
 func (x *ScheduleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[89]
+	mi := &file_federator_v1_operator_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6760,7 +6903,7 @@ func (x *ScheduleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleInfo.ProtoReflect.Descriptor instead.
 func (*ScheduleInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{89}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ScheduleInfo) GetName() string {
@@ -6843,7 +6986,7 @@ type DeleteScheduleRequest struct {
 
 func (x *DeleteScheduleRequest) Reset() {
 	*x = DeleteScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[90]
+	mi := &file_federator_v1_operator_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6855,7 +6998,7 @@ func (x *DeleteScheduleRequest) String() string {
 func (*DeleteScheduleRequest) ProtoMessage() {}
 
 func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[90]
+	mi := &file_federator_v1_operator_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6868,7 +7011,7 @@ func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{90}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DeleteScheduleRequest) GetName() string {
@@ -6887,7 +7030,7 @@ type DeleteScheduleResponse struct {
 
 func (x *DeleteScheduleResponse) Reset() {
 	*x = DeleteScheduleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[91]
+	mi := &file_federator_v1_operator_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6899,7 +7042,7 @@ func (x *DeleteScheduleResponse) String() string {
 func (*DeleteScheduleResponse) ProtoMessage() {}
 
 func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[91]
+	mi := &file_federator_v1_operator_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6912,7 +7055,7 @@ func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
 func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{91}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{92}
 }
 
 // RunScheduleRequest names one.
@@ -6926,7 +7069,7 @@ type RunScheduleRequest struct {
 
 func (x *RunScheduleRequest) Reset() {
 	*x = RunScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[92]
+	mi := &file_federator_v1_operator_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6938,7 +7081,7 @@ func (x *RunScheduleRequest) String() string {
 func (*RunScheduleRequest) ProtoMessage() {}
 
 func (x *RunScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[92]
+	mi := &file_federator_v1_operator_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6951,7 +7094,7 @@ func (x *RunScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunScheduleRequest.ProtoReflect.Descriptor instead.
 func (*RunScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{92}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RunScheduleRequest) GetName() string {
@@ -6986,7 +7129,7 @@ type ApplyServicesRequest struct {
 
 func (x *ApplyServicesRequest) Reset() {
 	*x = ApplyServicesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[93]
+	mi := &file_federator_v1_operator_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6998,7 +7141,7 @@ func (x *ApplyServicesRequest) String() string {
 func (*ApplyServicesRequest) ProtoMessage() {}
 
 func (x *ApplyServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[93]
+	mi := &file_federator_v1_operator_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7011,7 +7154,7 @@ func (x *ApplyServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyServicesRequest.ProtoReflect.Descriptor instead.
 func (*ApplyServicesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{93}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ApplyServicesRequest) GetCluster() string {
@@ -7060,7 +7203,7 @@ type ApplyServicesResponse struct {
 
 func (x *ApplyServicesResponse) Reset() {
 	*x = ApplyServicesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[94]
+	mi := &file_federator_v1_operator_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7072,7 +7215,7 @@ func (x *ApplyServicesResponse) String() string {
 func (*ApplyServicesResponse) ProtoMessage() {}
 
 func (x *ApplyServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[94]
+	mi := &file_federator_v1_operator_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7085,7 +7228,7 @@ func (x *ApplyServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyServicesResponse.ProtoReflect.Descriptor instead.
 func (*ApplyServicesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{94}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ApplyServicesResponse) GetChanges() []*ServiceChange {
@@ -7113,7 +7256,7 @@ type ServiceChange struct {
 
 func (x *ServiceChange) Reset() {
 	*x = ServiceChange{}
-	mi := &file_federator_v1_operator_proto_msgTypes[95]
+	mi := &file_federator_v1_operator_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7268,7 @@ func (x *ServiceChange) String() string {
 func (*ServiceChange) ProtoMessage() {}
 
 func (x *ServiceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[95]
+	mi := &file_federator_v1_operator_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7138,7 +7281,7 @@ func (x *ServiceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceChange.ProtoReflect.Descriptor instead.
 func (*ServiceChange) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{95}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ServiceChange) GetService() string {
@@ -7166,7 +7309,7 @@ type DeleteServiceRequest struct {
 
 func (x *DeleteServiceRequest) Reset() {
 	*x = DeleteServiceRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[96]
+	mi := &file_federator_v1_operator_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7178,7 +7321,7 @@ func (x *DeleteServiceRequest) String() string {
 func (*DeleteServiceRequest) ProtoMessage() {}
 
 func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[96]
+	mi := &file_federator_v1_operator_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7191,7 +7334,7 @@ func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteServiceRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{96}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DeleteServiceRequest) GetCluster() string {
@@ -7217,7 +7360,7 @@ type DeleteServiceResponse struct {
 
 func (x *DeleteServiceResponse) Reset() {
 	*x = DeleteServiceResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[97]
+	mi := &file_federator_v1_operator_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7229,7 +7372,7 @@ func (x *DeleteServiceResponse) String() string {
 func (*DeleteServiceResponse) ProtoMessage() {}
 
 func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[97]
+	mi := &file_federator_v1_operator_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7242,7 +7385,7 @@ func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceResponse.ProtoReflect.Descriptor instead.
 func (*DeleteServiceResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{97}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{98}
 }
 
 // CreateTokenRequest asks for a join token.
@@ -7260,7 +7403,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[98]
+	mi := &file_federator_v1_operator_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7272,7 +7415,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[98]
+	mi := &file_federator_v1_operator_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7285,7 +7428,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{98}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CreateTokenRequest) GetTtl() *durationpb.Duration {
@@ -7327,7 +7470,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[99]
+	mi := &file_federator_v1_operator_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7339,7 +7482,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[99]
+	mi := &file_federator_v1_operator_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7352,7 +7495,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{99}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -7390,7 +7533,7 @@ type TokenInfo struct {
 
 func (x *TokenInfo) Reset() {
 	*x = TokenInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[100]
+	mi := &file_federator_v1_operator_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7402,7 +7545,7 @@ func (x *TokenInfo) String() string {
 func (*TokenInfo) ProtoMessage() {}
 
 func (x *TokenInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[100]
+	mi := &file_federator_v1_operator_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7415,7 +7558,7 @@ func (x *TokenInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenInfo.ProtoReflect.Descriptor instead.
 func (*TokenInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{100}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *TokenInfo) GetId() string {
@@ -7499,7 +7642,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[101]
+	mi := &file_federator_v1_operator_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7511,7 +7654,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[101]
+	mi := &file_federator_v1_operator_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7524,7 +7667,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{101}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListTokensRequest) GetPage() *Page {
@@ -7546,7 +7689,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[102]
+	mi := &file_federator_v1_operator_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7558,7 +7701,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[102]
+	mi := &file_federator_v1_operator_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7571,7 +7714,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{102}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListTokensResponse) GetTokens() []*TokenInfo {
@@ -7598,7 +7741,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[103]
+	mi := &file_federator_v1_operator_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7610,7 +7753,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[103]
+	mi := &file_federator_v1_operator_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7623,7 +7766,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{103}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -7642,7 +7785,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[104]
+	mi := &file_federator_v1_operator_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7654,7 +7797,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[104]
+	mi := &file_federator_v1_operator_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7667,7 +7810,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{104}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{105}
 }
 
 // CreateOperatorRequest grants a role to a name, and signs its key.
@@ -7687,7 +7830,7 @@ type CreateOperatorRequest struct {
 
 func (x *CreateOperatorRequest) Reset() {
 	*x = CreateOperatorRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[105]
+	mi := &file_federator_v1_operator_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7699,7 +7842,7 @@ func (x *CreateOperatorRequest) String() string {
 func (*CreateOperatorRequest) ProtoMessage() {}
 
 func (x *CreateOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[105]
+	mi := &file_federator_v1_operator_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7712,7 +7855,7 @@ func (x *CreateOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateOperatorRequest.ProtoReflect.Descriptor instead.
 func (*CreateOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{105}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *CreateOperatorRequest) GetName() string {
@@ -7766,7 +7909,7 @@ type CreateOperatorResponse struct {
 
 func (x *CreateOperatorResponse) Reset() {
 	*x = CreateOperatorResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[106]
+	mi := &file_federator_v1_operator_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7778,7 +7921,7 @@ func (x *CreateOperatorResponse) String() string {
 func (*CreateOperatorResponse) ProtoMessage() {}
 
 func (x *CreateOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[106]
+	mi := &file_federator_v1_operator_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7791,7 +7934,7 @@ func (x *CreateOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateOperatorResponse.ProtoReflect.Descriptor instead.
 func (*CreateOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{106}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *CreateOperatorResponse) GetChain() [][]byte {
@@ -7848,7 +7991,7 @@ type OperatorInfo struct {
 
 func (x *OperatorInfo) Reset() {
 	*x = OperatorInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[107]
+	mi := &file_federator_v1_operator_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7860,7 +8003,7 @@ func (x *OperatorInfo) String() string {
 func (*OperatorInfo) ProtoMessage() {}
 
 func (x *OperatorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[107]
+	mi := &file_federator_v1_operator_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7873,7 +8016,7 @@ func (x *OperatorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorInfo.ProtoReflect.Descriptor instead.
 func (*OperatorInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{107}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *OperatorInfo) GetName() string {
@@ -7908,7 +8051,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[108]
+	mi := &file_federator_v1_operator_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7920,7 +8063,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[108]
+	mi := &file_federator_v1_operator_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7933,7 +8076,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{108}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ListOperatorsRequest) GetPage() *Page {
@@ -7955,7 +8098,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[109]
+	mi := &file_federator_v1_operator_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7967,7 +8110,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[109]
+	mi := &file_federator_v1_operator_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7980,7 +8123,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{109}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*OperatorInfo {
@@ -8007,7 +8150,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[110]
+	mi := &file_federator_v1_operator_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8019,7 +8162,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[110]
+	mi := &file_federator_v1_operator_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8032,7 +8175,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{110}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -8051,7 +8194,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[111]
+	mi := &file_federator_v1_operator_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8063,7 +8206,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[111]
+	mi := &file_federator_v1_operator_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8076,7 +8219,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{111}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{112}
 }
 
 // LeaveRequest names a replica of the called one's region; empty means itself.
@@ -8093,7 +8236,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[112]
+	mi := &file_federator_v1_operator_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8105,7 +8248,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[112]
+	mi := &file_federator_v1_operator_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8118,7 +8261,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{112}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *LeaveRequest) GetName() string {
@@ -8153,7 +8296,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[113]
+	mi := &file_federator_v1_operator_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8165,7 +8308,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[113]
+	mi := &file_federator_v1_operator_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8178,7 +8321,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{113}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *LeaveResponse) GetVoters() []string {
@@ -8207,7 +8350,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[114]
+	mi := &file_federator_v1_operator_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8219,7 +8362,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[114]
+	mi := &file_federator_v1_operator_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8232,7 +8375,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{114}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *BackupRequest) GetRecipients() []string {
@@ -8257,7 +8400,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[115]
+	mi := &file_federator_v1_operator_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8269,7 +8412,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[115]
+	mi := &file_federator_v1_operator_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8282,7 +8425,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{115}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -8315,7 +8458,7 @@ type KeyringStatusRequest struct {
 
 func (x *KeyringStatusRequest) Reset() {
 	*x = KeyringStatusRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[116]
+	mi := &file_federator_v1_operator_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8327,7 +8470,7 @@ func (x *KeyringStatusRequest) String() string {
 func (*KeyringStatusRequest) ProtoMessage() {}
 
 func (x *KeyringStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[116]
+	mi := &file_federator_v1_operator_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8340,7 +8483,7 @@ func (x *KeyringStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringStatusRequest.ProtoReflect.Descriptor instead.
 func (*KeyringStatusRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{116}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{117}
 }
 
 // KeyringStatusResponse never holds a key, only fingerprints.
@@ -8356,7 +8499,7 @@ type KeyringStatusResponse struct {
 
 func (x *KeyringStatusResponse) Reset() {
 	*x = KeyringStatusResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[117]
+	mi := &file_federator_v1_operator_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8368,7 +8511,7 @@ func (x *KeyringStatusResponse) String() string {
 func (*KeyringStatusResponse) ProtoMessage() {}
 
 func (x *KeyringStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[117]
+	mi := &file_federator_v1_operator_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8381,7 +8524,7 @@ func (x *KeyringStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringStatusResponse.ProtoReflect.Descriptor instead.
 func (*KeyringStatusResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{117}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *KeyringStatusResponse) GetVersion() uint64 {
@@ -8418,7 +8561,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[118]
+	mi := &file_federator_v1_operator_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8430,7 +8573,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[118]
+	mi := &file_federator_v1_operator_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8443,7 +8586,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{118}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *KeyInfo) GetFingerprint() string {
@@ -8478,7 +8621,7 @@ type RotateKeyringRequest struct {
 
 func (x *RotateKeyringRequest) Reset() {
 	*x = RotateKeyringRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[119]
+	mi := &file_federator_v1_operator_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8490,7 +8633,7 @@ func (x *RotateKeyringRequest) String() string {
 func (*RotateKeyringRequest) ProtoMessage() {}
 
 func (x *RotateKeyringRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[119]
+	mi := &file_federator_v1_operator_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8503,7 +8646,7 @@ func (x *RotateKeyringRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyringRequest.ProtoReflect.Descriptor instead.
 func (*RotateKeyringRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{119}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *RotateKeyringRequest) GetWithout() []string {
@@ -8522,7 +8665,7 @@ type GetTrustRequest struct {
 
 func (x *GetTrustRequest) Reset() {
 	*x = GetTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[120]
+	mi := &file_federator_v1_operator_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8534,7 +8677,7 @@ func (x *GetTrustRequest) String() string {
 func (*GetTrustRequest) ProtoMessage() {}
 
 func (x *GetTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[120]
+	mi := &file_federator_v1_operator_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8547,7 +8690,7 @@ func (x *GetTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrustRequest.ProtoReflect.Descriptor instead.
 func (*GetTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{120}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{121}
 }
 
 // GetTrustResponse is public, but whoever is told it has to get it unaltered.
@@ -8569,7 +8712,7 @@ type GetTrustResponse struct {
 
 func (x *GetTrustResponse) Reset() {
 	*x = GetTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	mi := &file_federator_v1_operator_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8581,7 +8724,7 @@ func (x *GetTrustResponse) String() string {
 func (*GetTrustResponse) ProtoMessage() {}
 
 func (x *GetTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	mi := &file_federator_v1_operator_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8594,7 +8737,7 @@ func (x *GetTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrustResponse.ProtoReflect.Descriptor instead.
 func (*GetTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{121}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *GetTrustResponse) GetTrustDomain() string {
@@ -8651,7 +8794,7 @@ type SignSVIDRequest struct {
 
 func (x *SignSVIDRequest) Reset() {
 	*x = SignSVIDRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	mi := &file_federator_v1_operator_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8663,7 +8806,7 @@ func (x *SignSVIDRequest) String() string {
 func (*SignSVIDRequest) ProtoMessage() {}
 
 func (x *SignSVIDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	mi := &file_federator_v1_operator_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8676,7 +8819,7 @@ func (x *SignSVIDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignSVIDRequest.ProtoReflect.Descriptor instead.
 func (*SignSVIDRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{122}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *SignSVIDRequest) GetCsr() []byte {
@@ -8707,7 +8850,7 @@ type SignSVIDResponse struct {
 
 func (x *SignSVIDResponse) Reset() {
 	*x = SignSVIDResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	mi := &file_federator_v1_operator_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8719,7 +8862,7 @@ func (x *SignSVIDResponse) String() string {
 func (*SignSVIDResponse) ProtoMessage() {}
 
 func (x *SignSVIDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	mi := &file_federator_v1_operator_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8732,7 +8875,7 @@ func (x *SignSVIDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignSVIDResponse.ProtoReflect.Descriptor instead.
 func (*SignSVIDResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{123}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SignSVIDResponse) GetChain() [][]byte {
@@ -8778,7 +8921,7 @@ type CreateMachineTokenRequest struct {
 
 func (x *CreateMachineTokenRequest) Reset() {
 	*x = CreateMachineTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	mi := &file_federator_v1_operator_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8790,7 +8933,7 @@ func (x *CreateMachineTokenRequest) String() string {
 func (*CreateMachineTokenRequest) ProtoMessage() {}
 
 func (x *CreateMachineTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	mi := &file_federator_v1_operator_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8803,7 +8946,7 @@ func (x *CreateMachineTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMachineTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateMachineTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{124}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *CreateMachineTokenRequest) GetWorkload() string {
@@ -8866,7 +9009,7 @@ type CreateMachineTokenResponse struct {
 
 func (x *CreateMachineTokenResponse) Reset() {
 	*x = CreateMachineTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	mi := &file_federator_v1_operator_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8878,7 +9021,7 @@ func (x *CreateMachineTokenResponse) String() string {
 func (*CreateMachineTokenResponse) ProtoMessage() {}
 
 func (x *CreateMachineTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	mi := &file_federator_v1_operator_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8891,7 +9034,7 @@ func (x *CreateMachineTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMachineTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateMachineTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{125}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *CreateMachineTokenResponse) GetToken() string {
@@ -8931,7 +9074,7 @@ type MachineTokenInfo struct {
 
 func (x *MachineTokenInfo) Reset() {
 	*x = MachineTokenInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	mi := &file_federator_v1_operator_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8943,7 +9086,7 @@ func (x *MachineTokenInfo) String() string {
 func (*MachineTokenInfo) ProtoMessage() {}
 
 func (x *MachineTokenInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	mi := &file_federator_v1_operator_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8956,7 +9099,7 @@ func (x *MachineTokenInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineTokenInfo.ProtoReflect.Descriptor instead.
 func (*MachineTokenInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{126}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *MachineTokenInfo) GetId() string {
@@ -9047,7 +9190,7 @@ type ListMachineTokensRequest struct {
 
 func (x *ListMachineTokensRequest) Reset() {
 	*x = ListMachineTokensRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	mi := &file_federator_v1_operator_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9059,7 +9202,7 @@ func (x *ListMachineTokensRequest) String() string {
 func (*ListMachineTokensRequest) ProtoMessage() {}
 
 func (x *ListMachineTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	mi := &file_federator_v1_operator_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9072,7 +9215,7 @@ func (x *ListMachineTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachineTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListMachineTokensRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{127}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListMachineTokensRequest) GetPage() *Page {
@@ -9094,7 +9237,7 @@ type ListMachineTokensResponse struct {
 
 func (x *ListMachineTokensResponse) Reset() {
 	*x = ListMachineTokensResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	mi := &file_federator_v1_operator_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9106,7 +9249,7 @@ func (x *ListMachineTokensResponse) String() string {
 func (*ListMachineTokensResponse) ProtoMessage() {}
 
 func (x *ListMachineTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	mi := &file_federator_v1_operator_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9119,7 +9262,7 @@ func (x *ListMachineTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachineTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListMachineTokensResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{128}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListMachineTokensResponse) GetTokens() []*MachineTokenInfo {
@@ -9158,7 +9301,7 @@ type PutTrustDomainRequest struct {
 
 func (x *PutTrustDomainRequest) Reset() {
 	*x = PutTrustDomainRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	mi := &file_federator_v1_operator_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9170,7 +9313,7 @@ func (x *PutTrustDomainRequest) String() string {
 func (*PutTrustDomainRequest) ProtoMessage() {}
 
 func (x *PutTrustDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	mi := &file_federator_v1_operator_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9183,7 +9326,7 @@ func (x *PutTrustDomainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTrustDomainRequest.ProtoReflect.Descriptor instead.
 func (*PutTrustDomainRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{129}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *PutTrustDomainRequest) GetName() string {
@@ -9260,7 +9403,7 @@ type TrustDomainInfo struct {
 
 func (x *TrustDomainInfo) Reset() {
 	*x = TrustDomainInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	mi := &file_federator_v1_operator_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9272,7 +9415,7 @@ func (x *TrustDomainInfo) String() string {
 func (*TrustDomainInfo) ProtoMessage() {}
 
 func (x *TrustDomainInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	mi := &file_federator_v1_operator_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9285,7 +9428,7 @@ func (x *TrustDomainInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustDomainInfo.ProtoReflect.Descriptor instead.
 func (*TrustDomainInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{130}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *TrustDomainInfo) GetName() string {
@@ -9381,7 +9524,7 @@ type ListTrustDomainsRequest struct {
 
 func (x *ListTrustDomainsRequest) Reset() {
 	*x = ListTrustDomainsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[131]
+	mi := &file_federator_v1_operator_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9393,7 +9536,7 @@ func (x *ListTrustDomainsRequest) String() string {
 func (*ListTrustDomainsRequest) ProtoMessage() {}
 
 func (x *ListTrustDomainsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[131]
+	mi := &file_federator_v1_operator_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9406,7 +9549,7 @@ func (x *ListTrustDomainsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrustDomainsRequest.ProtoReflect.Descriptor instead.
 func (*ListTrustDomainsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{131}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{132}
 }
 
 // ListTrustDomainsResponse lists them by name.
@@ -9419,7 +9562,7 @@ type ListTrustDomainsResponse struct {
 
 func (x *ListTrustDomainsResponse) Reset() {
 	*x = ListTrustDomainsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[132]
+	mi := &file_federator_v1_operator_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9431,7 +9574,7 @@ func (x *ListTrustDomainsResponse) String() string {
 func (*ListTrustDomainsResponse) ProtoMessage() {}
 
 func (x *ListTrustDomainsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[132]
+	mi := &file_federator_v1_operator_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9444,7 +9587,7 @@ func (x *ListTrustDomainsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrustDomainsResponse.ProtoReflect.Descriptor instead.
 func (*ListTrustDomainsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{132}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListTrustDomainsResponse) GetTrustDomains() []*TrustDomainInfo {
@@ -9464,7 +9607,7 @@ type DeleteTrustDomainRequest struct {
 
 func (x *DeleteTrustDomainRequest) Reset() {
 	*x = DeleteTrustDomainRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[133]
+	mi := &file_federator_v1_operator_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9476,7 +9619,7 @@ func (x *DeleteTrustDomainRequest) String() string {
 func (*DeleteTrustDomainRequest) ProtoMessage() {}
 
 func (x *DeleteTrustDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[133]
+	mi := &file_federator_v1_operator_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9489,7 +9632,7 @@ func (x *DeleteTrustDomainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTrustDomainRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTrustDomainRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{133}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DeleteTrustDomainRequest) GetName() string {
@@ -9508,7 +9651,7 @@ type DeleteTrustDomainResponse struct {
 
 func (x *DeleteTrustDomainResponse) Reset() {
 	*x = DeleteTrustDomainResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[134]
+	mi := &file_federator_v1_operator_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9520,7 +9663,7 @@ func (x *DeleteTrustDomainResponse) String() string {
 func (*DeleteTrustDomainResponse) ProtoMessage() {}
 
 func (x *DeleteTrustDomainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[134]
+	mi := &file_federator_v1_operator_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9533,7 +9676,7 @@ func (x *DeleteTrustDomainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTrustDomainResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTrustDomainResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{134}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{135}
 }
 
 // RequireMTLSRequest names ports by name or number.
@@ -9559,7 +9702,7 @@ type RequireMTLSRequest struct {
 
 func (x *RequireMTLSRequest) Reset() {
 	*x = RequireMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[135]
+	mi := &file_federator_v1_operator_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9571,7 +9714,7 @@ func (x *RequireMTLSRequest) String() string {
 func (*RequireMTLSRequest) ProtoMessage() {}
 
 func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[135]
+	mi := &file_federator_v1_operator_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9584,7 +9727,7 @@ func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireMTLSRequest.ProtoReflect.Descriptor instead.
 func (*RequireMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{135}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *RequireMTLSRequest) GetService() string {
@@ -9657,7 +9800,7 @@ type MTLSInfo struct {
 
 func (x *MTLSInfo) Reset() {
 	*x = MTLSInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	mi := &file_federator_v1_operator_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9669,7 +9812,7 @@ func (x *MTLSInfo) String() string {
 func (*MTLSInfo) ProtoMessage() {}
 
 func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	mi := &file_federator_v1_operator_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9682,7 +9825,7 @@ func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MTLSInfo.ProtoReflect.Descriptor instead.
 func (*MTLSInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{136}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *MTLSInfo) GetService() string {
@@ -9755,7 +9898,7 @@ type MTLSSource struct {
 
 func (x *MTLSSource) Reset() {
 	*x = MTLSSource{}
-	mi := &file_federator_v1_operator_proto_msgTypes[137]
+	mi := &file_federator_v1_operator_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9767,7 +9910,7 @@ func (x *MTLSSource) String() string {
 func (*MTLSSource) ProtoMessage() {}
 
 func (x *MTLSSource) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[137]
+	mi := &file_federator_v1_operator_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9780,7 +9923,7 @@ func (x *MTLSSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MTLSSource.ProtoReflect.Descriptor instead.
 func (*MTLSSource) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{137}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *MTLSSource) GetCluster() string {
@@ -9815,7 +9958,7 @@ type ListMTLSRequest struct {
 
 func (x *ListMTLSRequest) Reset() {
 	*x = ListMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[138]
+	mi := &file_federator_v1_operator_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9827,7 +9970,7 @@ func (x *ListMTLSRequest) String() string {
 func (*ListMTLSRequest) ProtoMessage() {}
 
 func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[138]
+	mi := &file_federator_v1_operator_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9840,7 +9983,7 @@ func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSRequest.ProtoReflect.Descriptor instead.
 func (*ListMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{138}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListMTLSRequest) GetPage() *Page {
@@ -9864,7 +10007,7 @@ type ListMTLSResponse struct {
 
 func (x *ListMTLSResponse) Reset() {
 	*x = ListMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[139]
+	mi := &file_federator_v1_operator_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9876,7 +10019,7 @@ func (x *ListMTLSResponse) String() string {
 func (*ListMTLSResponse) ProtoMessage() {}
 
 func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[139]
+	mi := &file_federator_v1_operator_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9889,7 +10032,7 @@ func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSResponse.ProtoReflect.Descriptor instead.
 func (*ListMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{139}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListMTLSResponse) GetPolicies() []*MTLSInfo {
@@ -9923,7 +10066,7 @@ type DeleteMTLSRequest struct {
 
 func (x *DeleteMTLSRequest) Reset() {
 	*x = DeleteMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[140]
+	mi := &file_federator_v1_operator_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9935,7 +10078,7 @@ func (x *DeleteMTLSRequest) String() string {
 func (*DeleteMTLSRequest) ProtoMessage() {}
 
 func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[140]
+	mi := &file_federator_v1_operator_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9948,7 +10091,7 @@ func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{140}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *DeleteMTLSRequest) GetService() string {
@@ -9971,7 +10114,7 @@ type DeleteMTLSResponse struct {
 
 func (x *DeleteMTLSResponse) Reset() {
 	*x = DeleteMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[141]
+	mi := &file_federator_v1_operator_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9983,7 +10126,7 @@ func (x *DeleteMTLSResponse) String() string {
 func (*DeleteMTLSResponse) ProtoMessage() {}
 
 func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[141]
+	mi := &file_federator_v1_operator_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9996,7 +10139,7 @@ func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSResponse.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{141}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *DeleteMTLSResponse) GetRequiredBy() []string {
@@ -10022,7 +10165,7 @@ type ListXDSServersRequest struct {
 
 func (x *ListXDSServersRequest) Reset() {
 	*x = ListXDSServersRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	mi := &file_federator_v1_operator_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10034,7 +10177,7 @@ func (x *ListXDSServersRequest) String() string {
 func (*ListXDSServersRequest) ProtoMessage() {}
 
 func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	mi := &file_federator_v1_operator_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10047,7 +10190,7 @@ func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSServersRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{142}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{143}
 }
 
 // ListXDSServersResponse is what a bootstrap is made of.
@@ -10065,7 +10208,7 @@ type ListXDSServersResponse struct {
 
 func (x *ListXDSServersResponse) Reset() {
 	*x = ListXDSServersResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	mi := &file_federator_v1_operator_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10077,7 +10220,7 @@ func (x *ListXDSServersResponse) String() string {
 func (*ListXDSServersResponse) ProtoMessage() {}
 
 func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	mi := &file_federator_v1_operator_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10090,7 +10233,7 @@ func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSServersResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{143}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListXDSServersResponse) GetTrustDomain() string {
@@ -10132,7 +10275,7 @@ type ListXDSClientsRequest struct {
 
 func (x *ListXDSClientsRequest) Reset() {
 	*x = ListXDSClientsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	mi := &file_federator_v1_operator_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10144,7 +10287,7 @@ func (x *ListXDSClientsRequest) String() string {
 func (*ListXDSClientsRequest) ProtoMessage() {}
 
 func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	mi := &file_federator_v1_operator_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10157,7 +10300,7 @@ func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{144}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListXDSClientsRequest) GetPage() *Page {
@@ -10181,7 +10324,7 @@ type ListXDSClientsResponse struct {
 
 func (x *ListXDSClientsResponse) Reset() {
 	*x = ListXDSClientsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	mi := &file_federator_v1_operator_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10193,7 +10336,7 @@ func (x *ListXDSClientsResponse) String() string {
 func (*ListXDSClientsResponse) ProtoMessage() {}
 
 func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	mi := &file_federator_v1_operator_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10206,7 +10349,7 @@ func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{145}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListXDSClientsResponse) GetClients() []*XDSClient {
@@ -10247,7 +10390,7 @@ type RegionTrustInfo struct {
 
 func (x *RegionTrustInfo) Reset() {
 	*x = RegionTrustInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	mi := &file_federator_v1_operator_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10259,7 +10402,7 @@ func (x *RegionTrustInfo) String() string {
 func (*RegionTrustInfo) ProtoMessage() {}
 
 func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	mi := &file_federator_v1_operator_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10272,7 +10415,7 @@ func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionTrustInfo.ProtoReflect.Descriptor instead.
 func (*RegionTrustInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{146}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RegionTrustInfo) GetRegion() string {
@@ -10323,7 +10466,7 @@ type SetRegionTrustRequest struct {
 
 func (x *SetRegionTrustRequest) Reset() {
 	*x = SetRegionTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[147]
+	mi := &file_federator_v1_operator_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10335,7 +10478,7 @@ func (x *SetRegionTrustRequest) String() string {
 func (*SetRegionTrustRequest) ProtoMessage() {}
 
 func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[147]
+	mi := &file_federator_v1_operator_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10348,7 +10491,7 @@ func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionTrustRequest.ProtoReflect.Descriptor instead.
 func (*SetRegionTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{147}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SetRegionTrustRequest) GetAll() bool {
@@ -10382,7 +10525,7 @@ type SetRegionTrustResponse struct {
 
 func (x *SetRegionTrustResponse) Reset() {
 	*x = SetRegionTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[148]
+	mi := &file_federator_v1_operator_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10394,7 +10537,7 @@ func (x *SetRegionTrustResponse) String() string {
 func (*SetRegionTrustResponse) ProtoMessage() {}
 
 func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[148]
+	mi := &file_federator_v1_operator_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10407,7 +10550,7 @@ func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionTrustResponse.ProtoReflect.Descriptor instead.
 func (*SetRegionTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{148}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SetRegionTrustResponse) GetTrust() *RegionTrustInfo {
@@ -10427,7 +10570,7 @@ type ListRegionTrustRequest struct {
 
 func (x *ListRegionTrustRequest) Reset() {
 	*x = ListRegionTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[149]
+	mi := &file_federator_v1_operator_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10439,7 +10582,7 @@ func (x *ListRegionTrustRequest) String() string {
 func (*ListRegionTrustRequest) ProtoMessage() {}
 
 func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[149]
+	mi := &file_federator_v1_operator_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10452,7 +10595,7 @@ func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionTrustRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{149}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListRegionTrustRequest) GetPage() *Page {
@@ -10473,7 +10616,7 @@ type ListRegionTrustResponse struct {
 
 func (x *ListRegionTrustResponse) Reset() {
 	*x = ListRegionTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[150]
+	mi := &file_federator_v1_operator_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10485,7 +10628,7 @@ func (x *ListRegionTrustResponse) String() string {
 func (*ListRegionTrustResponse) ProtoMessage() {}
 
 func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[150]
+	mi := &file_federator_v1_operator_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10498,7 +10641,7 @@ func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionTrustResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{150}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ListRegionTrustResponse) GetRegions() []*RegionTrustInfo {
@@ -10531,7 +10674,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\fmax_protocol\x18\x06 \x01(\rR\vmaxProtocol\x12\x1a\n" +
 	"\bprotocol\x18\a \x01(\rR\bprotocol\x12&\n" +
 	"\x0fprotocol_in_use\x18\b \x01(\rR\rprotocolInUse\"\x0f\n" +
-	"\rStatusRequest\"\xc3\a\n" +
+	"\rStatusRequest\"\x90\b\n" +
 	"\x0eStatusResponse\x12!\n" +
 	"\ftrust_domain\x18\x01 \x01(\tR\vtrustDomain\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12)\n" +
@@ -10556,7 +10699,8 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x10address_problems\x18\x13 \x03(\tR\x0faddressProblems\x128\n" +
 	"\btopology\x18\x14 \x01(\v2\x1c.federator.v1.TopologyStatusR\btopology\x12\x16\n" +
 	"\x06health\x18\x15 \x01(\tR\x06health\x12%\n" +
-	"\x0ehealth_reasons\x18\x16 \x03(\tR\rhealthReasons\"\x8a\x02\n" +
+	"\x0ehealth_reasons\x18\x16 \x03(\tR\rhealthReasons\x12K\n" +
+	"\x12scoped_evacuations\x18\x17 \x03(\v2\x1c.federator.v1.EvacuationInfoR\x11scopedEvacuations\"\x8a\x02\n" +
 	"\rImportsStatus\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\bR\x06writer\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12E\n" +
@@ -10944,7 +11088,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\aallowed\x18\x04 \x01(\bR\aallowed\x12\x16\n" +
 	"\x06naming\x18\x05 \x03(\tR\x06naming\x12\x1a\n" +
 	"\ballowing\x18\x06 \x03(\tR\ballowing\x12\x1a\n" +
-	"\bexported\x18\a \x01(\bR\bexported\"\xf8\x02\n" +
+	"\bexported\x18\a \x01(\bR\bexported\"\xc4\x04\n" +
 	"\x0eEvacuationInfo\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x125\n" +
@@ -10954,7 +11098,22 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12,\n" +
 	"\x04meta\x18\a \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\x12\x18\n" +
 	"\aignored\x18\b \x01(\tR\aignored\x12\x16\n" +
-	"\x06forced\x18\t \x01(\bR\x06forced\"@\n" +
+	"\x06forced\x18\t \x01(\bR\x06forced\x123\n" +
+	"\x05scope\x18\n" +
+	" \x01(\v2\x1d.federator.v1.EvacuationScopeR\x05scope\x12&\n" +
+	"\x0fnot_followed_by\x18\v \x03(\tR\rnotFollowedBy\x123\n" +
+	"\x13requests_per_second\x18\f \x01(\x01H\x00R\x11requestsPerSecond\x88\x01\x01\x12\x17\n" +
+	"\x04open\x18\r \x01(\x01H\x01R\x04open\x88\x01\x01B\x16\n" +
+	"\x14_requests_per_secondB\a\n" +
+	"\x05_open\"\xdb\x01\n" +
+	"\x0fEvacuationScope\x12\x12\n" +
+	"\x04zone\x18\x01 \x01(\tR\x04zone\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aservice\x12\x18\n" +
+	"\apercent\x18\x04 \x01(\x01R\apercent\x12#\n" +
+	"\rmoved_percent\x18\x05 \x01(\x01R\fmovedPercent\x12\x14\n" +
+	"\x05phase\x18\x06 \x01(\tR\x05phase\x12+\n" +
+	"\x11kubernetes_object\x18\a \x01(\tR\x10kubernetesObject\"@\n" +
 	"\x16ListEvacuationsRequest\x12&\n" +
 	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"v\n" +
 	"\x17ListEvacuationsResponse\x12>\n" +
@@ -11425,7 +11584,7 @@ func file_federator_v1_operator_proto_rawDescGZIP() []byte {
 	return file_federator_v1_operator_proto_rawDescData
 }
 
-var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 155)
+var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 156)
 var file_federator_v1_operator_proto_goTypes = []any{
 	(*VersionRequest)(nil),             // 0: federator.v1.VersionRequest
 	(*VersionResponse)(nil),            // 1: federator.v1.VersionResponse
@@ -11486,414 +11645,417 @@ var file_federator_v1_operator_proto_goTypes = []any{
 	(*CheckExportRequest)(nil),         // 56: federator.v1.CheckExportRequest
 	(*CheckExportResponse)(nil),        // 57: federator.v1.CheckExportResponse
 	(*EvacuationInfo)(nil),             // 58: federator.v1.EvacuationInfo
-	(*ListEvacuationsRequest)(nil),     // 59: federator.v1.ListEvacuationsRequest
-	(*ListEvacuationsResponse)(nil),    // 60: federator.v1.ListEvacuationsResponse
-	(*EvacuateRequest)(nil),            // 61: federator.v1.EvacuateRequest
-	(*StopEvacuationRequest)(nil),      // 62: federator.v1.StopEvacuationRequest
-	(*StopEvacuationResponse)(nil),     // 63: federator.v1.StopEvacuationResponse
-	(*PlanDrillRequest)(nil),           // 64: federator.v1.PlanDrillRequest
-	(*PlanDrillResponse)(nil),          // 65: federator.v1.PlanDrillResponse
-	(*StartDrillRequest)(nil),          // 66: federator.v1.StartDrillRequest
-	(*StopDrillRequest)(nil),           // 67: federator.v1.StopDrillRequest
-	(*ExtendDrillRequest)(nil),         // 68: federator.v1.ExtendDrillRequest
-	(*ListDrillsRequest)(nil),          // 69: federator.v1.ListDrillsRequest
-	(*ListDrillsResponse)(nil),         // 70: federator.v1.ListDrillsResponse
-	(*GetDrillRequest)(nil),            // 71: federator.v1.GetDrillRequest
-	(*DrillInfo)(nil),                  // 72: federator.v1.DrillInfo
-	(*DrillBallot)(nil),                // 73: federator.v1.DrillBallot
-	(*DrillAck)(nil),                   // 74: federator.v1.DrillAck
-	(*ReportDrillRequest)(nil),         // 75: federator.v1.ReportDrillRequest
-	(*ReportDrillResponse)(nil),        // 76: federator.v1.ReportDrillResponse
-	(*CreateGateRequest)(nil),          // 77: federator.v1.CreateGateRequest
-	(*OpenGateRequest)(nil),            // 78: federator.v1.OpenGateRequest
-	(*CloseGateRequest)(nil),           // 79: federator.v1.CloseGateRequest
-	(*ListGatesRequest)(nil),           // 80: federator.v1.ListGatesRequest
-	(*ListGatesResponse)(nil),          // 81: federator.v1.ListGatesResponse
-	(*GateInfo)(nil),                   // 82: federator.v1.GateInfo
-	(*DeleteGateRequest)(nil),          // 83: federator.v1.DeleteGateRequest
-	(*DeleteGateResponse)(nil),         // 84: federator.v1.DeleteGateResponse
-	(*ApplyScheduleRequest)(nil),       // 85: federator.v1.ApplyScheduleRequest
-	(*ApplyScheduleResponse)(nil),      // 86: federator.v1.ApplyScheduleResponse
-	(*ListSchedulesRequest)(nil),       // 87: federator.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),      // 88: federator.v1.ListSchedulesResponse
-	(*ScheduleInfo)(nil),               // 89: federator.v1.ScheduleInfo
-	(*DeleteScheduleRequest)(nil),      // 90: federator.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),     // 91: federator.v1.DeleteScheduleResponse
-	(*RunScheduleRequest)(nil),         // 92: federator.v1.RunScheduleRequest
-	(*ApplyServicesRequest)(nil),       // 93: federator.v1.ApplyServicesRequest
-	(*ApplyServicesResponse)(nil),      // 94: federator.v1.ApplyServicesResponse
-	(*ServiceChange)(nil),              // 95: federator.v1.ServiceChange
-	(*DeleteServiceRequest)(nil),       // 96: federator.v1.DeleteServiceRequest
-	(*DeleteServiceResponse)(nil),      // 97: federator.v1.DeleteServiceResponse
-	(*CreateTokenRequest)(nil),         // 98: federator.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),        // 99: federator.v1.CreateTokenResponse
-	(*TokenInfo)(nil),                  // 100: federator.v1.TokenInfo
-	(*ListTokensRequest)(nil),          // 101: federator.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),         // 102: federator.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),         // 103: federator.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),        // 104: federator.v1.RevokeTokenResponse
-	(*CreateOperatorRequest)(nil),      // 105: federator.v1.CreateOperatorRequest
-	(*CreateOperatorResponse)(nil),     // 106: federator.v1.CreateOperatorResponse
-	(*OperatorInfo)(nil),               // 107: federator.v1.OperatorInfo
-	(*ListOperatorsRequest)(nil),       // 108: federator.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),      // 109: federator.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),      // 110: federator.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),     // 111: federator.v1.DeleteOperatorResponse
-	(*LeaveRequest)(nil),               // 112: federator.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 113: federator.v1.LeaveResponse
-	(*BackupRequest)(nil),              // 114: federator.v1.BackupRequest
-	(*BackupResponse)(nil),             // 115: federator.v1.BackupResponse
-	(*KeyringStatusRequest)(nil),       // 116: federator.v1.KeyringStatusRequest
-	(*KeyringStatusResponse)(nil),      // 117: federator.v1.KeyringStatusResponse
-	(*KeyInfo)(nil),                    // 118: federator.v1.KeyInfo
-	(*RotateKeyringRequest)(nil),       // 119: federator.v1.RotateKeyringRequest
-	(*GetTrustRequest)(nil),            // 120: federator.v1.GetTrustRequest
-	(*GetTrustResponse)(nil),           // 121: federator.v1.GetTrustResponse
-	(*SignSVIDRequest)(nil),            // 122: federator.v1.SignSVIDRequest
-	(*SignSVIDResponse)(nil),           // 123: federator.v1.SignSVIDResponse
-	(*CreateMachineTokenRequest)(nil),  // 124: federator.v1.CreateMachineTokenRequest
-	(*CreateMachineTokenResponse)(nil), // 125: federator.v1.CreateMachineTokenResponse
-	(*MachineTokenInfo)(nil),           // 126: federator.v1.MachineTokenInfo
-	(*ListMachineTokensRequest)(nil),   // 127: federator.v1.ListMachineTokensRequest
-	(*ListMachineTokensResponse)(nil),  // 128: federator.v1.ListMachineTokensResponse
-	(*PutTrustDomainRequest)(nil),      // 129: federator.v1.PutTrustDomainRequest
-	(*TrustDomainInfo)(nil),            // 130: federator.v1.TrustDomainInfo
-	(*ListTrustDomainsRequest)(nil),    // 131: federator.v1.ListTrustDomainsRequest
-	(*ListTrustDomainsResponse)(nil),   // 132: federator.v1.ListTrustDomainsResponse
-	(*DeleteTrustDomainRequest)(nil),   // 133: federator.v1.DeleteTrustDomainRequest
-	(*DeleteTrustDomainResponse)(nil),  // 134: federator.v1.DeleteTrustDomainResponse
-	(*RequireMTLSRequest)(nil),         // 135: federator.v1.RequireMTLSRequest
-	(*MTLSInfo)(nil),                   // 136: federator.v1.MTLSInfo
-	(*MTLSSource)(nil),                 // 137: federator.v1.MTLSSource
-	(*ListMTLSRequest)(nil),            // 138: federator.v1.ListMTLSRequest
-	(*ListMTLSResponse)(nil),           // 139: federator.v1.ListMTLSResponse
-	(*DeleteMTLSRequest)(nil),          // 140: federator.v1.DeleteMTLSRequest
-	(*DeleteMTLSResponse)(nil),         // 141: federator.v1.DeleteMTLSResponse
-	(*ListXDSServersRequest)(nil),      // 142: federator.v1.ListXDSServersRequest
-	(*ListXDSServersResponse)(nil),     // 143: federator.v1.ListXDSServersResponse
-	(*ListXDSClientsRequest)(nil),      // 144: federator.v1.ListXDSClientsRequest
-	(*ListXDSClientsResponse)(nil),     // 145: federator.v1.ListXDSClientsResponse
-	(*RegionTrustInfo)(nil),            // 146: federator.v1.RegionTrustInfo
-	(*SetRegionTrustRequest)(nil),      // 147: federator.v1.SetRegionTrustRequest
-	(*SetRegionTrustResponse)(nil),     // 148: federator.v1.SetRegionTrustResponse
-	(*ListRegionTrustRequest)(nil),     // 149: federator.v1.ListRegionTrustRequest
-	(*ListRegionTrustResponse)(nil),    // 150: federator.v1.ListRegionTrustResponse
-	nil,                                // 151: federator.v1.EndpointInfo.PortsEntry
-	nil,                                // 152: federator.v1.ApplyServicesRequest.FilesEntry
-	nil,                                // 153: federator.v1.RequireMTLSRequest.RedirectEntry
-	nil,                                // 154: federator.v1.MTLSInfo.RedirectEntry
-	(*Replica)(nil),                    // 155: federator.v1.Replica
-	(*timestamppb.Timestamp)(nil),      // 156: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 157: google.protobuf.Duration
-	(*TopologyStatus)(nil),             // 158: federator.v1.TopologyStatus
-	(*structpb.Value)(nil),             // 159: google.protobuf.Value
-	(*Region)(nil),                     // 160: federator.v1.Region
-	(*XDSServer)(nil),                  // 161: federator.v1.XDSServer
-	(*XDSClient)(nil),                  // 162: federator.v1.XDSClient
-	(*IssueJWTRequest)(nil),            // 163: federator.v1.IssueJWTRequest
-	(*GetBundlesRequest)(nil),          // 164: federator.v1.GetBundlesRequest
-	(*XDSConfigRequest)(nil),           // 165: federator.v1.XDSConfigRequest
-	(*RemoveRegionRequest)(nil),        // 166: federator.v1.RemoveRegionRequest
-	(*CAStatusRequest)(nil),            // 167: federator.v1.CAStatusRequest
-	(*ChangeCARequest)(nil),            // 168: federator.v1.ChangeCARequest
-	(*IssueJWTResponse)(nil),           // 169: federator.v1.IssueJWTResponse
-	(*GetBundlesResponse)(nil),         // 170: federator.v1.GetBundlesResponse
-	(*XDSConfigResponse)(nil),          // 171: federator.v1.XDSConfigResponse
-	(*RemoveRegionResponse)(nil),       // 172: federator.v1.RemoveRegionResponse
-	(*CAStatusResponse)(nil),           // 173: federator.v1.CAStatusResponse
-	(*ChangeCAResponse)(nil),           // 174: federator.v1.ChangeCAResponse
+	(*EvacuationScope)(nil),            // 59: federator.v1.EvacuationScope
+	(*ListEvacuationsRequest)(nil),     // 60: federator.v1.ListEvacuationsRequest
+	(*ListEvacuationsResponse)(nil),    // 61: federator.v1.ListEvacuationsResponse
+	(*EvacuateRequest)(nil),            // 62: federator.v1.EvacuateRequest
+	(*StopEvacuationRequest)(nil),      // 63: federator.v1.StopEvacuationRequest
+	(*StopEvacuationResponse)(nil),     // 64: federator.v1.StopEvacuationResponse
+	(*PlanDrillRequest)(nil),           // 65: federator.v1.PlanDrillRequest
+	(*PlanDrillResponse)(nil),          // 66: federator.v1.PlanDrillResponse
+	(*StartDrillRequest)(nil),          // 67: federator.v1.StartDrillRequest
+	(*StopDrillRequest)(nil),           // 68: federator.v1.StopDrillRequest
+	(*ExtendDrillRequest)(nil),         // 69: federator.v1.ExtendDrillRequest
+	(*ListDrillsRequest)(nil),          // 70: federator.v1.ListDrillsRequest
+	(*ListDrillsResponse)(nil),         // 71: federator.v1.ListDrillsResponse
+	(*GetDrillRequest)(nil),            // 72: federator.v1.GetDrillRequest
+	(*DrillInfo)(nil),                  // 73: federator.v1.DrillInfo
+	(*DrillBallot)(nil),                // 74: federator.v1.DrillBallot
+	(*DrillAck)(nil),                   // 75: federator.v1.DrillAck
+	(*ReportDrillRequest)(nil),         // 76: federator.v1.ReportDrillRequest
+	(*ReportDrillResponse)(nil),        // 77: federator.v1.ReportDrillResponse
+	(*CreateGateRequest)(nil),          // 78: federator.v1.CreateGateRequest
+	(*OpenGateRequest)(nil),            // 79: federator.v1.OpenGateRequest
+	(*CloseGateRequest)(nil),           // 80: federator.v1.CloseGateRequest
+	(*ListGatesRequest)(nil),           // 81: federator.v1.ListGatesRequest
+	(*ListGatesResponse)(nil),          // 82: federator.v1.ListGatesResponse
+	(*GateInfo)(nil),                   // 83: federator.v1.GateInfo
+	(*DeleteGateRequest)(nil),          // 84: federator.v1.DeleteGateRequest
+	(*DeleteGateResponse)(nil),         // 85: federator.v1.DeleteGateResponse
+	(*ApplyScheduleRequest)(nil),       // 86: federator.v1.ApplyScheduleRequest
+	(*ApplyScheduleResponse)(nil),      // 87: federator.v1.ApplyScheduleResponse
+	(*ListSchedulesRequest)(nil),       // 88: federator.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),      // 89: federator.v1.ListSchedulesResponse
+	(*ScheduleInfo)(nil),               // 90: federator.v1.ScheduleInfo
+	(*DeleteScheduleRequest)(nil),      // 91: federator.v1.DeleteScheduleRequest
+	(*DeleteScheduleResponse)(nil),     // 92: federator.v1.DeleteScheduleResponse
+	(*RunScheduleRequest)(nil),         // 93: federator.v1.RunScheduleRequest
+	(*ApplyServicesRequest)(nil),       // 94: federator.v1.ApplyServicesRequest
+	(*ApplyServicesResponse)(nil),      // 95: federator.v1.ApplyServicesResponse
+	(*ServiceChange)(nil),              // 96: federator.v1.ServiceChange
+	(*DeleteServiceRequest)(nil),       // 97: federator.v1.DeleteServiceRequest
+	(*DeleteServiceResponse)(nil),      // 98: federator.v1.DeleteServiceResponse
+	(*CreateTokenRequest)(nil),         // 99: federator.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),        // 100: federator.v1.CreateTokenResponse
+	(*TokenInfo)(nil),                  // 101: federator.v1.TokenInfo
+	(*ListTokensRequest)(nil),          // 102: federator.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),         // 103: federator.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),         // 104: federator.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),        // 105: federator.v1.RevokeTokenResponse
+	(*CreateOperatorRequest)(nil),      // 106: federator.v1.CreateOperatorRequest
+	(*CreateOperatorResponse)(nil),     // 107: federator.v1.CreateOperatorResponse
+	(*OperatorInfo)(nil),               // 108: federator.v1.OperatorInfo
+	(*ListOperatorsRequest)(nil),       // 109: federator.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),      // 110: federator.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),      // 111: federator.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),     // 112: federator.v1.DeleteOperatorResponse
+	(*LeaveRequest)(nil),               // 113: federator.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 114: federator.v1.LeaveResponse
+	(*BackupRequest)(nil),              // 115: federator.v1.BackupRequest
+	(*BackupResponse)(nil),             // 116: federator.v1.BackupResponse
+	(*KeyringStatusRequest)(nil),       // 117: federator.v1.KeyringStatusRequest
+	(*KeyringStatusResponse)(nil),      // 118: federator.v1.KeyringStatusResponse
+	(*KeyInfo)(nil),                    // 119: federator.v1.KeyInfo
+	(*RotateKeyringRequest)(nil),       // 120: federator.v1.RotateKeyringRequest
+	(*GetTrustRequest)(nil),            // 121: federator.v1.GetTrustRequest
+	(*GetTrustResponse)(nil),           // 122: federator.v1.GetTrustResponse
+	(*SignSVIDRequest)(nil),            // 123: federator.v1.SignSVIDRequest
+	(*SignSVIDResponse)(nil),           // 124: federator.v1.SignSVIDResponse
+	(*CreateMachineTokenRequest)(nil),  // 125: federator.v1.CreateMachineTokenRequest
+	(*CreateMachineTokenResponse)(nil), // 126: federator.v1.CreateMachineTokenResponse
+	(*MachineTokenInfo)(nil),           // 127: federator.v1.MachineTokenInfo
+	(*ListMachineTokensRequest)(nil),   // 128: federator.v1.ListMachineTokensRequest
+	(*ListMachineTokensResponse)(nil),  // 129: federator.v1.ListMachineTokensResponse
+	(*PutTrustDomainRequest)(nil),      // 130: federator.v1.PutTrustDomainRequest
+	(*TrustDomainInfo)(nil),            // 131: federator.v1.TrustDomainInfo
+	(*ListTrustDomainsRequest)(nil),    // 132: federator.v1.ListTrustDomainsRequest
+	(*ListTrustDomainsResponse)(nil),   // 133: federator.v1.ListTrustDomainsResponse
+	(*DeleteTrustDomainRequest)(nil),   // 134: federator.v1.DeleteTrustDomainRequest
+	(*DeleteTrustDomainResponse)(nil),  // 135: federator.v1.DeleteTrustDomainResponse
+	(*RequireMTLSRequest)(nil),         // 136: federator.v1.RequireMTLSRequest
+	(*MTLSInfo)(nil),                   // 137: federator.v1.MTLSInfo
+	(*MTLSSource)(nil),                 // 138: federator.v1.MTLSSource
+	(*ListMTLSRequest)(nil),            // 139: federator.v1.ListMTLSRequest
+	(*ListMTLSResponse)(nil),           // 140: federator.v1.ListMTLSResponse
+	(*DeleteMTLSRequest)(nil),          // 141: federator.v1.DeleteMTLSRequest
+	(*DeleteMTLSResponse)(nil),         // 142: federator.v1.DeleteMTLSResponse
+	(*ListXDSServersRequest)(nil),      // 143: federator.v1.ListXDSServersRequest
+	(*ListXDSServersResponse)(nil),     // 144: federator.v1.ListXDSServersResponse
+	(*ListXDSClientsRequest)(nil),      // 145: federator.v1.ListXDSClientsRequest
+	(*ListXDSClientsResponse)(nil),     // 146: federator.v1.ListXDSClientsResponse
+	(*RegionTrustInfo)(nil),            // 147: federator.v1.RegionTrustInfo
+	(*SetRegionTrustRequest)(nil),      // 148: federator.v1.SetRegionTrustRequest
+	(*SetRegionTrustResponse)(nil),     // 149: federator.v1.SetRegionTrustResponse
+	(*ListRegionTrustRequest)(nil),     // 150: federator.v1.ListRegionTrustRequest
+	(*ListRegionTrustResponse)(nil),    // 151: federator.v1.ListRegionTrustResponse
+	nil,                                // 152: federator.v1.EndpointInfo.PortsEntry
+	nil,                                // 153: federator.v1.ApplyServicesRequest.FilesEntry
+	nil,                                // 154: federator.v1.RequireMTLSRequest.RedirectEntry
+	nil,                                // 155: federator.v1.MTLSInfo.RedirectEntry
+	(*Replica)(nil),                    // 156: federator.v1.Replica
+	(*timestamppb.Timestamp)(nil),      // 157: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 158: google.protobuf.Duration
+	(*TopologyStatus)(nil),             // 159: federator.v1.TopologyStatus
+	(*structpb.Value)(nil),             // 160: google.protobuf.Value
+	(*Region)(nil),                     // 161: federator.v1.Region
+	(*XDSServer)(nil),                  // 162: federator.v1.XDSServer
+	(*XDSClient)(nil),                  // 163: federator.v1.XDSClient
+	(*IssueJWTRequest)(nil),            // 164: federator.v1.IssueJWTRequest
+	(*GetBundlesRequest)(nil),          // 165: federator.v1.GetBundlesRequest
+	(*XDSConfigRequest)(nil),           // 166: federator.v1.XDSConfigRequest
+	(*RemoveRegionRequest)(nil),        // 167: federator.v1.RemoveRegionRequest
+	(*CAStatusRequest)(nil),            // 168: federator.v1.CAStatusRequest
+	(*ChangeCARequest)(nil),            // 169: federator.v1.ChangeCARequest
+	(*IssueJWTResponse)(nil),           // 170: federator.v1.IssueJWTResponse
+	(*GetBundlesResponse)(nil),         // 171: federator.v1.GetBundlesResponse
+	(*XDSConfigResponse)(nil),          // 172: federator.v1.XDSConfigResponse
+	(*RemoveRegionResponse)(nil),       // 173: federator.v1.RemoveRegionResponse
+	(*CAStatusResponse)(nil),           // 174: federator.v1.CAStatusResponse
+	(*ChangeCAResponse)(nil),           // 175: federator.v1.ChangeCAResponse
 }
 var file_federator_v1_operator_proto_depIdxs = []int32{
-	155, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
-	156, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
-	157, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
+	156, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
+	157, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	158, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
 	5,   // 3: federator.v1.StatusResponse.raft:type_name -> federator.v1.RaftStatus
 	6,   // 4: federator.v1.StatusResponse.regions:type_name -> federator.v1.RegionStatus
 	58,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
 	8,   // 6: federator.v1.StatusResponse.certificate:type_name -> federator.v1.CertificateStatus
 	7,   // 7: federator.v1.StatusResponse.clusters:type_name -> federator.v1.ClusterStatus
 	1,   // 8: federator.v1.StatusResponse.build:type_name -> federator.v1.VersionResponse
-	72,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
+	73,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
 	4,   // 10: federator.v1.StatusResponse.imports:type_name -> federator.v1.ImportsStatus
-	158, // 11: federator.v1.StatusResponse.topology:type_name -> federator.v1.TopologyStatus
-	156, // 12: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
-	157, // 13: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
-	156, // 14: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
-	157, // 15: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
-	157, // 16: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
-	157, // 17: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
-	156, // 18: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
-	156, // 19: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
-	156, // 20: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
-	156, // 21: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
-	156, // 22: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
-	156, // 23: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
-	11,  // 24: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
-	156, // 25: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
-	12,  // 26: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
-	15,  // 27: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
-	155, // 28: federator.v1.Member.replica:type_name -> federator.v1.Replica
-	157, // 29: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
-	156, // 30: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
-	12,  // 31: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
-	18,  // 32: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
-	19,  // 33: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
-	20,  // 34: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
-	12,  // 35: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
-	23,  // 36: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
-	151, // 37: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
-	156, // 38: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
-	28,  // 39: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
-	32,  // 40: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
-	26,  // 41: federator.v1.ResolveResponse.split:type_name -> federator.v1.ResolvedSplit
-	27,  // 42: federator.v1.ResolvedSplit.versions:type_name -> federator.v1.ResolvedVersion
-	29,  // 43: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
-	31,  // 44: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
-	157, // 45: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
-	30,  // 46: federator.v1.ResolvedEndpoint.lanes:type_name -> federator.v1.ResolvedLanes
-	156, // 47: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
-	12,  // 48: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
-	35,  // 49: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
-	156, // 50: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	156, // 51: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
-	36,  // 52: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
-	159, // 53: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
-	12,  // 54: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
-	37,  // 55: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
-	40,  // 56: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
-	156, // 57: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
-	159, // 58: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
-	37,  // 59: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
-	36,  // 60: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
-	159, // 61: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
-	12,  // 62: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
-	46,  // 63: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
-	46,  // 64: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
-	52,  // 65: federator.v1.ApplyExportRulesResponse.rules:type_name -> federator.v1.ExportRuleChange
-	53,  // 66: federator.v1.ApplyExportRulesResponse.takes_away:type_name -> federator.v1.RefusedExport
-	53,  // 67: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
-	53,  // 68: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
-	53,  // 69: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
-	156, // 70: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
-	157, // 71: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
-	156, // 72: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
-	157, // 73: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
-	36,  // 74: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 75: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
-	58,  // 76: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
-	157, // 77: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
-	157, // 78: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
-	12,  // 79: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
-	72,  // 80: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
-	156, // 81: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
-	156, // 82: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
-	156, // 83: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
-	157, // 84: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
-	157, // 85: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
-	157, // 86: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
-	157, // 87: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
-	157, // 88: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
-	157, // 89: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
-	73,  // 90: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
-	157, // 91: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
-	157, // 92: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
-	74,  // 93: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
-	156, // 94: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
-	157, // 95: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
-	12,  // 96: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
-	82,  // 97: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
-	156, // 98: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
-	36,  // 99: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
-	89,  // 100: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
-	12,  // 101: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
-	89,  // 102: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
-	36,  // 103: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
-	156, // 104: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
-	159, // 105: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
-	152, // 106: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
-	95,  // 107: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
-	157, // 108: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	100, // 109: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
-	156, // 110: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
-	156, // 111: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
-	156, // 112: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
-	12,  // 113: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
-	100, // 114: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
-	157, // 115: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
-	156, // 116: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
-	36,  // 117: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 118: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
-	107, // 119: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
-	160, // 120: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
-	118, // 121: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
-	156, // 122: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
-	157, // 123: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
-	157, // 124: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
-	126, // 125: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
-	156, // 126: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
-	36,  // 127: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 128: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
-	126, // 129: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
-	156, // 130: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
-	156, // 131: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
-	36,  // 132: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
-	130, // 133: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
-	153, // 134: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
-	157, // 135: federator.v1.RequireMTLSRequest.window:type_name -> google.protobuf.Duration
-	154, // 136: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
-	36,  // 137: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
-	137, // 138: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
-	12,  // 139: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
-	136, // 140: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
-	161, // 141: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
-	12,  // 142: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
-	162, // 143: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
-	146, // 144: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
-	12,  // 145: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
-	146, // 146: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
-	0,   // 147: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
-	2,   // 148: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
-	9,   // 149: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
-	13,  // 150: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
-	16,  // 151: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
-	21,  // 152: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
-	24,  // 153: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
-	33,  // 154: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
-	120, // 155: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
-	38,  // 156: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
-	41,  // 157: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
-	42,  // 158: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
-	44,  // 159: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
-	47,  // 160: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
-	49,  // 161: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
-	50,  // 162: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
-	54,  // 163: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
-	56,  // 164: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
-	59,  // 165: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
-	61,  // 166: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
-	62,  // 167: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
-	64,  // 168: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
-	66,  // 169: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
-	67,  // 170: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
-	68,  // 171: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
-	69,  // 172: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
-	71,  // 173: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
-	75,  // 174: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
-	77,  // 175: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
-	78,  // 176: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
-	79,  // 177: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
-	80,  // 178: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
-	83,  // 179: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
-	85,  // 180: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
-	87,  // 181: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
-	90,  // 182: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
-	92,  // 183: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
-	93,  // 184: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
-	96,  // 185: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
-	98,  // 186: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
-	101, // 187: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
-	103, // 188: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
-	105, // 189: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
-	108, // 190: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
-	110, // 191: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
-	122, // 192: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
-	163, // 193: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
-	164, // 194: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
-	124, // 195: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
-	127, // 196: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
-	103, // 197: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
-	129, // 198: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
-	131, // 199: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
-	133, // 200: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
-	135, // 201: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
-	138, // 202: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
-	140, // 203: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
-	142, // 204: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
-	144, // 205: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
-	165, // 206: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
-	112, // 207: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
-	166, // 208: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	147, // 209: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
-	149, // 210: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
-	114, // 211: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
-	116, // 212: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
-	119, // 213: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	167, // 214: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
-	168, // 215: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
-	1,   // 216: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 217: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 218: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 219: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 220: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 221: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 222: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	34,  // 223: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	121, // 224: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	39,  // 225: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
-	37,  // 226: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
-	43,  // 227: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
-	45,  // 228: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
-	48,  // 229: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
-	46,  // 230: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
-	51,  // 231: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
-	55,  // 232: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
-	57,  // 233: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	60,  // 234: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
-	58,  // 235: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
-	63,  // 236: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
-	65,  // 237: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	72,  // 238: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	72,  // 239: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	72,  // 240: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	70,  // 241: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	72,  // 242: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	76,  // 243: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	82,  // 244: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
-	82,  // 245: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	82,  // 246: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	81,  // 247: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	84,  // 248: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
-	86,  // 249: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
-	88,  // 250: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	91,  // 251: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
-	72,  // 252: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	94,  // 253: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
-	97,  // 254: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
-	99,  // 255: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	102, // 256: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	104, // 257: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	106, // 258: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	109, // 259: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	111, // 260: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	123, // 261: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
-	169, // 262: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
-	170, // 263: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
-	125, // 264: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
-	128, // 265: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
-	104, // 266: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
-	130, // 267: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
-	132, // 268: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
-	134, // 269: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
-	136, // 270: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
-	139, // 271: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
-	141, // 272: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
-	143, // 273: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
-	145, // 274: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
-	171, // 275: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
-	113, // 276: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	172, // 277: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	148, // 278: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
-	150, // 279: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
-	115, // 280: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	117, // 281: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	117, // 282: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	173, // 283: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
-	174, // 284: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
-	216, // [216:285] is the sub-list for method output_type
-	147, // [147:216] is the sub-list for method input_type
-	147, // [147:147] is the sub-list for extension type_name
-	147, // [147:147] is the sub-list for extension extendee
-	0,   // [0:147] is the sub-list for field type_name
+	159, // 11: federator.v1.StatusResponse.topology:type_name -> federator.v1.TopologyStatus
+	58,  // 12: federator.v1.StatusResponse.scoped_evacuations:type_name -> federator.v1.EvacuationInfo
+	157, // 13: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
+	158, // 14: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
+	157, // 15: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
+	158, // 16: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
+	158, // 17: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
+	158, // 18: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
+	157, // 19: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
+	157, // 20: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
+	157, // 21: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
+	157, // 22: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
+	157, // 23: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
+	157, // 24: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
+	11,  // 25: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
+	157, // 26: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	12,  // 27: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
+	15,  // 28: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
+	156, // 29: federator.v1.Member.replica:type_name -> federator.v1.Replica
+	158, // 30: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
+	157, // 31: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
+	12,  // 32: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
+	18,  // 33: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
+	19,  // 34: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
+	20,  // 35: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
+	12,  // 36: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
+	23,  // 37: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
+	152, // 38: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
+	157, // 39: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
+	28,  // 40: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
+	32,  // 41: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
+	26,  // 42: federator.v1.ResolveResponse.split:type_name -> federator.v1.ResolvedSplit
+	27,  // 43: federator.v1.ResolvedSplit.versions:type_name -> federator.v1.ResolvedVersion
+	29,  // 44: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
+	31,  // 45: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
+	158, // 46: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
+	30,  // 47: federator.v1.ResolvedEndpoint.lanes:type_name -> federator.v1.ResolvedLanes
+	157, // 48: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
+	12,  // 49: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
+	35,  // 50: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
+	157, // 51: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	157, // 52: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
+	36,  // 53: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
+	160, // 54: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
+	12,  // 55: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
+	37,  // 56: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
+	40,  // 57: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
+	157, // 58: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
+	160, // 59: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
+	37,  // 60: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
+	36,  // 61: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
+	160, // 62: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
+	12,  // 63: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
+	46,  // 64: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
+	46,  // 65: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
+	52,  // 66: federator.v1.ApplyExportRulesResponse.rules:type_name -> federator.v1.ExportRuleChange
+	53,  // 67: federator.v1.ApplyExportRulesResponse.takes_away:type_name -> federator.v1.RefusedExport
+	53,  // 68: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
+	53,  // 69: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
+	53,  // 70: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
+	157, // 71: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
+	158, // 72: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
+	157, // 73: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
+	158, // 74: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
+	36,  // 75: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
+	59,  // 76: federator.v1.EvacuationInfo.scope:type_name -> federator.v1.EvacuationScope
+	12,  // 77: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
+	58,  // 78: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
+	158, // 79: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
+	158, // 80: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
+	12,  // 81: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
+	73,  // 82: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
+	157, // 83: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
+	157, // 84: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
+	157, // 85: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
+	158, // 86: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
+	158, // 87: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
+	158, // 88: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
+	158, // 89: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
+	158, // 90: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
+	158, // 91: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
+	74,  // 92: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
+	158, // 93: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
+	158, // 94: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
+	75,  // 95: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
+	157, // 96: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
+	158, // 97: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
+	12,  // 98: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
+	83,  // 99: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
+	157, // 100: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
+	36,  // 101: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
+	90,  // 102: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
+	12,  // 103: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
+	90,  // 104: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
+	36,  // 105: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
+	157, // 106: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
+	160, // 107: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
+	153, // 108: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
+	96,  // 109: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
+	158, // 110: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	101, // 111: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
+	157, // 112: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
+	157, // 113: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
+	157, // 114: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
+	12,  // 115: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
+	101, // 116: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
+	158, // 117: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
+	157, // 118: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
+	36,  // 119: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 120: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
+	108, // 121: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
+	161, // 122: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
+	119, // 123: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
+	157, // 124: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
+	158, // 125: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
+	158, // 126: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
+	127, // 127: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
+	157, // 128: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
+	36,  // 129: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 130: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
+	127, // 131: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
+	157, // 132: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
+	157, // 133: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
+	36,  // 134: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
+	131, // 135: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
+	154, // 136: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
+	158, // 137: federator.v1.RequireMTLSRequest.window:type_name -> google.protobuf.Duration
+	155, // 138: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
+	36,  // 139: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
+	138, // 140: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
+	12,  // 141: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
+	137, // 142: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
+	162, // 143: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
+	12,  // 144: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
+	163, // 145: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
+	147, // 146: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
+	12,  // 147: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
+	147, // 148: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
+	0,   // 149: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
+	2,   // 150: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
+	9,   // 151: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
+	13,  // 152: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
+	16,  // 153: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
+	21,  // 154: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
+	24,  // 155: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
+	33,  // 156: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
+	121, // 157: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
+	38,  // 158: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
+	41,  // 159: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
+	42,  // 160: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
+	44,  // 161: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
+	47,  // 162: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
+	49,  // 163: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
+	50,  // 164: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
+	54,  // 165: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
+	56,  // 166: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
+	60,  // 167: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
+	62,  // 168: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
+	63,  // 169: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
+	65,  // 170: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
+	67,  // 171: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
+	68,  // 172: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
+	69,  // 173: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
+	70,  // 174: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
+	72,  // 175: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
+	76,  // 176: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
+	78,  // 177: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
+	79,  // 178: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
+	80,  // 179: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
+	81,  // 180: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
+	84,  // 181: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
+	86,  // 182: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
+	88,  // 183: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
+	91,  // 184: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
+	93,  // 185: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
+	94,  // 186: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
+	97,  // 187: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
+	99,  // 188: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
+	102, // 189: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
+	104, // 190: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
+	106, // 191: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
+	109, // 192: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
+	111, // 193: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
+	123, // 194: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
+	164, // 195: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
+	165, // 196: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
+	125, // 197: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
+	128, // 198: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
+	104, // 199: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
+	130, // 200: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
+	132, // 201: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
+	134, // 202: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
+	136, // 203: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
+	139, // 204: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
+	141, // 205: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
+	143, // 206: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
+	145, // 207: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
+	166, // 208: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
+	113, // 209: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
+	167, // 210: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
+	148, // 211: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
+	150, // 212: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
+	115, // 213: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
+	117, // 214: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
+	120, // 215: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
+	168, // 216: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
+	169, // 217: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
+	1,   // 218: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 219: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 220: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 221: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 222: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 223: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 224: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	34,  // 225: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	122, // 226: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	39,  // 227: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
+	37,  // 228: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
+	43,  // 229: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
+	45,  // 230: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
+	48,  // 231: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
+	46,  // 232: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
+	51,  // 233: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
+	55,  // 234: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
+	57,  // 235: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	61,  // 236: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
+	58,  // 237: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
+	64,  // 238: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
+	66,  // 239: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	73,  // 240: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	73,  // 241: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	73,  // 242: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	71,  // 243: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	73,  // 244: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	77,  // 245: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	83,  // 246: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
+	83,  // 247: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	83,  // 248: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	82,  // 249: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	85,  // 250: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
+	87,  // 251: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
+	89,  // 252: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	92,  // 253: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
+	73,  // 254: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	95,  // 255: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
+	98,  // 256: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
+	100, // 257: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	103, // 258: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	105, // 259: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	107, // 260: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	110, // 261: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	112, // 262: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	124, // 263: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	170, // 264: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
+	171, // 265: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
+	126, // 266: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
+	129, // 267: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
+	105, // 268: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
+	131, // 269: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
+	133, // 270: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
+	135, // 271: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
+	137, // 272: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	140, // 273: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	142, // 274: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	144, // 275: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	146, // 276: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	172, // 277: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	114, // 278: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	173, // 279: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	149, // 280: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
+	151, // 281: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
+	116, // 282: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	118, // 283: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	118, // 284: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	174, // 285: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
+	175, // 286: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
+	218, // [218:287] is the sub-list for method output_type
+	149, // [149:218] is the sub-list for method input_type
+	149, // [149:149] is the sub-list for extension type_name
+	149, // [149:149] is the sub-list for extension extendee
+	0,   // [0:149] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_operator_proto_init() }
@@ -11910,13 +12072,14 @@ func file_federator_v1_operator_proto_init() {
 	file_federator_v1_operator_proto_msgTypes[25].OneofWrappers = []any{}
 	file_federator_v1_operator_proto_msgTypes[29].OneofWrappers = []any{}
 	file_federator_v1_operator_proto_msgTypes[31].OneofWrappers = []any{}
+	file_federator_v1_operator_proto_msgTypes[58].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_v1_operator_proto_rawDesc), len(file_federator_v1_operator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   155,
+			NumMessages:   156,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

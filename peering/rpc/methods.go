@@ -4,6 +4,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/acmepb"
 	"github.com/federator/federator/internal/api/demandpb"
+	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/keysetspb"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
@@ -94,6 +95,13 @@ var methods = map[string]need{
 	regionpb.Leadership_HandOver_FullMethodName:   sibling,
 	regionpb.Recovery_GetRecipient_FullMethodName: viewer,
 	regionpb.Recovery_SealKeys_FullMethodName:     sibling,
+
+	evacuationpb.Evacuations_List_FullMethodName:   viewer,
+	evacuationpb.Evacuations_Plan_FullMethodName:   viewer,
+	evacuationpb.Evacuations_Start_FullMethodName:  operator,
+	evacuationpb.Evacuations_Stop_FullMethodName:   operator,
+	evacuationpb.Failback_ListHolds_FullMethodName: viewer,
+	evacuationpb.Failback_Release_FullMethodName:   operator,
 
 	tappb.Tap_Watch_FullMethodName: operator,
 	tappb.Tap_Relay_FullMethodName: replica,

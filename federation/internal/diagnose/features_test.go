@@ -14,6 +14,8 @@ import (
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/eastwest/lanes"
+	"github.com/federator/federator/internal/evacuation"
+	"github.com/federator/federator/internal/failback"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/rollout/errorfailover"
@@ -26,8 +28,8 @@ func healthyFeatures() []feature.Snapshot {
 	chain := []*x509.Certificate{{}, {NotAfter: noon.Add(300 * 24 * time.Hour)}, {NotAfter: noon.Add(3000 * 24 * time.Hour)}}
 	return []feature.Snapshot{
 		&issuer.Snapshot{Renewal: goodRenewal(noon), Chain: chain}, &rotator.Snapshot{}, &federatedbundles.Snapshot{},
-		&policycheck.Snapshot{}, &drillrun.Snapshot{}, &xdsclients.ServerSnapshot{}, &policycheck.Ports{},
-		&eastwest.Snapshot{}, &lanes.Snapshot{}, errorfailover.Snapshot{}, &rolloutrun.Snapshot{},
+		&policycheck.Snapshot{}, &evacuation.Snapshot{}, &drillrun.Snapshot{}, &xdsclients.ServerSnapshot{}, &policycheck.Ports{},
+		&eastwest.Snapshot{}, &lanes.Snapshot{}, errorfailover.Snapshot{}, &rolloutrun.Snapshot{}, &failback.Snapshot{},
 	}
 }
 

@@ -23,6 +23,7 @@ type snapshot struct {
 	regions     map[string]catalog.Reach // all that are known
 	lost        map[string]catalog.Reach // the regions with a verdict
 	isolated    bool
+	hasScoped   bool
 }
 
 // snapshotOf reads the situation. It omits a region with the status silent, because its endpoints have not
@@ -40,6 +41,18 @@ func snapshotOf(cond *catalog.Conditions, drills []catalog.DrillView) snapshot {
 		}
 	}
 	return s
+}
+
+// addScoped adds the scoped evacuations of operators to those of regions.
+func (s *snapshot) addScoped(active []*catalog.ActiveEvacuation) {
+	s.evacuations = maps.Clone(s.evacuations)
+	for _, e := range active {
+		if !e.FromCluster() {
+			reason := fmt.Sprintf("%s; it moves %g %% of the traffic", cmp.Or(e.Reason, "no reason given"), float64(e.Target)/10_000)
+			s.evacuations[e.Scope.String()] = catalog.Evacuation{Duration: catalog.Duration(e.Shape.Length()), Reason: reason}
+			s.hasScoped = true
+		}
+	}
 }
 
 // noticesOf returns the notices for the changes between two situations. ended lists the drills that have
@@ -127,11 +140,13 @@ func (k *Cluster) notify(ctx context.Context) error {
 			return nil
 		case <-watch.Changed():
 		}
-		if ch := watch.Take(); !ch.All && !ch.Conditions {
+		// A scoped evacuation that runs out changes only services.
+		if ch := watch.Take(); !ch.All && !ch.Conditions && (told == nil || !told.hasScoped) {
 			continue
 		}
 		drills := k.Catalog.Drills()
 		now := snapshotOf(k.Catalog.Conditions(), drills)
+		now.addScoped(k.Catalog.ScopedEvacuations())
 		if told != nil {
 			for _, n := range noticesOf(*told, now, func(id string) (catalog.Drill, bool) { return drillOf(drills, id) }) {
 				select {

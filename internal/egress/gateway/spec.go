@@ -162,7 +162,7 @@ func (g *Gateway) Carries(from, through string) bool {
 
 // Usable returns a copy of the gateway's service with only the Envoys that the callers of a region may use.
 func (g *Gateway) Usable(s *catalog.Service, from string) *catalog.Service {
-	usable := &catalog.Service{Name: s.Name, Ports: s.Ports}
+	usable := &catalog.Service{Name: s.Name, Ports: s.Ports, Evacuations: s.Evacuations, Holds: s.Holds}
 	for _, b := range s.Backends {
 		if g.Carries(from, b.Region) {
 			usable.Backends = append(usable.Backends, b)

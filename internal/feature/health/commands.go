@@ -24,7 +24,7 @@ var (
 	proseWord = regexp.MustCompile(`^(a|after|again|against|and|are|as|at|because|before|by|cannot|does|first|for|from|has|here|if|in|` +
 		`instead|is|it|lists|now|of|on|once|or|prints|runs|says|shows|so|that|the|then|there|to|until|was|when|where|which|while|with)$`)
 	// takesName matches the commands whose next word is a name, even if that is also a word of prose.
-	takesName   = regexp.MustCompile(` (leave|remove|evacuate|maintenance|pod|--region|--cluster|--without|--network|-n)$`)
+	takesName   = regexp.MustCompile(` (leave|remove|evacuate|failback|maintenance|pod|--region|--cluster|--without|--network|-n)$`)
 	destructive = regexp.MustCompile(`^federator (leave|restore|unlink|uninstall|region (remove|recover)|ca (takeover|taint)|` +
 		`rollout (abort|promote))\b|^(federator( [a-z-]+){0,2}|kubectl.*) (delete|revoke|drain|rollout restart)( |$)|` +
 		` --(force|compromised|loosen|uninstall|without)\b`)

@@ -82,5 +82,5 @@ func PublicPart(s *catalog.Service) *catalog.Service {
 	if len(backends) == 0 {
 		return nil
 	}
-	return &catalog.Service{Name: s.Name, Backends: backends}
+	return &catalog.Service{Name: s.Name, Backends: backends, Evacuations: s.Evacuations, Holds: s.Holds}
 }

@@ -16,5 +16,6 @@ func Commands(shared *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		a.drillCmd(),
 		a.evacuateCmd(),
+		a.failbackCmd(),
 	}
 }

@@ -150,12 +150,19 @@ func printPlan(p *output.Printer, plan *drill.Plan) {
 		printFindings(p, plan)
 		return
 	}
+	printLoads(p, plan, "drilled")
+	p.Gap()
+	printFindings(p, plan)
+}
+
+// printLoads prints where the traffic would go. verb says what happens to the scope.
+func printLoads(p *output.Printer, plan *drill.Plan, verb string) {
 	p.Line("%s of %s: %d of %d services", kindNoun(string(plan.Kind)), plan.Scope, plan.Concerned, plan.Services)
 	if len(plan.Load) > 0 {
 		p.Gap()
 		p.Row("TRAFFIC TO", "BEFORE", "DURING", "FACTOR")
 		for _, l := range plan.Load {
-			p.Row(localityLabel(l, plan.Scope), percent(l.Before), percent(l.After), factorLabel(l))
+			p.Row(localityLabel(l, plan.Scope, verb), percent(l.Before), percent(l.After), factorLabel(l))
 		}
 	}
 	for _, g := range plan.Groups {
@@ -165,14 +172,14 @@ func printPlan(p *output.Printer, plan *drill.Plan) {
 			title += ", ..."
 		}
 		if g.SetAside {
-			title += "; NOT DRILLED, see the findings below"
+			title += "; NOT " + strings.ToUpper(verb) + ", see the findings below"
 		}
 		p.Line("%s", title)
 		p.Row("  CLIENTS IN", "GO TO", "BEFORE", "DURING")
 		for _, c := range g.Clients {
 			from := c.Region
 			for _, l := range c.Load {
-				p.Row("  "+from, localityLabel(l, plan.Scope), percent(l.Before), percent(l.After)+clientNote(c))
+				p.Row("  "+from, localityLabel(l, plan.Scope, verb), percent(l.Before), percent(l.After)+clientNote(c))
 				from = ""
 			}
 		}
@@ -180,8 +187,6 @@ func printPlan(p *output.Printer, plan *drill.Plan) {
 	if plan.Unlisted > 0 {
 		p.Line("and %d more services", plan.Unlisted)
 	}
-	p.Gap()
-	printFindings(p, plan)
 }
 
 func clientNote(c drill.Client) string {
@@ -194,11 +199,15 @@ func clientNote(c drill.Client) string {
 	return ""
 }
 
+func printFinding(p *output.Printer, heading string, f drill.Finding) {
+	p.Line("%s: %s (%s)", heading, f.Subject, f.Code)
+	p.Line("  found:\t%s", f.Found)
+	p.Line("  do:\t%s", f.Do)
+}
+
 func printFindings(p *output.Printer, plan *drill.Plan) {
 	for _, f := range plan.Findings {
-		p.Line("%s: %s (%s)", strings.ToUpper(string(f.Severity)), f.Subject, f.Code)
-		p.Line("  found:\t%s", f.Found)
-		p.Line("  do:\t%s", f.Do)
+		printFinding(p, strings.ToUpper(string(f.Severity)), f)
 	}
 	if unsafe := plan.Unsafe(); len(unsafe) > 0 {
 		p.Line("UNSAFE: %d finding(s) block the drill; --force starts it anyway, and is recorded in the audit trail", len(unsafe))
@@ -208,14 +217,14 @@ func printFindings(p *output.Printer, plan *drill.Plan) {
 	p.Line("assumptions: %s", strings.Join(plan.Assumptions, "; "))
 }
 
-func localityLabel(l drill.Load, scope catalog.Scope) string {
+func localityLabel(l drill.Load, scope catalog.Scope, verb string) string {
 	narrow := scope.Zone != "" || scope.Cluster != ""
 	switch {
 	case l.Drilled && narrow:
 		scope.Service = catalog.ServiceName{}
-		return scope.String() + " (drilled)"
+		return scope.String() + " (" + verb + ")"
 	case l.Drilled:
-		return l.Place + " (drilled)"
+		return l.Place + " (" + verb + ")"
 	case narrow && l.Place == scope.Region:
 		return "rest of " + l.Place
 	}

@@ -2,70 +2,345 @@ package drill
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/drill"
+	"github.com/federator/federator/internal/api/evacuationpb"
+	"github.com/federator/federator/internal/evacuation"
 	"github.com/federator/federator/peering/pb"
 )
 
-func (a *app) evacuateCmd() *cobra.Command {
-	var (
-		duration time.Duration
-		reason   string
-		end      bool
-		force    bool
-	)
-	cmd := a.Ask("evacuate [REGION]", "Stop sending traffic to a region, or list evacuations", cobra.MaximumNArgs(1),
-		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			switch {
-			case len(args) == 0 && (end || force || duration != 0):
-				return nil, nil, usage.Errorf("REGION is missing: the region to evacuate or restore; see federator evacuate --help")
-			case len(args) == 0, args[0] == "list" && !end && !force && duration == 0: // with a flag, "list" is a region
-				r, err := agent.ListEvacuations(ctx, &pb.ListEvacuationsRequest{})
-				return r, func(p *output.Printer) { ShowEvacuations(p, r.GetEvacuations()) }, err
-			case end:
-				r, err := agent.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: args[0]})
-				return r, output.Line("%s is no longer evacuated", args[0]), err
-			case duration == 0:
-				return nil, nil, usage.Errorf("--for is missing: pass a duration such as --for 10m, or pass --stop to end the evacuation")
-			}
-			r, err := agent.Evacuate(ctx, &pb.EvacuateRequest{Region: args[0], Duration: durationpb.New(duration), Reason: reason, Force: force})
-			return r, func(p *output.Printer) { showEvacuation(p, r) }, err
-		})
-	cmd.Long = `Immediately stop sending clients in all regions to a region. An evacuation needs no vote,
-and you can start it from any working region. It is recorded in the audit trail, and ends
-automatically after --for. Without REGION, the command lists the active evacuations.
+// planPatience is how long an evacuation waits for its plan, which it only prints.
+const planPatience = time.Second
 
-A service keeps using the region if the evacuation would violate a safety rule of its
-policy, unless you pass --force. A service with no other endpoints always keeps the region.`
-	cmd.Example = "  federator evacuate us-west --for 10m --reason \"power work\"\n  federator evacuate us-west --stop"
-	cmd.Flags().DurationVar(&duration, "for", 0, "how long the evacuation lasts, 1s to 24h")
-	cmd.Flags().StringVar(&reason, "reason", "", "the reason, for the audit trail")
-	cmd.Flags().BoolVar(&end, "stop", false, "end the evacuation now")
-	cmd.Flags().BoolVar(&force, "force", false, "ignore the policies' safety rules; recorded in the audit trail")
-	usage.Exclusive(cmd, "for", "stop")
-	usage.Exclusive(cmd, "force", "stop")
+type evacuateFlags struct {
+	cluster, service, reason string
+	percent                  uint32
+	duration, ramp, back     time.Duration
+	stop, force, dryRun      bool
+}
+
+func (a *app) evacuateCmd() *cobra.Command {
+	var f evacuateFlags
+	cmd := &cobra.Command{
+		Use:   "evacuate [REGION[/ZONE]]",
+		Short: "Move traffic away from a region, zone, cluster or service",
+		Args:  usage.Args(cobra.MaximumNArgs(1)),
+		Long: `Stop sending the clients of all regions to a region, a zone, a cluster or one service there.
+An evacuation needs no vote, and you can start it from any working region. It is recorded in
+the audit trail, and ends automatically. Repeat the command to change or extend it.
+
+Without REGION, the command lists the evacuations, and the traffic that still reaches them.
+
+A service stays if the evacuation would violate a safety rule of its policy, unless you pass
+--force. A service with no other endpoints always stays.`,
+		Example: `  federator evacuate us-west --for 10m --reason "power work"
+  federator evacuate us-west/a --for 2h --dry-run
+  federator evacuate us-west --cluster west-2 --percent 25 --ramp 5m --return 10m --for 1h
+  federator evacuate us-west --stop`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			isBare := f == evacuateFlags{percent: 100}
+			switch {
+			case len(args) == 0 && !isBare:
+				return usage.Errorf("REGION is missing: the region to evacuate or restore; see federator evacuate --help")
+			case len(args) == 0, args[0] == "list" && isBare: // with a flag, "list" is a region
+				return a.within(cmd.Context(), a.listEvacuations)
+			case !f.stop && f.duration == 0:
+				return usage.Errorf("--for is missing: pass a duration such as --for 10m, or pass --stop to end the evacuation")
+			}
+			scope, err := parseScope(args[0], f.cluster, f.service)
+			if err != nil {
+				return err
+			}
+			return a.within(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+				if f.stop {
+					return a.stopEvacuation(ctx, conn, scope, f.back)
+				}
+				return a.startEvacuation(ctx, conn, scope, &f)
+			})
+		},
+	}
+	flags := cmd.Flags()
+	flags.DurationVar(&f.duration, "for", 0, "how long until the traffic returns, 1s to 24h; it includes the ramp")
+	flags.StringVar(&f.cluster, "cluster", "", "evacuate only this cluster of the region")
+	flags.StringVar(&f.service, "service", "", "evacuate only this service, as NAMESPACE/NAME")
+	flags.Uint32Var(&f.percent, "percent", 100, "the share of the traffic to move, 1 to 100")
+	flags.DurationVar(&f.ramp, "ramp", 0, "move the traffic away gradually, over this time")
+	flags.DurationVar(&f.back, "return", 0, "move the traffic back gradually, over this time; also with --stop")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only show where the traffic would go; the exit code is 3 if that is unsafe")
+	flags.StringVar(&f.reason, "reason", "", "the reason, for the audit trail")
+	flags.BoolVar(&f.stop, "stop", false, "end the evacuation now")
+	flags.BoolVar(&f.force, "force", false, "ignore the policies' safety rules; recorded in the audit trail")
+	for _, name := range []string{"for", "force", "percent", "ramp", "dry-run"} {
+		usage.Exclusive(cmd, name, "stop")
+	}
 	return cmd
 }
 
-// showEvacuation prints an evacuation that has just started.
-func showEvacuation(p *output.Printer, e *pb.EvacuationInfo) {
-	ShowEvacuations(p, []*pb.EvacuationInfo{e})
-	if e.GetIgnored() != "" {
-		p.Gap()
-		p.Line("warning: some services still use %s, see IGNORED; --force overrides safety rules, but never removes a service's last endpoints", e.GetRegion())
+// within connects to the agent for one use within --timeout.
+func (a *app) within(ctx context.Context, use func(context.Context, grpc.ClientConnInterface) error) error {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	return a.Dial(ctx, func(conn grpc.ClientConnInterface) error { return use(ctx, conn) })
+}
+
+func parseScope(where, cluster, service string) (catalog.Scope, error) {
+	at, err := catalog.ParseLocality(where)
+	if err != nil {
+		return catalog.Scope{}, usage.Wrap(err)
+	}
+	scope := catalog.Scope{Region: at.Region, Zone: at.Zone, Cluster: cluster}
+	if service != "" {
+		scope.Service, err = catalog.ParseServiceName(service)
+	}
+	if err = errors.Join(err, scope.Validate()); err != nil {
+		return scope, usage.Wrap(err)
+	}
+	return scope, nil
+}
+
+func scopeMessage(s catalog.Scope) *evacuationpb.Scope {
+	out := &evacuationpb.Scope{Region: s.Region, Zone: s.Zone, Cluster: s.Cluster}
+	if s.Service != (catalog.ServiceName{}) {
+		out.Service = s.Service.String()
+	}
+	return out
+}
+
+func isWholeRegion(s catalog.Scope) bool { return s == catalog.Scope{Region: s.Region} }
+
+func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface, scope catalog.Scope, f *evacuateFlags) error {
+	client := evacuationpb.NewEvacuationsClient(conn)
+	request := &evacuationpb.StartRequest{
+		Scope:    scopeMessage(scope),
+		Percent:  f.percent,
+		Duration: durationpb.New(f.duration),
+		Ramp:     durationpb.New(f.ramp),
+		Return:   durationpb.New(f.back),
+		Reason:   f.reason,
+		Force:    f.force,
+	}
+	if f.dryRun {
+		return a.showDryRun(ctx, client, request)
+	}
+	var plan *drill.Plan
+	if !a.MachineReadable() {
+		limited, cancel := context.WithTimeout(ctx, planPatience)
+		plan, _, _ = planEvacuation(limited, client, request) // an emergency does not depend on it
+		cancel()
+	}
+	var e *pb.EvacuationInfo
+	var err error
+	if isWholeRegion(scope) && f.percent == 100 && f.ramp == 0 && f.back == 0 { // an agent of any release can do that
+		whole := &pb.EvacuateRequest{Region: scope.Region, Duration: request.Duration, Reason: f.reason, Force: f.force}
+		e, err = pb.NewOperatorClient(conn).Evacuate(ctx, whole)
+	} else {
+		e, err = client.Start(ctx, request)
+	}
+	if err != nil {
+		return err
+	}
+	return a.Print(e, func(p *output.Printer) {
+		if plan != nil {
+			plan.Groups, plan.Unlisted = nil, 0 // --dry-run shows them
+			printEvacuationPlan(p, plan)
+			p.Gap()
+		}
+		showStarted(p, e)
+	})
+}
+
+func planEvacuation(ctx context.Context, client evacuationpb.EvacuationsClient, r *evacuationpb.StartRequest) (*drill.Plan, *evacuationpb.PlanResponse, error) {
+	response, err := client.Plan(ctx, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	var plan drill.Plan
+	if err := json.Unmarshal(response.GetPlan(), &plan); err != nil {
+		return nil, nil, fmt.Errorf("cannot decode the agent's plan: %w; the agent may run another version, see \"federator version --agent\"", err)
+	}
+	return &plan, response, nil
+}
+
+func (a *app) showDryRun(ctx context.Context, client evacuationpb.EvacuationsClient, r *evacuationpb.StartRequest) error {
+	plan, response, err := planEvacuation(ctx, client, r)
+	if err != nil {
+		return err
+	}
+	unsafe := plan.Unsafe()
+	if a.MachineReadable() {
+		err = a.PrintData(struct {
+			*drill.Plan
+			NotFollowedBy []string `json:"notFollowedBy,omitempty"`
+		}{plan, response.GetNotFollowedBy()})
+	} else {
+		err = a.Print(response, func(p *output.Printer) {
+			printEvacuationPlan(p, plan)
+			p.Gap()
+			warnOfRegions(p, response.GetNotFollowedBy())
+			noteWhatStays(p, plan.Scope)
+			p.Line("assumptions: %s", strings.Join(plan.Assumptions, "; "))
+			if len(unsafe) > 0 {
+				p.Line("UNSAFE: see the findings; they would not stop the evacuation. This was a dry run, and nothing has changed")
+			} else {
+				p.Line("SAFE: this was a dry run, and nothing has changed")
+			}
+		})
+	}
+	if err == nil && len(unsafe) > 0 {
+		return cli.ErrProblems
+	}
+	return err
+}
+
+func printEvacuationPlan(p *output.Printer, plan *drill.Plan) {
+	printLoads(p, plan, "evacuated")
+	p.Gap()
+	for _, f := range plan.Findings {
+		heading := "WARNING"
+		if f.Severity == drill.Blocks {
+			heading = "UNSAFE"
+		}
+		printFinding(p, heading, f)
 	}
 }
 
-// ShowEvacuations prints a table of evacuations.
-func ShowEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo) {
-	p.Row("EVACUATED", "STARTED", "UNTIL", "REMAINING", "BY", "REASON", "FORCED", "IGNORED")
-	for _, e := range evacuations {
-		p.Row(e.GetRegion(), output.Time(e.GetStarted()), output.Time(e.GetUntil()), output.Rounded(e.GetRemaining()), e.GetMeta().GetActor(), output.Remark(e.GetReason()), output.Yes(e.GetForced()), output.Remark(e.GetIgnored()))
+func (a *app) stopEvacuation(ctx context.Context, conn grpc.ClientConnInterface, scope catalog.Scope, back time.Duration) error {
+	done := output.Line("%s is no longer evacuated", scope)
+	if isWholeRegion(scope) && back == 0 {
+		r, err := pb.NewOperatorClient(conn).StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: scope.Region})
+		if err != nil {
+			return err
+		}
+		return a.Print(r, done)
 	}
+	r, err := evacuationpb.NewEvacuationsClient(conn).Stop(ctx, &evacuationpb.StopRequest{Scope: scopeMessage(scope), Return: durationpb.New(back)})
+	if err != nil {
+		return err
+	}
+	if back > 0 {
+		done = output.Line("the traffic returns to %s within %s", scope, output.Duration(back))
+	}
+	return a.Print(r, done)
+}
+
+func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface) error {
+	r, err := evacuationpb.NewEvacuationsClient(conn).List(ctx, &evacuationpb.ListRequest{})
+	if status.Code(err) == codes.Unimplemented { // release 0.5 or older
+		older, err := pb.NewOperatorClient(conn).ListEvacuations(ctx, &pb.ListEvacuationsRequest{})
+		if err != nil {
+			return err
+		}
+		return a.Print(older, func(p *output.Printer) { ShowEvacuations(p, older.GetEvacuations()) })
+	}
+	if err != nil {
+		return err
+	}
+	return a.Print(r, func(p *output.Printer) {
+		all := slices.Concat(r.GetEvacuations(), r.GetScopedEvacuations())
+		ShowEvacuations(p, all)
+		if len(all) == 0 {
+			return
+		}
+		p.Gap()
+		var notFollowedBy []string
+		for _, e := range all {
+			notFollowedBy = append(notFollowedBy, e.GetNotFollowedBy()...)
+		}
+		slices.Sort(notFollowedBy)
+		warnOfRegions(p, slices.Compact(notFollowedBy))
+		if missing := r.GetUnmeasuredRegions(); len(missing) > 0 {
+			p.Line("warning: the traffic from %s is not counted, because no reports arrive from there", strings.Join(missing, ", "))
+		}
+		p.Line("REQ/S and OPEN (requests and TCP connections) are what sidecars, gateways and gRPC clients sent there in the last 10 s.")
+		p.Line("DNS and kube-proxy clients are not counted, nor are calls to a cluster's own Kubernetes Service, which do not move.")
+	})
+}
+
+// showStarted prints an evacuation that has just started.
+func showStarted(p *output.Printer, e *pb.EvacuationInfo) {
+	ShowEvacuations(p, []*pb.EvacuationInfo{e})
+	p.Gap()
+	scope := evacuation.ScopeOf(e)
+	if e.GetIgnored() != "" {
+		p.Line("warning: some services still use %s, see IGNORED; --force overrides safety rules, but never removes a service's last endpoints", scope)
+	}
+	warnOfRegions(p, e.GetNotFollowedBy())
+	noteWhatStays(p, scope)
+	p.Line("to see what still reaches it, run: federator evacuate")
+}
+
+func warnOfRegions(p *output.Printer, notFollowedBy []string) {
+	for _, region := range notFollowedBy {
+		p.Line("warning: clients may not follow the evacuation in %s", region)
+	}
+}
+
+func noteWhatStays(p *output.Printer, scope catalog.Scope) {
+	stays := "open connections, and calls to a cluster's own Kubernetes Service"
+	if scope.Zone != "" && scope.Service == (catalog.ServiceName{}) {
+		stays = "open connections, calls to a cluster's own Kubernetes Service, and the public addresses of gateways, which have no zone"
+	}
+	p.Line("not moved: %s", stays)
+}
+
+// ShowEvacuations prints a table of evacuations. It has the columns for shares and for traffic only if some row needs them.
+func ShowEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo) {
+	hasShares := slices.ContainsFunc(evacuations, func(e *pb.EvacuationInfo) bool { return e.GetScope() != nil })
+	hasTraffic := slices.ContainsFunc(evacuations, func(e *pb.EvacuationInfo) bool { return e.RequestsPerSecond != nil })
+	row := func(scope, share, requests, open string, rest ...any) {
+		cells := []any{scope}
+		if hasShares {
+			cells = append(cells, share)
+		}
+		if hasTraffic {
+			cells = append(cells, requests, open)
+		}
+		p.Row(append(cells, rest...)...)
+	}
+	row("EVACUATED", "MOVED", "REQ/S", "OPEN", "STARTED", "UNTIL", "REMAINING", "BY", "REASON", "FORCED", "IGNORED")
+	for _, e := range evacuations {
+		by := e.GetMeta().GetActor()
+		if object := e.GetScope().GetKubernetesObject(); object != "" {
+			by = catalog.FromKubernetes + object
+		}
+		row(evacuation.ScopeOf(e).String(), movedLabel(e.GetScope()), remainder(e.GetRequestsPerSecond()), remainder(e.GetOpen()),
+			output.Time(e.GetStarted()), output.Time(e.GetUntil()), output.Rounded(e.GetRemaining()), by,
+			output.Remark(e.GetReason()), output.Yes(e.GetForced()), output.Remark(e.GetIgnored()))
+	}
+}
+
+func movedLabel(s *pb.EvacuationScope) string {
+	switch {
+	case s == nil:
+		return "100%"
+	case s.GetPhase() == string(catalog.PhaseRamp):
+		return fmt.Sprintf("%.0f%% of %.0f%%", s.GetMovedPercent(), s.GetPercent())
+	case s.GetPhase() == string(catalog.PhaseReturn):
+		return fmt.Sprintf("%.0f%%, returning", s.GetMovedPercent())
+	}
+	return fmt.Sprintf("%.0f%%", s.GetMovedPercent())
+}
+
+// remainder formats an amount of traffic so that only none is shown as 0.
+func remainder(amount float64) string {
+	if amount > 0 && amount < 10 {
+		return fmt.Sprintf("%.1f", max(amount, 0.1))
+	}
+	return fmt.Sprintf("%.0f", amount)
 }

@@ -65,9 +65,9 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 	showClusters(p, s.GetClusters())
 	showGateways(p, s.GetTopology().GetGateways())
 	showPaths(p, s.GetTopology().GetPaths())
-	if len(s.GetEvacuations()) > 0 {
+	if evacuations := slices.Concat(s.GetEvacuations(), s.GetScopedEvacuations()); len(evacuations) > 0 {
 		p.Gap()
-		drill.ShowEvacuations(p, s.GetEvacuations())
+		drill.ShowEvacuations(p, evacuations)
 	}
 	if len(s.GetDrills()) > 0 {
 		p.Gap()

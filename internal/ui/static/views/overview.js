@@ -72,10 +72,18 @@ function failover(overview, region) {
   return moved.length > 0 && `Clients in ${region} are sent to ${where}.`;
 }
 
+function evacuated({region, scope}) {
+  if (!scope) return region;
+  const place = scope.cluster ? `cluster ${scope.cluster}` : [region, scope.zone].filter(Boolean).join('/');
+  const what = scope.service ? `${scope.service} in ${place}` : place;
+  return scope.movedPercent < 100 ? `${Math.round(scope.movedPercent)}% of ${what}` : what;
+}
+
 function activities({overview}) {
   const watch = href => h('a', {href}, 'Watch it');
   return [
-    overview.status.evacuations.map(e => notice('warn', `${e.region} is evacuated for another ${span(seconds(e.remaining))}`, e.reason || 'No reason was given.')),
+    [...overview.status.evacuations, ...overview.status.scopedEvacuations ?? []].map(e =>
+      notice('warn', `${evacuated(e)} is evacuated for another ${span(seconds(e.remaining))}`, e.reason || 'No reason was given.')),
     overview.status.drills.map(d => notice('busy', [`A drill is ${d.state}: ${d.kind} ${d.scope}. `, watch('/drills/' + encodeURIComponent(d.id))])),
     overview.openRollouts.map(decodeJSON).map(r => notice('busy', [`A rollout of ${nameOf(r.service)} to ${r.to.name} is ${r.state}. `, watch('/rollouts/' + encodeURIComponent(r.id))])),
     overview.maintenanceEntries > 0 && notice('info', [

@@ -1,0 +1,30 @@
+package catalog
+
+import "slices"
+
+// Scoped evacuations and holds are attached to the services that they concern, and are not among the conditions. So
+// a step of a ramp makes clients resolve only those services again.
+
+// withExclusions returns a service with its evacuations and holds. It returns s itself if that has them already, or is nil.
+func (m *composer) withExclusions(s *Service) *Service {
+	if s == nil {
+		return nil
+	}
+	evacuations, holds := m.evacuations.of(s), m.holdsOf(s)
+	if slices.Equal(evacuations, s.Evacuations) && slices.Equal(holds, s.Holds) {
+		return s
+	}
+	next := *s
+	next.Evacuations, next.Holds = evacuations, holds
+	return &next
+}
+
+// updateAllExclusions brings the evacuations and holds of every service up to date, and marks the services that change.
+func (m *composer) updateAllExclusions(d *dirty) {
+	for name, e := range m.services.entries {
+		if next := m.withExclusions(e.served); next != e.served {
+			e.served = next
+			d.services[name] = struct{}{}
+		}
+	}
+}

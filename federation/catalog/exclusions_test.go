@@ -1,0 +1,137 @@
+package catalog
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+func evacuationRecord(e ScopedEvacuation) Record {
+	return jsonRecord(string(KindScopedEvacuation), e.Scope.Key(KindScopedEvacuation).Name, e)
+}
+
+func evacuatedShare(c *Catalog) (share uint32) {
+	for _, e := range c.Service(checkout).Evacuations {
+		share += e.Share
+	}
+	return share
+}
+
+func TestScopedEvacuationFollowsItsShape(t *testing.T) {
+	const minute = Duration(time.Minute)
+	// sharesAt are the expected shares, by the time since the catalog has read the evacuation.
+	for name, tt := range map[string]struct {
+		started  time.Time
+		from     uint32
+		sharesAt map[time.Duration]uint32
+	}{
+		"from the start": {t0, 0, map[time.Duration]uint32{
+			0: 25_000, 30 * time.Second: 250_000, 90 * time.Second: 500_000, 150 * time.Second: 250_000, 3 * time.Minute: 0}},
+		"from an earlier share":            {t0, 900_000, map[time.Duration]uint32{30 * time.Second: 700_000, time.Minute: 500_000}},
+		"a replica starts during the ramp": {t0.Add(-30 * time.Second), 0, map[time.Duration]uint32{0: 250_000, 150 * time.Second: 0}},
+		"the writer's clock is ahead":      {t0.Add(time.Hour), 0, map[time.Duration]uint32{time.Minute: 500_000, 3 * time.Minute: 0}},
+	} {
+		c := New("west", "west")
+		e := ScopedEvacuation{Scope: Scope{Region: "west"}, Target: 500_000, From: tt.from, Started: tt.started, Shape: Shape{minute, minute, minute}}
+		_ = west(c, 1, namedSet("w1", checkout, false), evacuationRecord(e))
+		for elapsed := time.Duration(0); elapsed <= 3*time.Minute; elapsed += 30 * time.Second {
+			c.Advance(t0.Add(elapsed))
+			if want, listed := tt.sharesAt[elapsed]; listed && evacuatedShare(c) != want {
+				t.Errorf("%s: after %s, got the share %d, want %d", name, elapsed, evacuatedShare(c), want)
+			}
+			c.SetSigners(Signers{}) // reads all objects again, which must not restart it
+		}
+		if len(c.Conditions().Evacuations) > 0 {
+			t.Errorf("%s: it was taken for the evacuation of a whole region", name)
+		}
+	}
+}
+
+func TestScopedEvacuationChangesOnlyItsServices(t *testing.T) {
+	c := New("west", "west")
+	e := ScopedEvacuation{Scope: Scope{Region: "west", Service: checkout}, Target: 1_000_000, Started: t0, Shape: Shape{Ramp: Duration(time.Minute)}}
+	_ = west(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false), evacuationRecord(e))
+	w := c.Watch()
+	defer w.Close()
+	w.Take()
+	c.Advance(t0.Add(30 * time.Second))
+	if ch := w.Take(); ch.Conditions || !slices.Equal(ch.Services, []ServiceName{checkout}) {
+		t.Errorf("got the changes %+v, want only %s", ch, checkout)
+	}
+}
+
+func TestClusterEvacuationIsLimitedToItsNamespace(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		change  func(*ScopedEvacuation)
+		others  []Record
+		applies bool
+	}{
+		{"its own service", func(*ScopedEvacuation) {}, nil, true},
+		{"another namespace", func(e *ScopedEvacuation) { e.Scope.Service.Namespace = "bank" }, nil, false},
+		{"all services", func(e *ScopedEvacuation) { e.Scope.Service = ServiceName{} }, nil, false},
+		{"forced", func(e *ScopedEvacuation) { e.Forced = true }, nil, false},
+		{"too long", func(e *ScopedEvacuation) { e.Shape.Hold = Duration(25 * time.Hour) }, nil, false},
+		{"an export rule refuses the cluster", func(*ScopedEvacuation) {},
+			[]Record{jsonRecord(string(KindExportRule), "shop", map[string][]string{"services": {"shop/*"}, "clusters": {"w2"}})}, false},
+	} {
+		e := ScopedEvacuation{Scope: Scope{Region: "west", Service: checkout}, Target: 1_000_000, Started: t0, Shape: Shape{Hold: Duration(time.Hour)}}
+		tt.change(&e)
+		c := New("west", "west")
+		copied := jsonRecord(string(KindClusterEvacuation), "w1/shop/work", traffic.FromCluster[ScopedEvacuation]{Spec: e})
+		_ = west(c, 1, append(tt.others, namedSet("w1", checkout, false), copied)...)
+		if got := len(c.ScopedEvacuations()) == 1; got != tt.applies {
+			t.Errorf("%s: it applies: got %t, want %t", tt.name, got, tt.applies)
+		}
+	}
+}
+
+func TestHoldLastsAsThePolicySays(t *testing.T) {
+	failed := t0.Add(-time.Minute)
+	delayed, manual := &Failback{After: new(Duration(10 * time.Minute))}, &Failback{Manual: true}
+	release := func(through time.Time) []Record {
+		r := FailbackRelease{Scope: Scope{Region: "west"}, Through: map[string]time.Time{"west": through}}
+		return []Record{jsonRecord(string(KindFailbackRelease), "west", r)}
+	}
+	for _, tt := range []struct {
+		name               string
+		failback           *Failback
+		recovered          time.Time
+		others             []Record
+		heldNow, heldLater bool
+	}{
+		{"no failback", nil, t0, nil, false, false},
+		{"a delay", delayed, t0, nil, true, false},
+		{"a delay before the recovery", delayed, time.Time{}, nil, true, true},
+		{"manual", manual, t0, nil, true, true},
+		{"released", manual, t0, release(failed), false, false},
+		{"an earlier failure was released", manual, t0, release(failed.Add(-time.Second)), true, true},
+	} {
+		c := New("west", "west")
+		record := FailureRecord{Failures: []Failure{{Locality: Locality{Region: "west"}, Failed: failed, Recovered: tt.recovered}}}
+		_ = west(c, 1, append(tt.others, namedSet("w1", checkout, false), jsonRecord(string(KindFailures), "west", record),
+			jsonRecord(string(KindPolicy), DefaultPolicy, Policy{Failback: tt.failback}))...)
+		c.Advance(t0.Add(10*time.Minute - time.Second))
+		now := len(c.Service(checkout).Holds) > 0
+		c.Advance(t0.Add(10 * time.Minute))
+		if later := len(c.Service(checkout).Holds) > 0; now != tt.heldNow || later != tt.heldLater {
+			t.Errorf("%s: got held %t and then %t, want %t and %t", tt.name, now, later, tt.heldNow, tt.heldLater)
+		}
+	}
+}
+
+func TestShareHoldsNeedsMostOfTheOtherRegions(t *testing.T) {
+	seenBy := func(regions ...string) (holds []Hold) {
+		for _, region := range regions {
+			holds = append(holds, Hold{Failure: Failure{Locality: Locality{Region: "west"}}, SeenBy: region})
+		}
+		return holds
+	}
+	for want, holds := range map[bool][]Hold{true: seenBy("east", "north"), false: seenBy("east", "west")} {
+		if shareHolds(holds, 3); holds[0].Everywhere != want {
+			t.Errorf("got %+v, want it everywhere: %t", holds, want)
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package catalog
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+)
+
+// The kinds of object behind [Policy.Failback]. Release 0.5 and older ignore them.
+const (
+	// KindFailures holds a [FailureRecord]. It has the name of the region whose leader writes it.
+	KindFailures ObjectKind = "failures"
+	// KindFailbackRelease holds a [FailbackRelease]. See [Scope.Key] for its name.
+	KindFailbackRelease ObjectKind = "failback-release"
+)
+
+// MaxFailures limits a [FailureRecord]. Readers ignore further failures.
+const MaxFailures = 256
+
+// FailureRecord lists the failures that one region has seen, and that may still delay a failback.
+type FailureRecord struct {
+	Failures []Failure `json:"failures"`
+	// Incomplete is true if further failures did not fit.
+	Incomplete bool `json:"incomplete,omitempty"`
+}
+
+// Failure is the latest failure of a locality. Its times are by the clock of the region that has seen it.
+type Failure struct {
+	Locality
+	// Service is zero if the whole region was out, which concerns all of its services.
+	Service ServiceName `json:"service,omitzero"`
+	Failed  time.Time   `json:"failed"`
+	// Recovered is zero while the failure lasts.
+	Recovered time.Time `json:"recovered,omitzero"`
+}
+
+// FailbackRelease ends the holds within a scope, which has no cluster.
+type FailbackRelease struct {
+	Scope Scope `json:"scope"`
+	// Through has, for each region, when the latest failure began that is released there. Later failures are held
+	// again. These are copies of [Failure.Failed], so no two clocks are compared.
+	Through map[string]time.Time `json:"through"`
+}
+
+// Covers reports whether the release applies to a service's hold for a failure that a region has seen.
+func (r *FailbackRelease) Covers(service ServiceName, seenBy string, f Failure) bool {
+	return r.Scope.Region == f.Region && (r.Scope.Zone == "" || r.Scope.Zone == f.Zone) && r.Scope.Concerns(service) &&
+		!f.Failed.After(r.Through[seenBy])
+}
+
+// Hold keeps a service's traffic from returning to a locality that has failed, because of [Policy.Failback].
+type Hold struct {
+	Failure
+	// SeenBy is the region that has seen the failure. The hold applies to its clients, or to all if Everywhere is true.
+	SeenBy     string
+	Everywhere bool
+	// Until is when the hold ends. It is zero while the failure lasts, and if the failback is manual.
+	Until time.Time
+}
+
+// AppliesTo reports whether the clients in a region follow the hold.
+func (h *Hold) AppliesTo(clientRegion string) bool { return h.Everywhere || h.SeenBy == clientRegion }
+
+// ReadFailures decodes an object. The record is empty unless the object is a valid one that its region wrote itself.
+func ReadFailures(o *Object) FailureRecord {
+	var record FailureRecord
+	if o == nil || o.Deleted || o.Name != o.Version.Region || json.Unmarshal(o.Spec, &record) != nil {
+		return FailureRecord{}
+	}
+	record.Failures = record.Failures[:min(len(record.Failures), MaxFailures)]
+	return record
+}
+
+// failbackIndex holds the failures that the regions have seen, and the releases.
+type failbackIndex struct {
+	// failures are by service, which is zero for those of whole regions. They lack Until and Everywhere.
+	failures map[ServiceName][]Hold
+	releases []FailbackRelease
+	// due is when the next hold ends. It is zero if none will.
+	due time.Time
+}
+
+// updateFailback reports whether the holds of any service may have changed.
+func (m *composer) updateFailback(d *dirty) bool {
+	x := &m.failback
+	hadFailures := len(x.failures) > 0
+	if d.affectsKinds(KindFailures, KindFailbackRelease) {
+		m.readFailback()
+	} else if !d.affectsKinds(KindPolicy, KindClusterPolicy) && (x.due.IsZero() || m.now.Before(x.due)) {
+		return false
+	}
+	x.due = time.Time{} // holdsOf sets it again
+	return hadFailures || len(x.failures) > 0
+}
+
+func (m *composer) readFailback() {
+	x := &m.failback
+	x.failures, x.releases = map[ServiceName][]Hold{}, nil
+	for _, o := range m.objects.ofKind(KindFailures) {
+		if _, isMember := m.cond.Reach[o.Name]; isMember {
+			for _, f := range ReadFailures(o).Failures {
+				x.failures[f.Service] = append(x.failures[f.Service], Hold{Failure: f, SeenBy: o.Name})
+			}
+		}
+	}
+	for _, o := range m.objects.ofKind(KindFailbackRelease) {
+		var r FailbackRelease
+		if !o.Deleted && json.Unmarshal(o.Spec, &r) == nil {
+			x.releases = append(x.releases, r)
+		}
+	}
+}
+
+// holdsOf returns the holds of a service, and notes when the first of them ends.
+func (m *composer) holdsOf(s *Service) (holds []Hold) {
+	x := &m.failback
+	if len(x.failures[ServiceName{}])+len(x.failures[s.Name]) == 0 {
+		return nil
+	}
+	policy, _ := m.cond.Policy(s.Name)
+	if policy.Failback == nil || policy.Failback.After == nil && !policy.Failback.Manual {
+		return nil
+	}
+	for _, h := range slices.Concat(x.failures[ServiceName{}], x.failures[s.Name]) {
+		released := func(r FailbackRelease) bool { return r.Covers(s.Name, h.SeenBy, h.Failure) }
+		if !s.runsIn(h.Region) || slices.ContainsFunc(x.releases, released) {
+			continue
+		}
+		if !h.Recovered.IsZero() && policy.Failback.After != nil {
+			if h.Until = h.Recovered.Add(time.Duration(*policy.Failback.After)); !m.now.Before(h.Until) {
+				continue
+			}
+			x.due = earliest(x.due, h.Until)
+		}
+		holds = append(holds, h)
+	}
+	if policy.FixedOrder {
+		shareHolds(holds, len(m.cond.Reach))
+	}
+	return holds
+}
+
+// shareHolds applies a hold to all clients if most of the other regions hold its locality. A fixed order asks for one
+// active region. But a region does not see its own outage, so its clients alone would return to it.
+func shareHolds(holds []Hold, regions int) {
+	for i := range holds {
+		h := &holds[i]
+		witnesses := map[string]bool{}
+		for _, other := range holds {
+			if other.Region == h.Region && (other.Zone == "" || other.Zone == h.Zone) && other.SeenBy != h.Region {
+				witnesses[other.SeenBy] = true
+			}
+		}
+		h.Everywhere = 2*len(witnesses) > regions-1
+	}
+}

@@ -1,0 +1,153 @@
+package federation
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/federation/drill"
+	"github.com/federator/federator/internal/api/evacuationpb"
+	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/locality"
+	"github.com/federator/federator/peering/pb"
+)
+
+// percentByRegion is where the clients of a region are sent.
+type percentByRegion map[string]uint32
+
+// awaitShares waits until every replica sends the clients in eu-central to shop/checkout as expected.
+func (p practice) awaitShares(t *testing.T, what string, want percentByRegion) {
+	t.Helper()
+	for _, a := range p.all() {
+		await.Until(t, patience, a.info.Replica.Region+": "+what, func() error {
+			in := locality.Input{
+				Service:    a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}),
+				Conditions: a.catalog.Conditions(),
+				Client:     catalog.Locality{Region: "eu-central"},
+			}
+			shares := percentByRegion{}
+			for _, priority := range locality.Resolve(in).Priorities {
+				for _, l := range priority.Localities {
+					if l.Weight > 0 {
+						shares[l.Region] += l.Weight / 10_000
+					}
+				}
+			}
+			if !maps.Equal(shares, want) {
+				return fmt.Errorf("got %v, want %v", shares, want)
+			}
+			return nil
+		})
+	}
+}
+
+func checkoutPolicy(more string) string {
+	return "{apiVersion: federator.dev/v1alpha1, kind: ResolutionPolicy, metadata: {namespace: shop, name: checkout}, " +
+		"spec: {service: checkout, regionOrder: [us-west, asia-east]" + more + "}}"
+}
+
+func TestEvacuationAndFailbackInThreeRegions(t *testing.T) {
+	suite.Long.Require(t)
+	t.Parallel()
+	p := newPractice(t)
+	newViewer(t, p.west).apply(checkoutPolicy(""))
+	p.awaitShares(t, "the clients stay at home", percentByRegion{"eu-central": 100})
+	t.Run("scoped evacuation", p.scopedEvacuation)
+	t.Run("failback", p.failback)
+}
+
+func (p practice) scopedEvacuation(t *testing.T) {
+	conn, ctx := newViewer(t, p.asia).conn, t.Context()
+	client, older := evacuationpb.NewEvacuationsClient(conn), pb.NewOperatorClient(conn)
+	request := func(scope *evacuationpb.Scope, percent uint32) *evacuationpb.StartRequest {
+		return &evacuationpb.StartRequest{Scope: scope, Percent: percent, Duration: durationpb.New(time.Hour)}
+	}
+	zone, region := &evacuationpb.Scope{Region: "eu-central", Zone: "a"}, &evacuationpb.Scope{Region: "eu-central"}
+	for want, requests := range map[codes.Code][]*evacuationpb.StartRequest{
+		codes.NotFound: {
+			request(&evacuationpb.Scope{Region: "eu-central", Zone: "typo"}, 100),
+			request(&evacuationpb.Scope{Region: "eu-central", Cluster: "typo"}, 100),
+			request(&evacuationpb.Scope{Region: "eu-central", Service: "shop/typo"}, 100),
+		},
+		codes.InvalidArgument: {
+			request(zone, 0), request(zone, 101),
+			{Scope: zone, Percent: 100, Duration: durationpb.New(time.Minute), Ramp: durationpb.New(time.Hour)},
+			{Scope: zone, Percent: 100, Duration: durationpb.New(time.Minute), Return: durationpb.New(-time.Hour)},
+		},
+	} {
+		for _, r := range requests {
+			if _, err := client.Start(ctx, r); status.Code(err) != want {
+				t.Errorf("%v: got %v, want %s", r, err, want)
+			}
+		}
+	}
+
+	var plan drill.Plan
+	if err := json.Unmarshal(got(client.Plan(ctx, request(zone, 25)))(t).GetPlan(), &plan); err != nil {
+		t.Fatal(err)
+	}
+	if l := plan.Load[0]; !l.Drilled || l.After/100 != 2500 || len(p.asia.catalog.ScopedEvacuations()) > 0 {
+		t.Errorf("got the plan %+v, want the zone to keep three quarters, and no evacuation", plan.Load)
+	}
+
+	got(client.Start(ctx, request(zone, 25)))(t)
+	p.awaitShares(t, "a quarter leaves the zone", percentByRegion{"eu-central": 75, "us-west": 25})
+	if listed := got(older.ListEvacuations(ctx, &pb.ListEvacuationsRequest{}))(t); len(listed.GetEvacuations()) > 0 {
+		t.Errorf("an older client would take this for the evacuation of a region: %v", listed)
+	}
+	if listed := got(client.List(ctx, &evacuationpb.ListRequest{}))(t).GetScopedEvacuations(); len(listed) != 1 || listed[0].GetScope().GetMovedPercent() != 25 {
+		t.Errorf("got the list %v", listed)
+	}
+	got(client.Stop(ctx, &evacuationpb.StopRequest{Scope: zone}))(t)
+
+	got(older.Evacuate(ctx, &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Hour)}))(t)
+	got(client.Start(ctx, request(region, 40)))(t)
+	p.awaitShares(t, "a partial evacuation replaces the whole one", percentByRegion{"eu-central": 60, "us-west": 40})
+	got(client.Stop(ctx, &evacuationpb.StopRequest{Scope: region, Return: durationpb.New(24 * time.Hour)}))(t)
+	p.awaitShares(t, "the return begins", percentByRegion{"eu-central": 62, "us-west": 38})
+	got(older.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: "eu-central"}))(t)
+	p.awaitShares(t, "the traffic is back", percentByRegion{"eu-central": 100})
+}
+
+func (p practice) failback(t *testing.T) {
+	west := newViewer(t, p.west)
+	client, ctx := evacuationpb.NewFailbackClient(west.conn), t.Context()
+	awaitHold := func(state string) {
+		t.Helper()
+		await.Until(t, patience, "all regions hold the zone: "+state, func() error {
+			holds := got(client.ListHolds(ctx, &evacuationpb.ListHoldsRequest{}))(t).GetHolds()
+			if len(holds) != 1 || holds[0].GetLocality() != "eu-central/a" || holds[0].GetState() != state || len(holds[0].GetClientRegions()) != 3 {
+				return fmt.Errorf("got %v", holds)
+			}
+			return nil
+		})
+	}
+	flap := func(state string) {
+		t.Helper()
+		_ = p.workload.Close()
+		awaitHold("failing")
+		p.workload = got(net.Listen("tcp", p.workload.Addr().String()))(t)
+		awaitHold(state)
+		p.awaitShares(t, "the traffic stays away", percentByRegion{"us-west": 100})
+	}
+	defer func() { _ = p.workload.Close() }()
+
+	west.apply(checkoutPolicy(", failback: {manual: true}"))
+	flap("manual")
+	got(client.Release(ctx, &evacuationpb.Scope{Region: "eu-central"}))(t)
+	p.awaitShares(t, "the operator has released it", percentByRegion{"eu-central": 100})
+
+	west.apply(checkoutPolicy(", failback: {after: 1h}"))
+	flap("delayed")
+	west.apply(checkoutPolicy(", failback: {after: 1s}"))
+	p.awaitShares(t, "the delay is over", percentByRegion{"eu-central": 100})
+}

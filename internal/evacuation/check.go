@@ -1,0 +1,100 @@
+package evacuation
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/peering/pb"
+)
+
+// Problem evacuated (info): A region, a zone, a cluster or a service is [evacuated](evacuation.md).
+//
+// Problem evacuation-ignored (warning): Some services still use what is evacuated, because they have no other endpoints or a safety
+// rule requires it.
+//
+// Problem evacuation-not-followed (warning): Replicas of release 0.5 or older ignore an evacuation, because it is not that of
+// a whole region at once.
+
+// Snapshot has the scoped evacuations of one moment. Those of whole regions are among the facts.
+type Snapshot struct{ Scoped []*catalog.ActiveEvacuation }
+
+// WriteStatus implements [feature.StatusWriter].
+func (s *Snapshot) WriteStatus(facts *feature.Facts, out *pb.StatusResponse) {
+	out.Evacuations = ofRegions(facts)
+	out.ScopedEvacuations = describeAllScoped(facts, s.Scoped)
+}
+
+// Examine implements [feature.Snapshot].
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	var problems []feature.Problem
+	for _, e := range append(ofRegions(facts), describeAllScoped(facts, s.Scoped)...) {
+		problems = append(problems, examine(facts, e)...)
+	}
+	return []feature.Examination{{Name: "evacuations", Area: feature.Changes, Problems: problems}}
+}
+
+func examine(facts *feature.Facts, e *pb.EvacuationInfo) []feature.Problem {
+	scope := ScopeOf(e)
+	subject, affects := "region "+scope.String(), feature.OfRegion(scope.Region)
+	switch {
+	case scope.Service != (catalog.ServiceName{}):
+		affects = feature.OfService(scope.Service)
+	case scope.Cluster != "":
+		affects = feature.OfCluster(scope.Cluster)
+	}
+	active := feature.Problem{
+		Severity: feature.Info,
+		Code:     "evacuated",
+		Expected: "it receives traffic",
+		Found:    fmt.Sprintf("evacuated for another %s by %s", brief.About(e.GetRemaining().AsDuration()), e.GetMeta().GetActor()),
+		Action:   "the evacuation ends automatically; to stop it now, run federator evacuate " + Arguments(scope) + " --stop",
+		Since:    e.GetStarted().AsTime(),
+	}
+	if object := e.GetScope().GetKubernetesObject(); object != "" {
+		cluster, name, _ := strings.Cut(object, "/")
+		subject += ", Evacuation " + object
+		active.Action = fmt.Sprintf("the evacuation ends automatically; to stop it now, delete the Evacuation %s in cluster %s", name, cluster)
+	}
+	if e.GetScope() != nil {
+		active.Found += fmt.Sprintf("; it moves %g %% of the traffic", e.GetScope().GetPercent())
+	}
+	problems := []feature.Problem{active}
+	if e.GetIgnored() != "" {
+		problems = append(problems, feature.Problem{
+			Severity: feature.Warning,
+			Code:     "evacuation-ignored",
+			Expected: "the evacuation applies to all services",
+			Found:    "the evacuation is ignored " + e.GetIgnored(),
+			Action: "make sure that these services have healthy endpoints elsewhere; " +
+				"to override the safety rules of a policy, repeat the evacuation with --force",
+		})
+	}
+	if older := olderRegions(facts); e.GetScope() != nil && len(older) > 0 {
+		problems = append(problems, feature.Problem{
+			Severity: feature.Warning,
+			Code:     "evacuation-not-followed",
+			Expected: "the clients of all regions follow the evacuation",
+			Found:    "it is ignored in " + brief.List(older, feature.MaxListed),
+			Action:   "upgrade these replicas; until then, they follow only the evacuation of a whole region at once",
+		})
+	}
+	for i := range problems {
+		problems[i].Subject, problems[i].Affects = subject, affects
+	}
+	return problems
+}
+
+// Arguments returns the arguments of "federator evacuate" that select a scope.
+func Arguments(s catalog.Scope) string {
+	text := catalog.Locality{Region: s.Region, Zone: s.Zone}.String()
+	if s.Cluster != "" {
+		text += " --cluster " + s.Cluster
+	}
+	if s.Service != (catalog.ServiceName{}) {
+		text += " --service " + s.Service.String()
+	}
+	return text
+}

@@ -1,0 +1,105 @@
+package failback
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+)
+
+// Problem failback-delayed (info): A locality has recovered, and a policy [delays the return](evacuation.md#control-the-failback) of its traffic.
+//
+// Problem failback-waiting (warning): A locality has recovered, and its traffic returns only when an operator
+// [releases it](evacuation.md#control-the-failback).
+//
+// Problem failback-incomplete (warning): A region has seen more failures than it can record, so some traffic returns without its delay.
+//
+// Problem region-flapping (warning): This replica has lost a region, or the path to it, three times within ten minutes.
+
+// Snapshot has the times at which this replica has recently lost each region. The services carry their holds.
+type Snapshot struct{ Outages map[string][]time.Time }
+
+// Examine implements [feature.Snapshot].
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	problems := slices.Concat(s.checkFlaps(facts), checkHolds(facts), checkRecords(facts))
+	return []feature.Examination{{Name: "failback", Area: feature.Changes, Skipped: len(problems) == 0, Problems: problems}}
+}
+
+func (s *Snapshot) checkFlaps(facts *feature.Facts) (out []feature.Problem) {
+	for _, region := range slices.Sorted(maps.Keys(s.Outages)) {
+		recent := slices.DeleteFunc(slices.Clone(s.Outages[region]), func(t time.Time) bool { return facts.Now.Sub(t) > flapWindow })
+		if len(recent) < flapLimit {
+			continue
+		}
+		found := "it became unreachable from " + facts.Region
+		if region == facts.Region {
+			found = "it was cut off from all other regions"
+		}
+		out = append(out, feature.Problem{
+			Severity: feature.Warning,
+			Code:     "region-flapping",
+			Subject:  "region " + region,
+			Expected: "a stable connection",
+			Found:    fmt.Sprintf("%s %d times in the last %d minutes", found, len(recent), int(flapWindow.Minutes())),
+			Action: "look for restarts and for packet loss between the regions with: federator members; " +
+				"to keep traffic from following each flap, set failback.after in a ResolutionPolicy",
+			Since:   recent[0],
+			Affects: feature.OfRegion(region),
+		})
+	}
+	return out
+}
+
+// checkHolds reports the localities that have recovered. Other checks report those that still fail.
+func checkHolds(facts *feature.Facts) (out []feature.Problem) {
+	for _, h := range summarize(facts.Services, facts.Conditions, everyHold) {
+		names := brief.List(h.GetServices()[:min(len(h.GetServices()), feature.MaxListed)], feature.MaxListed)
+		if more := int(h.GetServiceCount()) - feature.MaxListed; more > 0 {
+			names += fmt.Sprintf(" and %d more", more)
+		}
+		p := feature.Problem{
+			Subject:  "locality " + h.GetLocality(),
+			Expected: "it receives traffic",
+			Found:    fmt.Sprintf("it has recovered, but the clients in %s stay away for %s", strings.Join(h.GetClientRegions(), ", "), names),
+			Since:    h.GetFailed().AsTime(),
+		}
+		for _, name := range h.GetServices() {
+			p.Affects.Add(feature.OfServiceNamed(name))
+		}
+		switch h.GetState() {
+		case stateDelayed:
+			p.Severity, p.Code = feature.Info, "failback-delayed"
+			p.Action = fmt.Sprintf("the traffic returns in %s; to return it now, run: federator failback %s",
+				brief.About(max(0, h.GetUntil().AsTime().Sub(facts.Now))), h.GetLocality())
+		case stateManual:
+			p.Severity, p.Code = feature.Warning, "failback-waiting"
+			p.Action = "when it is ready for traffic, run: federator failback " + h.GetLocality()
+		default:
+			continue
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+func checkRecords(facts *feature.Facts) (out []feature.Problem) {
+	for _, o := range facts.Living(catalog.KindFailures) {
+		if record := catalog.ReadFailures(o); record.Incomplete && slices.Contains(facts.Members, o.Name) {
+			out = append(out, feature.Problem{
+				Severity: feature.Warning,
+				Code:     "failback-incomplete",
+				Subject:  "region " + o.Name,
+				Expected: "every failure delays its failback",
+				Found:    fmt.Sprintf("it has recorded only %d failures, so the traffic of its clients returns at once after the others", len(record.Failures)),
+				Action:   "list them with: federator failback; if a whole zone fails, evacuate it until it is stable",
+				Affects:  feature.OfRegion(o.Name),
+			})
+		}
+	}
+	return out
+}

@@ -1,0 +1,241 @@
+package locality
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// This file applies the evacuations of whole regions, and the scoped ones of the service.
+//
+// A plan treats every evacuation as whole. If some are partial, the service is first resolved that way, which decides
+// what the safety rules ignore. It is then resolved again without the evacuations of the smallest share, and so on,
+// and the results are mixed. With shares of 20 % and 50 %, a fifth of the traffic avoids both scopes, three tenths
+// avoid only the second, and half avoids neither. So each scope loses its own share, and where two overlap, the greater.
+
+// resolveSet resolves the endpoints in in.Service.Backends. It applies no split.
+func resolveSet(in Input, options setOptions) Resolution {
+	if in.Service == nil || len(in.Service.Evacuations) == 0 {
+		return resolveUnderBreakers(in, options)
+	}
+	whole := resolveUnderBreakers(in, options)
+	partial := whole.partialEvacuations()
+	if len(partial) == 0 {
+		return whole
+	}
+	parts := []uint64{Unit}
+	for _, e := range partial {
+		parts = appendNew(parts, uint64(e.Share))
+	}
+	slices.Sort(parts)
+	options.whole = &whole
+	m, below := newMixer(in), uint64(0)
+	for i, part := range parts {
+		res := whole
+		if i > 0 {
+			layer := in
+			layer.Service = withEvacuationsFrom(in.Service, part)
+			res = resolveUnderBreakers(layer, options)
+		}
+		m.add(&res, origin{}, portion{part - below, part - below}, nil)
+		m.res.Omitted, below = res.Omitted, part // the last one omits only what all of them omit
+	}
+	m.res.Ignored = whole.Ignored
+	mixed := m.finish()
+	mixed.markEvacuating(partial)
+	return mixed
+}
+
+// withEvacuationsFrom returns the service with only the scoped evacuations that move at least a part of their traffic.
+func withEvacuationsFrom(s *catalog.Service, part uint64) *catalog.Service {
+	if s == nil || len(s.Evacuations) == 0 {
+		return s
+	}
+	next := *s
+	next.Evacuations = slices.DeleteFunc(slices.Clone(s.Evacuations), func(e *catalog.ActiveEvacuation) bool { return uint64(e.Share) < part })
+	return &next
+}
+
+// partialEvacuations returns the evacuations that move only part of the traffic of their scope, and are not ignored.
+func (r *Resolution) partialEvacuations() (partial []*catalog.ActiveEvacuation) {
+	for _, e := range r.in.Service.Evacuations {
+		touches := slices.ContainsFunc(AllBackends(r.in.Service), func(b catalog.Backend) bool { return hasEndpointIn(&e.Scope, &b) })
+		if e.Share < Unit && touches && !slices.ContainsFunc(r.Ignored, scoped(e).omission().sameExclusion) {
+			partial = append(partial, e)
+		}
+	}
+	return partial
+}
+
+func hasEndpointIn(s *catalog.Scope, b *catalog.Backend) bool {
+	return b.Set != nil && slices.ContainsFunc(b.Set.Endpoints, func(ep catalog.Endpoint) bool { return inScope(s, b, &ep) })
+}
+
+// markEvacuating sets [Endpoint.Evacuating].
+func (r *Resolution) markEvacuating(partial []*catalog.ActiveEvacuation) {
+	for _, priority := range r.Priorities {
+		for _, l := range priority.Localities {
+			for i := range l.Endpoints {
+				ep := &l.Endpoints[i]
+				for _, e := range partial {
+					if s := &e.Scope; s.Region == l.Region && (s.Zone == "" || s.Zone == l.Zone) && (s.Cluster == "" || s.Cluster == ep.Cluster) {
+						ep.Evacuating = max(ep.Evacuating, e.Share)
+					}
+				}
+			}
+		}
+	}
+}
+
+// scopedEvacuation returns the evacuation behind an omission. It is nil for that of a whole region.
+func (r *Resolution) scopedEvacuation(o Omission) *catalog.ActiveEvacuation {
+	for _, e := range r.in.Service.Evacuations {
+		if e.Object.Name == o.Evacuation {
+			return e
+		}
+	}
+	return nil
+}
+
+// evacuation is one of either kind.
+type evacuation struct {
+	scope  catalog.Scope
+	name   string // see [Omission.Evacuation]
+	since  time.Time
+	forced bool
+}
+
+func scoped(e *catalog.ActiveEvacuation) evacuation {
+	return evacuation{scope: e.Scope, name: e.Object.Name, since: e.Since, forced: e.Forced}
+}
+
+func (e evacuation) omission() Omission {
+	at := catalog.Locality{Region: e.scope.Region, Zone: e.scope.Zone}
+	return Omission{Locality: at, Cluster: e.scope.Cluster, Cause: Evacuated, Evacuation: e.name}
+}
+
+// evacuations returns those of operators, the oldest first, and then those of namespaces.
+func (p *plan) evacuations() []evacuation {
+	var operators, namespaces []evacuation
+	for region, e := range p.in.Conditions.Evacuations {
+		operators = append(operators, evacuation{scope: catalog.Scope{Region: region}, since: e.Started, forced: e.Forced})
+	}
+	for _, e := range p.in.Service.Evacuations {
+		if e.FromCluster() {
+			namespaces = append(namespaces, scoped(e))
+		} else {
+			operators = append(operators, scoped(e))
+		}
+	}
+	slices.SortFunc(operators, func(a, b evacuation) int {
+		return cmp.Or(a.since.Compare(b.since), strings.Compare(a.scope.Region, b.scope.Region), strings.Compare(a.name, b.name))
+	})
+	return append(operators, namespaces...)
+}
+
+// evacuate excludes what is evacuated. It ignores an evacuation that would leave no usable endpoint, or that is not
+// forced and would break a safety rule.
+func (p *plan) evacuate() {
+	if len(p.in.Conditions.Evacuations)+len(p.in.Service.Evacuations) == 0 {
+		return
+	}
+	for _, e := range p.evacuations() {
+		remains := func(at *place) endpointCounts {
+			all, _ := p.countInScope(&e.scope, at)
+			return at.endpointCounts.less(all)
+		}
+		var before, after endpointCounts
+		for i := range p.places {
+			if at := &p.places[i]; p.isIn(at) {
+				before.add(at.endpointCounts)
+				after.add(remains(at))
+			}
+		}
+		o := e.omission()
+		if after.total == before.total || p.ignoreAsDecided(o) {
+			continue
+		}
+		left := after.total > 0 && (after.alive() > 0 || before.alive() == 0)
+		if left && !e.forced {
+			o.Rule = p.broken(o, remains)
+		}
+		if !left || o.Rule != "" {
+			p.ignored = append(p.ignored, o)
+			continue
+		}
+		p.removeScope(&e.scope)
+		p.omitted = append(p.omitted, o)
+	}
+}
+
+// ignoreAsDecided ignores an exclusion if an earlier resolution has, and reports whether it did.
+func (p *plan) ignoreAsDecided(o Omission) bool {
+	i := slices.IndexFunc(p.decided, o.sameExclusion)
+	if i >= 0 {
+		p.ignored = append(p.ignored, p.decided[i])
+	}
+	return i >= 0
+}
+
+// countInScope counts the remaining endpoints of a place that are in a scope, and those of them that are drilled.
+func (p *plan) countInScope(s *catalog.Scope, at *place) (all, drilled endpointCounts) {
+	switch {
+	case at.Region != s.Region || s.Zone != "" && at.Zone != s.Zone:
+		return all, drilled
+	case s.Cluster == "":
+		return at.endpointCounts, at.drilled
+	}
+	for i := range p.in.Service.Backends {
+		b := &p.in.Service.Backends[i]
+		if b.Set == nil || b.Region != s.Region || b.Set.Cluster != s.Cluster || p.isEvacuated(b) || p.isPreferred(b) != at.own {
+			continue
+		}
+		for j := range b.Set.Endpoints {
+			ep := &b.Set.Endpoints[j]
+			if ep.Zone != at.Zone || p.view.needsLanes(b.Region) && !p.hasLane(b, ep) {
+				continue
+			}
+			all.count(healthOf(b, j), weightOf(ep))
+			if p.drill != nil && inScope(&p.drill.Scope, b, ep) {
+				drilled.count(healthOf(b, j), weightOf(ep))
+			}
+		}
+	}
+	return all, drilled
+}
+
+// removeScope takes the endpoints of a scope out of the plan, and with them a region that has no others.
+func (p *plan) removeScope(s *catalog.Scope) {
+	regionRemains := false
+	for i := range p.places {
+		at := &p.places[i]
+		if at.Region != s.Region || !p.isIn(at) {
+			continue
+		}
+		all, drilled := p.countInScope(s, at)
+		if all.total == at.total {
+			at.level = dropped
+			continue
+		}
+		at.endpointCounts = at.endpointCounts.less(all)
+		at.drilled = at.drilled.less(drilled)
+		regionRemains = true
+	}
+	for i := range p.regions {
+		if r := &p.regions[i]; r.name == s.Region {
+			r.out = !regionRemains
+		}
+	}
+	if s.Cluster != "" {
+		p.evacuatedClusters = append(p.evacuatedClusters, s.Cluster)
+		p.weigh()
+	}
+}
+
+// isEvacuated reports whether the plan has removed the endpoints of a cluster.
+func (p *plan) isEvacuated(b *catalog.Backend) bool {
+	return slices.Contains(p.evacuatedClusters, b.Set.Cluster)
+}

@@ -1,0 +1,77 @@
+package locality
+
+import (
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// excludeHeld excludes the localities whose failback is delayed. They remain a last resort: all holds are ignored if the
+// other localities have no available endpoint, or would be in panic mode. A hold that would break a safety rule is ignored too.
+func (p *plan) excludeHeld() {
+	held := p.heldLocalities()
+	if len(held) == 0 {
+		return
+	}
+	othersServe := p.servesWithout(held)
+	for _, scope := range held {
+		remains := func(at *place) endpointCounts {
+			if isWithin(at.Locality, scope) {
+				return endpointCounts{}
+			}
+			return at.endpointCounts
+		}
+		touched := slices.ContainsFunc(p.places, func(at place) bool { return p.isIn(&at) && isWithin(at.Locality, scope) })
+		o := Omission{Locality: scope, Cause: Held}
+		if !touched || p.ignoreAsDecided(o) {
+			continue
+		}
+		if othersServe {
+			o.Rule = p.broken(o, remains)
+		}
+		if !othersServe || o.Rule != "" {
+			p.ignored = append(p.ignored, o)
+			continue
+		}
+		p.removeScope(&catalog.Scope{Region: scope.Region, Zone: scope.Zone})
+		p.omitted = append(p.omitted, o)
+	}
+}
+
+// heldLocalities returns the localities that are held for the client, in order. It leaves out those that have a breaker,
+// which needs trial requests in order to close.
+func (p *plan) heldLocalities() (held []catalog.Locality) {
+	for i := range p.in.Service.Holds {
+		h := &p.in.Service.Holds[i]
+		hasBreaker := slices.ContainsFunc(breakersOf(p.in), func(b catalog.Breaker) bool { return b.Locality == h.Locality })
+		// The outage of a region says nothing about the public gateways that were probed meanwhile.
+		wasProbed := h.Service == (catalog.ServiceName{}) && probesGateways(p.in.Service, h.Region)
+		if h.AppliesTo(p.client.Region) && !hasBreaker && !wasProbed {
+			held = appendNew(held, h.Locality)
+		}
+	}
+	slices.SortFunc(held, catalog.Locality.Compare)
+	return held
+}
+
+// servesWithout reports whether some region can serve without the localities, and without panic mode.
+func (p *plan) servesWithout(held []catalog.Locality) bool {
+	for region := range p.regions {
+		var rest endpointCounts
+		for i := range p.places {
+			at := &p.places[i]
+			if at.region == region && p.isIn(at) && !slices.ContainsFunc(held, func(h catalog.Locality) bool { return isWithin(at.Locality, h) }) {
+				rest.add(at.endpointCounts)
+			}
+		}
+		if rest.available() > 0 && 100*rest.available() >= p.panicThreshold()*rest.total {
+			return true
+		}
+	}
+	return false
+}
+
+// isWithin reports whether a zone is in a locality, which may be a whole region.
+func isWithin(zone, scope catalog.Locality) bool {
+	return zone.Region == scope.Region && (scope.Zone == "" || zone.Zone == scope.Zone)
+}
