@@ -5,10 +5,11 @@ import (
 	"errors"
 	"net"
 
-	"github.com/federator/federator/federation/drill"
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/lostwrites"
 	"github.com/federator/federator/federation/internal/xdsclients"
+	"github.com/federator/federator/internal/callgraph"
 	"github.com/federator/federator/internal/demand"
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/eastwest"
@@ -29,6 +30,7 @@ import (
 	"github.com/federator/federator/internal/rollout/errorfailover"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
 	"github.com/federator/federator/internal/signals/loadreport"
+	"github.com/federator/federator/internal/whatif"
 	"github.com/federator/federator/peering/port"
 )
 
@@ -43,7 +45,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Started: r.started, Now: r.clock.Now,
 		Catalog: r.catalog, Known: r.members, Raft: r.region, Proposer: r.region, Meta: callers.Meta,
 	}
-	plans := &drillrun.Service{Store: store, MeasuredTraffic: r.drills.MeasuredTraffic}
+	plans := &drillrun.Service{Store: store, MeasuredTraffic: r.drills.MeasuredTraffic, CallGraph: r.drills.Calls.Graph}
 	features := []feature.Feature{
 		eastwest.Feature(r.gatewayRegistrar(), &eastwest.Leader{Monitor: r.gateways, Raft: r.region, Regions: r.members.Regions, Log: r.log}),
 		lanes.Feature(lanes.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Others: r.members.Others, Log: r.log}),
@@ -51,11 +53,9 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.demand.Feature(),
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
 		r.drills.Feature(r.clock.Guard),
-		(&evacuation.Service{Store: store, World: func(context.Context) drill.World {
-			w := plans.World()
-			w.Traffic = plans.MeasuredTraffic()
-			return w
-		}, Load: r.load.Store}).Feature(r.region),
+		r.drills.Calls.Feature(),
+		r.whatIf.Feature(),
+		(&evacuation.Service{Store: store, World: plans.PlanWorld, Load: r.load.Store}).Feature(r.region),
 		failback.Feature(&failback.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Log: r.log}, &failback.Service{Store: store}),
 		r.rollouts.Feature(callers.Meta),
 		r.taps(callers.Meta),
@@ -104,6 +104,14 @@ func (r *Replica) openFeatures() error {
 	})
 	r.demand = demand.NewExchange(demand.Config{Region: r.info.Replica.Region, Catalog: r.catalog, Members: r.members, Dial: r.peers.Dial})
 	r.external = external.NewDirectory(r.catalog, r.cfg.Zone, lookup.System, r.log)
+	r.drills.Calls = &callgraph.Exchange{
+		TrustDomain: r.info.TrustDomain, Catalog: r.catalog, Members: r.members, Peers: r.peers, Load: r.load.Store, External: r.external,
+	}
+	r.whatIf = &whatif.Service{
+		Catalog: r.catalog,
+		Graph:   r.drills.Calls.Graph,
+		Traffic: func() map[catalog.ServiceName]map[string]float64 { return r.drills.MeasuredTraffic() },
+	}
 	r.health = health.NewMonitor(r.catalog)
 	r.rollouts = &rolloutrun.Runner{
 		Region: r.region, Members: r.members, Catalog: r.catalog, Load: r.load.Store, Log: r.log,
@@ -112,6 +120,7 @@ func (r *Replica) openFeatures() error {
 	return errors.Join(
 		r.metrics.Register(r.gateways.Collector()),
 		r.metrics.Register(errorfailover.NewCollector(r.catalog, r.info.Replica.Region)),
+		r.metrics.Register(whatif.NewCollector(r.catalog)),
 		r.metrics.Register(r.health.Collector()),
 		r.metrics.Register(health.ObjectivesCollector(r.objectives)),
 		r.rollouts.Register(r.metrics),

@@ -27,6 +27,7 @@ func (r *Replica) operatorServer() *operator.Server {
 		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier, XDS: r.xds, Rotations: r.rotator, Workloads: r.workloads,
 		RecentCalls:     r.recentCalls,
 		MeasuredTraffic: r.drills.MeasuredTraffic,
+		CallGraph:       r.drills.Calls.Graph,
 
 		Links: r.importer.Status, ReachSince: r.observer.Since, WaitingFor: r.ready.WaitingFor,
 		CacheError: r.cache.Err, Unreached: r.unreached, Strangers: r.rotator.Strangers, ProbeFault: r.probeFault.current,

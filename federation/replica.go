@@ -50,6 +50,7 @@ import (
 	"github.com/federator/federator/internal/signals/loadreport"
 	"github.com/federator/federator/internal/ui/live"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/internal/whatif"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/replication"
@@ -126,6 +127,7 @@ type Replica struct {
 	health     *health.Monitor
 
 	drills *drillrun.Runner
+	whatIf *whatif.Service
 	panics diagnose.Panics
 	addrs  addresses.Tracker
 	ready  *readiness.Readiness

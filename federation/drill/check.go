@@ -141,7 +141,8 @@ func gatesOf(c *catalog.Conditions, name catalog.ServiceName) []string {
 
 // findings returns all findings, blocking ones first.
 func (j *evaluator) findings() []Finding {
-	out := slices.Concat(j.scope(), j.others(), j.regions(), j.closedGates(), j.broken(), j.isolation(), j.effects(), j.unreachedFault())
+	out := slices.Concat(j.scope(), j.others(), j.regions(), j.closedGates(), j.broken(), j.isolation(), j.effects(), j.unreachedFault(),
+		j.overloads(), j.crowded(), j.dependencies())
 	slices.SortStableFunc(out, func(a, b Finding) int {
 		return strings.Compare(string(a.Severity), string(b.Severity))
 	})

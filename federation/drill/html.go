@@ -24,6 +24,8 @@ type pageView struct {
 	Title, Headline string
 	By, Ran         string
 	Result, Shaped  string
+	Calls           string
+	CallLists       []callList
 	Tiles           []tile
 	Legend          []legend
 	Timeline        *chart
@@ -66,6 +68,7 @@ func (r *Report) view() *pageView {
 	v := &pageView{
 		Report: r, Title: strings.ToUpper(what[:1]) + what[1:], Headline: strings.Join(r.Why, "; "), By: r.by(), Ran: r.ran(),
 		Result: r.outcome(), Shaped: describeShape(r.Shape), Tiles: r.tiles(), Timeline: r.timeline(a),
+		Calls: r.describeCalls(), CallLists: r.callLists(),
 	}
 	for _, name := range order {
 		l := legend{Name: name, Class: classes[name]}

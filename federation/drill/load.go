@@ -132,10 +132,13 @@ func effectKey(g *Group) string {
 // signature returns a key that is equal for services that resolve to the same shares. It covers every
 // input of the resolution except names and addresses.
 func signature(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.Service) []byte {
-	_, policy := c.Policy(s.Name)
+	spec, policy := c.Policy(s.Name)
 	b = append(append(b, policy...), 0)
 	if len(s.Versions)+len(s.Breakers)+len(s.Evacuations)+len(s.Holds) > 0 { // such a service is equivalent to no other
 		return append(append(b, 0xfe), s.Name.String()...)
+	}
+	if spec.Capacity != nil { // its demand is its own
+		b = append(append(b, s.Name.String()...), 0)
 	}
 	for _, d := range c.Drills {
 		if d.Scope.Service == s.Name {

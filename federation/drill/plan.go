@@ -100,6 +100,9 @@ func MakePlan(w World, d catalog.Drill) Plan {
 	if w.Conditions.Topology.Separate() && d.Kind != catalog.DrillFault {
 		p.Assumptions = append(p.Assumptions, "the gateways of other networks work, and clients can use gateways; a client that uses only DNS never leaves its network")
 	}
+	if d.Kind == catalog.DrillEvacuate {
+		p.Assumptions = append(p.Assumptions, w.graphAssumptions()...)
+	}
 	p.bound()
 	p.Findings = j.findings()
 	return p
@@ -121,6 +124,7 @@ type effect struct {
 	group      Group
 	ruleResult ruleResult
 	gates      []string
+	crowding   string
 	key        string // of the numbers
 }
 
@@ -201,6 +205,7 @@ func (j *evaluator) evaluate(s *catalog.Service) *effect {
 		loads.merge(own)
 	}
 	v.group.Load = loads.list(uint64(max(1, len(j.clients))))
+	v.crowding = j.crowding(s, v.group.Load)
 	v.key = effectKey(&v.group)
 	return v
 }

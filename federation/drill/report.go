@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/drillrun/calljudge"
 )
 
 // Verdict says whether a drill met its objective.
@@ -94,6 +95,8 @@ type RegionReport struct {
 	// P50 and P99 are the worst of any bucket while the drill ran.
 	P50 catalog.Duration `json:"p50,omitempty"`
 	P99 catalog.Duration `json:"p99,omitempty"`
+	// Calls is nil unless the region has judged the calls of its clients.
+	Calls *calljudge.Result `json:"calls,omitempty"`
 	// Samples is what the region answered, before, during and after.
 	Samples *catalog.DrillSamples `json:"samples,omitempty"`
 }
@@ -117,6 +120,9 @@ func MakeReport(s Story) Report {
 		r.Totals.add(rr.Tally)
 	}
 	r.Verdict, r.Why = s.verdict(&r)
+	if r.Verdict == Passed {
+		r.Why = slices.Concat(r.Why, r.reservations())
+	}
 	return r
 }
 
@@ -132,7 +138,7 @@ func (t *Tally) add(o Tally) {
 
 // region reports one region's part.
 func (s *Story) region(name string, t times) RegionReport {
-	r := RegionReport{Region: name, Vote: "silent", Samples: s.samplesOf(name)}
+	r := RegionReport{Region: name, Vote: "silent", Samples: s.samplesOf(name), Calls: s.Calls[name]}
 	if b := s.Drill.Ballot(name); b != nil {
 		r.Reason, r.Extended, r.Acks, r.End = b.Reason, b.Extended, b.Acks, b.End
 		switch {
@@ -179,15 +185,15 @@ func (r *RegionReport) tally(t times) (latest time.Time) {
 
 // evaluate passes or fails one region.
 func (s *Story) evaluate(r *RegionReport, t times, latest time.Time) (Verdict, []string) {
+	why := s.worseCalls(r)
 	switch {
 	case t.begun.IsZero():
 		return Open, []string{"the drill did not run"}
 	case !s.over() && s.Drill.End == nil:
 		return Open, []string{"the drill has not ended yet"}
-	case r.Samples == nil:
+	case r.Samples == nil && len(why) == 0:
 		return Unproven, []string{"the region has not reported its answers"}
 	}
-	var why []string
 	if r.Tally.Failed > 0 {
 		why = append(why, brief.Count(int(r.Tally.Failed), "lookup")+" failed")
 	}

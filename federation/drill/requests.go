@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/drillrun/calljudge"
 )
 
 const (
@@ -38,6 +39,9 @@ func (s *Story) evaluateFault(r *RegionReport) (Verdict, []string) {
 	}
 	if !slices.ContainsFunc(r.Samples.Buckets, func(b catalog.SampleBucket) bool { return b.Requests.Total > 0 }) {
 		return Unproven, []string{"no xDS client reported a request to " + s.Drill.Scope.Service.String()}
+	}
+	if len(s.Drill.Alarms) == 0 && calljudge.Enforced(&s.Drill.Drill) {
+		return Passed, []string{"the fault was injected, and no lookup failed"}
 	}
 	if len(s.Drill.Alarms) == 0 {
 		return Passed, []string{"the fault was injected, and no lookup failed; the drill had no alarm to judge its effect"}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/drillrun/calljudge"
 )
 
 // Story is the recorded data of one drill.
@@ -14,6 +15,8 @@ type Story struct {
 	Drill catalog.DrillView
 	// Samples is what the regions answered, at most one entry per region.
 	Samples []catalog.DrillSamples
+	// Calls is what the regions have found out about their clients' calls, by region.
+	Calls map[string]*calljudge.Result
 	// Regions are those that had a vote, in order.
 	Regions []string
 	// Now is the time of the report.

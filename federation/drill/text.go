@@ -42,8 +42,19 @@ func (r *Report) Text(to io.Writer) error {
 	if r.Totals.Requests.Total > 0 {
 		line("requests\t%s", r.describeRequests())
 	}
+	if calls := r.describeCalls(); calls != "" {
+		line("calls\t%s", calls)
+	}
 	line("")
 	_ = w.Flush() // the last one reports
+	for _, list := range r.callLists() {
+		line("%s, by the region of the caller:", list.Title)
+		for _, row := range list.Rows {
+			line("  %s\t%s", row.Region, row.What)
+		}
+		line("")
+		_ = w.Flush()
+	}
 	line("REGION\tVOTE\tSHIFTED AFTER\tLOOKUPS\tFAILED\tTO SCOPE\tLATE\tP50\tP99\tVERDICT\tWHY")
 	for i := range r.Regions {
 		g := &r.Regions[i]

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/callgraph"
 	"github.com/federator/federator/locality"
 )
 
@@ -20,6 +21,8 @@ type World struct {
 	Now    time.Time
 	// Traffic weights the loads of a plan. It may be nil.
 	Traffic Traffic
+	// Graph has the calls between services. A plan warns of those that would fail in a real loss.
+	Graph callgraph.Graph
 }
 
 // without returns the conditions as if the drill did not act.

@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/callgraph"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
@@ -101,6 +102,8 @@ type Config struct {
 	RecentCalls func() []diagnose.Call
 	// MeasuredTraffic returns the request rates for the plans of drills; it may be nil.
 	MeasuredTraffic func() drill.Traffic
+	// CallGraph returns the calls between services for the plans of drills; it may be nil.
+	CallGraph func(context.Context) callgraph.Graph
 	// Provenance records who created which credential; it may be nil.
 	Provenance *provenance.Tracker
 

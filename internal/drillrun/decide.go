@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/drillrun/calljudge"
 )
 
 // elapsedEvery is how often a region stores a drill's elapsed time.
@@ -228,6 +229,9 @@ const keptDrills = 50
 // forgetAfter is how long a region keeps its vote on an unknown drill, whose record may still arrive.
 const forgetAfter = time.Hour
 
+// regionalKinds are those of the objects that each region writes about a drill.
+var regionalKinds = []catalog.ObjectKind{catalog.KindBallot, catalog.KindDrillSamples, catalog.KindDrillRequests, calljudge.Kind}
+
 // retired returns the objects that this region must delete: its oldest ended drills, and its votes on deleted
 // drills. In the authority region it adds the drills of removed regions.
 func retired(objects []*catalog.Object, w *world, authority bool) []catalog.ObjectKey {
@@ -254,7 +258,7 @@ func retired(objects []*catalog.Object, w *world, authority bool) []catalog.Obje
 		case o.Deleted:
 		case o.Kind == catalog.KindDrill && gone[o.Name]:
 			out = append(out, o.ObjectKey)
-		case o.Kind != catalog.KindBallot && o.Kind != catalog.KindDrillSamples && o.Kind != catalog.KindDrillRequests || known:
+		case !slices.Contains(regionalKinds, o.Kind) || known:
 		case region == w.region && (deletedDrill(objects, id) || w.now.Sub(time.Unix(0, o.Version.HLC)) > forgetAfter),
 			authority && !slices.Contains(w.Members, region):
 			out = append(out, o.ObjectKey)

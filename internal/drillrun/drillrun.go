@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/callgraph"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/internal/region/membership"
@@ -77,6 +78,11 @@ type Runner struct {
 	Sampler *sampler
 	// AlarmCredentials is the path of the file with the credentials of alarms, or "".
 	AlarmCredentials string
+	// Calls has the call graph and the reports of the region's clients. Without it, no calls are judged.
+	Calls *callgraph.Exchange
+
+	// watches belongs to [Runner.JudgeCalls].
+	watches map[string]*callWatch
 }
 
 // Feature returns what a replica runs for drills. guard makes a task wait while the clock is in doubt.
@@ -86,6 +92,7 @@ func (r *Runner) Feature(guard func(func(context.Context) error) func(context.Co
 		Lead: r.Lead,
 		Tasks: []feature.Task{
 			{Name: "start scheduled drills", Every: ScheduleEvery, Do: guard(r.KeepSchedules)},
+			{Name: "judge the calls during drills", Every: judgeEvery, Do: r.JudgeCalls},
 			{Name: "collect the samples of drills", Every: ScheduleEvery, Do: guard(r.CollectSamples)},
 			{Name: "delete old drills", Every: RetireEvery, Do: guard(r.RetireDrills)},
 		},

@@ -136,7 +136,7 @@ func policiesByGate(c *catalog.Conditions) map[string][]string {
 // scheduledDrill returns the drill that a schedule starts.
 func scheduledDrill(name string, sc catalog.Schedule) catalog.Drill {
 	return catalog.Drill{
-		ID: name, Kind: sc.Kind, Scope: sc.Scope, Shape: sc.Shape, Objective: sc.Objective, Alarms: sc.Alarms,
+		ID: name, Kind: sc.Kind, Scope: sc.Scope, Shape: sc.Shape, Objective: sc.Objective, Calls: sc.Calls, Alarms: sc.Alarms,
 		Region: sc.Region, Schedule: name, State: catalog.DrillPending,
 	}
 }

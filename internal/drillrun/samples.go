@@ -356,6 +356,10 @@ func (r *Runner) CollectSamples(ctx context.Context) error {
 		if b == nil || over.IsZero() || v.Begun.IsZero() || age < sampleTail(v.Shape)+2*sampleStep || age > samplesFor || r.hasSamples(v.ID) {
 			continue
 		}
+		// A report with the region's samples counts as complete, so its calls come first.
+		if r.Calls != nil && r.awaitsJudgement(&v) && age < 2*maxSampleTail {
+			continue
+		}
 		sum, ok := sumSamples(r.AskSamples(ctx, v.ID))
 		if !ok {
 			continue

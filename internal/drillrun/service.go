@@ -14,6 +14,8 @@ import (
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/callgraph"
+	"github.com/federator/federator/internal/drillrun/calljudge"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds/objectapi"
@@ -35,6 +37,8 @@ type Service struct {
 	Random io.Reader
 	// MeasuredTraffic returns the request rates for plans. It may be nil.
 	MeasuredTraffic func() drill.Traffic
+	// CallGraph returns the calls between services for plans. It may be nil.
+	CallGraph func(context.Context) callgraph.Graph
 }
 
 // facts returns what the descriptions of drills need.
@@ -50,17 +54,25 @@ func (s *Service) World() drill.World {
 	}
 }
 
+// PlanWorld is like [Service.World], and adds the traffic and the call graph. It asks the other regions for their calls.
+func (s *Service) PlanWorld(ctx context.Context) drill.World {
+	world := s.World()
+	if s.MeasuredTraffic != nil {
+		world.Traffic = s.MeasuredTraffic()
+	}
+	if s.CallGraph != nil {
+		world.Graph = s.CallGraph(ctx)
+	}
+	return world
+}
+
 // PlanDrill says where traffic would go during a drill, and what would break.
 func (s *Service) PlanDrill(ctx context.Context, r *pb.PlanDrillRequest) (*pb.PlanDrillResponse, error) {
 	d, err := s.drillOf(ctx, r.GetSpec())
 	if err != nil {
 		return nil, err
 	}
-	world := s.World()
-	if s.MeasuredTraffic != nil {
-		world.Traffic = s.MeasuredTraffic()
-	}
-	plan := drill.MakePlan(world, d)
+	plan := drill.MakePlan(s.PlanWorld(ctx), d)
 	b, err := json.Marshal(plan)
 	if err != nil {
 		return nil, apierror.Refused(err)
@@ -117,7 +129,7 @@ func (s *Service) drillOf(ctx context.Context, spec []byte) (catalog.Drill, erro
 	}
 	// The caller may set only these fields.
 	d = catalog.Drill{ID: d.ID, Kind: d.Kind, Scope: d.Scope, Shape: d.Shape, Fault: d.Fault, Objective: d.Objective, Forced: d.Forced,
-		Alarms: d.Alarms, Reason: d.Reason}
+		Calls: d.Calls, Alarms: d.Alarms, Reason: d.Reason}
 	s.coordinate(ctx, &d)
 	if d.ID == "" {
 		id, err := s.newDrillID(d.Scope.Region)
@@ -228,7 +240,12 @@ func (s *Service) ReportDrill(_ context.Context, r *pb.ReportDrillRequest) (*pb.
 }
 
 func (s *Service) story(d catalog.DrillView) drill.Story {
-	return drill.Story{Drill: d, Samples: s.Catalog.Samples(d.ID), Regions: s.Known.Regions(), Now: s.Now()}
+	return Story(s.Catalog, d, s.Known.Regions(), s.Now())
+}
+
+// Story returns all that the regions have recorded of a drill.
+func Story(c *catalog.Catalog, d catalog.DrillView, regions []string, now time.Time) drill.Story {
+	return drill.Story{Drill: d, Samples: c.Samples(d.ID), Calls: calljudge.Stored(c, d.ID, regions...), Regions: regions, Now: now}
 }
 
 // anyDrill returns the drill with the ID, or the newest drill if the ID is empty.

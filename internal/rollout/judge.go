@@ -127,7 +127,7 @@ func errorFailure(a canary.Analysis, o Observation, e canary.Evidence) string {
 		return ""
 	}
 	known := !o.BaselineLost || e.Stable.Samples > 0
-	if known && e.Canary.ErrorRate-e.Stable.ErrorRate > a.MaxErrorIncreasePercent.Fraction() && worse(e.Canary, e.Stable, certain) {
+	if known && e.Canary.ErrorRate-e.Stable.ErrorRate > a.MaxErrorIncreasePercent.Fraction() && Worse(e.Canary, e.Stable, certain) {
 		return fmt.Sprintf("%s; the limit is %g points more", describeErrors(e), float64(a.MaxErrorIncreasePercent)/100)
 	}
 	if low, _ := bounds(e.Canary, certain); low > a.MaxErrorPercent.Fraction() && e.Stable.ErrorRate <= a.MaxErrorPercent.Fraction() {
@@ -201,7 +201,7 @@ func Unhealthy(a canary.Analysis, healthy, endpoints int) string {
 // baselineIsTheDoubt reports whether the imprecision of the baseline explains a difference. The
 // baseline gets no more requests, so waiting would not settle it.
 func baselineIsTheDoubt(e canary.Evidence) bool {
-	return e.FromBaseline && e.Canary.Samples >= e.Stable.Samples && !worse(e.Canary, e.Stable, likely)
+	return e.FromBaseline && e.Canary.Samples >= e.Stable.Samples && !Worse(e.Canary, e.Stable, likely)
 }
 
 // piledUp reports whether the step would fail if the unanswered requests of both versions failed. Callers
@@ -214,7 +214,7 @@ func piledUp(a canary.Analysis, o Observation) bool {
 	}
 	next := unanswered(o.CanaryWaiting, o.Step.Canary)
 	stable := unanswered(o.StableWaiting, o.Step.Stable)
-	return o.Percent < 100 && next.ErrorRate-stable.ErrorRate > a.MaxErrorIncreasePercent.Fraction() && worse(next, stable, certain)
+	return o.Percent < 100 && next.ErrorRate-stable.ErrorRate > a.MaxErrorIncreasePercent.Fraction() && Worse(next, stable, certain)
 }
 
 // holdReason says why a step that has not failed cannot pass yet. The code is empty if it can.

@@ -106,8 +106,8 @@ func bounds(m canary.Measurement, deviations float64) (low, high float64) {
 	return bound(max(0, m.ErrorRate-1/m.Samples), -1), bound(m.ErrorRate, 1)
 }
 
-// worse reports whether Newcombe's interval for the difference of two error rates lies above zero.
-func worse(next, stable canary.Measurement, deviations float64) bool {
+// Worse reports whether Newcombe's interval for the difference of two error rates lies above zero.
+func Worse(next, stable canary.Measurement, deviations float64) bool {
 	low, _ := bounds(next, deviations)
 	_, high := bounds(stable, deviations)
 	return next.ErrorRate-stable.ErrorRate > math.Hypot(next.ErrorRate-low, high-stable.ErrorRate)

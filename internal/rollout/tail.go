@@ -127,7 +127,7 @@ func (t tails) looksSlower() bool { return t.next.ErrorRate-t.stable.ErrorRate >
 
 // failure says how the slow requests prove that the new version is bad, or returns "".
 func (t tails) failure() string {
-	if t.next.Requests < t.enough || !t.looksSlower() || !worse(t.next, t.stable, certain) {
+	if t.next.Requests < t.enough || !t.looksSlower() || !Worse(t.next, t.stable, certain) {
 		return ""
 	}
 	return t.describe()
@@ -138,7 +138,7 @@ func (t tails) doubt() string {
 	switch {
 	case !t.looksSlower():
 		return ""
-	case t.next.Samples >= 10*t.stable.Samples && !worse(t.next, t.stable, likely): // more of them would not settle it
+	case t.next.Samples >= 10*t.stable.Samples && !Worse(t.next, t.stable, likely): // more of them would not settle it
 		return ""
 	}
 	return t.describe() + "; more requests are needed to rule out chance"

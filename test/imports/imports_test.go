@@ -17,7 +17,8 @@ const (
 	utilities = " internal/brief internal/wait internal/host/... internal/yamlinput internal/pemfile identity "
 	replica   = " federation federation/inpod federation/operator federation/internal/... "
 	features  = ` internal/sidecar/... internal/machine/... internal/ingress/... internal/eastwest/... internal/egress/...
-		internal/signals/... internal/rollout/... internal/drillrun internal/explain/... internal/preview internal/ui/... `
+		internal/signals/... internal/rollout/... internal/drillrun/... internal/explain/... internal/preview internal/ui/...
+		internal/callgraph internal/whatif `
 	// values are the types and pure functions of policies and features that the stages of the core work with.
 	values = ` internal/policy/... internal/rollout/canary internal/machine/maintenance internal/machine/hostnames
 		internal/ingress/publiczone internal/kinds/kindindex internal/signals `

@@ -155,7 +155,7 @@ func steps() []step {
 		providers    = "^TestProviders"
 		timeLimits   = "^TestLimitsAndKeysSurvive" // replicas must answer within 200 ms, which the other tests' load prevents
 		simulations  = "./federation/gossip/verdict ./federation/internal/ca/rotation ./internal/rollout"
-		fullPackages = "./cmd/federator ./federation/drill ./internal/rollout/errorfailover ./internal/spiffe/upstreamca ./internal/convert/istio"
+		fullPackages = "./cmd/federator ./federation/drill ./internal/drillrun/calljudge ./internal/rollout/errorfailover ./internal/spiffe/upstreamca ./internal/convert/istio"
 	)
 	regressions := func(subject, only string) step {
 		command := "make bench-report AGAINST=" + previousRelease + " ONLY=" + only

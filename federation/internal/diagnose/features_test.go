@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/rollout/errorfailover"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
+	"github.com/federator/federator/internal/whatif"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -29,7 +30,7 @@ func healthyFeatures() []feature.Snapshot {
 	return []feature.Snapshot{
 		&issuer.Snapshot{Renewal: goodRenewal(noon), Chain: chain}, &rotator.Snapshot{}, &federatedbundles.Snapshot{},
 		&policycheck.Snapshot{}, &evacuation.Snapshot{}, &drillrun.Snapshot{}, &xdsclients.ServerSnapshot{}, &policycheck.Ports{},
-		&eastwest.Snapshot{}, &lanes.Snapshot{}, errorfailover.Snapshot{}, &rolloutrun.Snapshot{}, &failback.Snapshot{},
+		&eastwest.Snapshot{}, &lanes.Snapshot{}, errorfailover.Snapshot{}, whatif.Snapshot{}, &rolloutrun.Snapshot{}, &failback.Snapshot{},
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/intents"
 )
@@ -30,7 +31,7 @@ func (i Intents) Drills() []catalog.DrillView {
 // Report implements [intents.Federation].
 func (i Intents) Report(v *catalog.DrillView) intents.DrillReport {
 	members := i.Members.Regions()
-	r := drill.MakeReport(drill.Story{Drill: *v, Samples: i.Catalog.Samples(v.ID), Regions: members, Now: time.Now()})
+	r := drill.MakeReport(drillrun.Story(i.Catalog, *v, members, time.Now()))
 	out := intents.DrillReport{
 		Outcome: string(r.Outcome), Detail: r.Detail, Verdict: string(r.Verdict),
 		Lookups: r.Totals.Lookups, Failed: r.Totals.Failed, Begun: v.Begun, Ended: v.Ended,

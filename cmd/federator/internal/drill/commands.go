@@ -17,5 +17,6 @@ func Commands(shared *cli.App) []*cobra.Command {
 		a.drillCmd(),
 		a.evacuateCmd(),
 		a.failbackCmd(),
+		a.whatIfCmd(),
 	}
 }

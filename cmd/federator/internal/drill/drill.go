@@ -211,6 +211,8 @@ func printFindings(p *output.Printer, plan *drill.Plan) {
 	}
 	if unsafe := plan.Unsafe(); len(unsafe) > 0 {
 		p.Line("UNSAFE: %d finding(s) block the drill; --force starts it anyway, and is recorded in the audit trail", len(unsafe))
+	} else if slices.ContainsFunc(plan.Findings, func(f drill.Finding) bool { return f.Code == drill.FewEndpoints }) {
+		p.Line("RISKY: nothing blocks the drill, but the remaining endpoints may be too few")
 	} else {
 		p.Line("SAFE: nothing blocks the drill")
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/drillrun/calljudge"
+	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -30,6 +32,8 @@ type startFlags struct {
 	ramp, hold, back time.Duration
 	objective        time.Duration
 	alarms           func() ([]catalog.Alarm, error)
+	errorIncrease    float64
+	calls            catalog.CallBudget
 	force            bool
 }
 
@@ -42,10 +46,11 @@ func (a *app) drillStartCmd() *cobra.Command {
 during --ramp, stays away during --hold, and moves back during --return.
 With --fault, the share of delayed or failed requests rises and falls in the same way.
 
-Every region ends the drill on time, even if it is cut off. The drill is aborted if it
-violates a safety rule, if a required gate closes, or if an alarm fires.
+Every region ends the drill on time, even if it is cut off. The drill is aborted if calls
+fail more often or get much slower than before it, if it violates a safety rule, if a
+required gate closes, or if an alarm fires.
 
-With --wait, the exit code is 0 if the drill succeeded, 3 if it missed its objective,
+With --wait, the exit code is 0 if the drill succeeded, 3 if it ran to its end but failed,
 and 1 otherwise.`,
 		Example: "  federator drill start --evacuate us-west --ramp 2m --hold 5m --return 1m --objective 5s --wait\n" +
 			"  federator drill start --isolate eu-central --hold 2m --reason \"quarterly practice\"\n" +
@@ -78,6 +83,11 @@ func (f *startFlags) add(cmd *cobra.Command) {
 	flags.DurationVar(&f.hold, "hold", defaultHold, "how long traffic stays away")
 	flags.DurationVar(&f.back, "return", defaultReturn, "the time over which traffic moves back; not for --isolate")
 	flags.DurationVar(&f.objective, "objective", defaultObjective, "how long after the ramp answers may still contain the evacuated endpoints; 0 means no limit")
+	flags.Float64Var(&f.errorIncrease, "max-error-increase-percent", 100*calljudge.DefaultErrorIncrease.Fraction(),
+		"by how many points the error rate of a service may rise before the drill is aborted")
+	flags.Int32Var(&f.calls.MaxLatencyIncreasePercent, "max-latency-increase-percent", calljudge.DefaultLatencyIncrease,
+		"by how much a call may exceed the earlier 99th percentile of latency before it is slow")
+	flags.BoolVar(&f.calls.RecordOnly, "record-only", false, "list worse calls in the report, but neither abort nor fail the drill")
 	f.alarms = AddAlarmFlags(cmd)
 	flags.StringVar(&f.reason, "reason", "", "the reason, for the audit trail and the report")
 	flags.BoolVar(&f.force, "force", false, "start even if the plan is unsafe, and ignore safety rules; recorded in the audit trail")
@@ -108,7 +118,26 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 	if d.Alarms, err = f.alarms(); err != nil {
 		return nil, err
 	}
+	if d.Calls, err = f.callBudget(cmd); err != nil {
+		return nil, err
+	}
 	return json.Marshal(d)
+}
+
+// callBudget has only the flags that were passed, because replicas of earlier releases know none of them.
+func (f *startFlags) callBudget(cmd *cobra.Command) (budget catalog.CallBudget, err error) {
+	budget.RecordOnly = f.calls.RecordOnly
+	if cmd.Flags().Changed("max-error-increase-percent") {
+		if budget.MaxErrorIncreasePercent, err = canary.ParsePercent(f.errorIncrease); err != nil {
+			return budget, fmt.Errorf("--max-error-increase-percent: %w", err)
+		}
+	}
+	if cmd.Flags().Changed("max-latency-increase-percent") {
+		if budget.MaxLatencyIncreasePercent = f.calls.MaxLatencyIncreasePercent; budget.MaxLatencyIncreasePercent < 1 {
+			return budget, fmt.Errorf("--max-latency-increase-percent: expected at least 1, found %d", budget.MaxLatencyIncreasePercent)
+		}
+	}
+	return budget, nil
 }
 
 // reportStart prints that a drill has started. With wait, it shows progress until the drill ends.

@@ -68,10 +68,13 @@ func (a *app) getDrill(ctx context.Context, id string) (d *pb.DrillInfo, err err
 // whether the objective was met.
 func (a *app) awaitObjective(ctx context.Context, id string, t *progressPrinter) error {
 	for deadline := time.Now().Add(samplesTimeout); ; {
-		verdict, missing, err := a.getVerdict(ctx, id)
+		verdict, why, missing, err := a.getVerdict(ctx, id)
 		if err == nil && (verdict != string(drill.Unproven) || len(missing) == 0) || time.Now().After(deadline) {
 			if err != nil {
 				return err
+			}
+			for _, reason := range why {
+				t.printf("  %s", reason)
 			}
 			t.printf("objective: %s; for details: federator drill report %s", verdict, id)
 			if verdict == string(drill.Failed) {
@@ -88,8 +91,8 @@ func (a *app) awaitObjective(ctx context.Context, id string, t *progressPrinter)
 	}
 }
 
-// getVerdict returns a drill's verdict, and the regions whose samples are missing.
-func (a *app) getVerdict(ctx context.Context, id string) (verdict string, missing []string, err error) {
+// getVerdict returns a drill's verdict, its reasons, and the regions whose samples are missing.
+func (a *app) getVerdict(ctx context.Context, id string) (verdict string, why, missing []string, err error) {
 	var report drill.Report
 	err = a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
 		r, err := agent.ReportDrill(ctx, &pb.ReportDrillRequest{Id: id, Format: "json"})
@@ -104,7 +107,7 @@ func (a *app) getVerdict(ctx context.Context, id string) (verdict string, missin
 			missing = append(missing, r.Region)
 		}
 	}
-	return verdict, missing, err
+	return verdict, report.Why, missing, err
 }
 
 // progressPrinter prints the changes in a drill's state.

@@ -71,8 +71,10 @@ function showPlan(page, form, plan) {
     plan.forced = on;
     page.update();
   };
+  const risky = plan.findings?.some(f => f.code === 'few-endpoints');
   return [
-    unsafe.length ? notice('bad', 'This drill is unsafe', `It concerns ${affected}.`) : notice('good', 'This drill is safe to start', `It affects ${affected}. ${sentence(plan.fault ?? '')}`),
+    unsafe.length ? notice('bad', 'This drill is unsafe', `It concerns ${affected}.`)
+      : notice(risky ? 'warn' : 'good', risky ? 'This drill can start, but the remaining endpoints may be too few' : 'This drill is safe to start', `It affects ${affected}. ${sentence(plan.fault ?? '')}`),
     (plan.findings ?? []).map(f => notice(f.severity === 'blocks' ? 'bad' : 'warn', `${f.subject}: ${f.found}`, sentence(f.do))),
     plan.load && table(['Region', 'Traffic now', 'During the drill', '#Load'], plan.load.map(l => {
       const share = ppm => h('span.share', {class: regionColour(page, l.place)}, meter(ppm / 1e6), percent(ppm / 1e6));

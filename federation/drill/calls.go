@@ -1,0 +1,131 @@
+package drill
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/drillrun/calljudge"
+)
+
+// worseCalls returns the findings that fail a region.
+func (s *Story) worseCalls(r *RegionReport) (why []string) {
+	if r.Calls == nil || !calljudge.Enforced(&s.Drill.Drill) {
+		return nil
+	}
+	for _, f := range r.Calls.Worse {
+		why = append(why, flat(f.String()))
+	}
+	return brief.Most(why, 3)
+}
+
+// callTotals adds up the regions' results.
+type callTotals struct {
+	calls                     uint64
+	worse, stranded, unlisted int
+	// judged counts the regions with a result. unjudged are those that have reported only their answers, and partial those
+	// that have judged a part of the drill.
+	judged            int
+	unjudged, partial []string
+	// baseline is the shortest of any region with calls.
+	baseline time.Duration
+}
+
+func (r *Report) callTotals() (t callTotals) {
+	for _, g := range r.Regions {
+		if g.Calls == nil {
+			if g.Samples != nil {
+				t.unjudged = append(t.unjudged, g.Region)
+			}
+			continue
+		}
+		if baseline := time.Duration(g.Calls.Baseline); g.Calls.Calls > 0 && (t.calls == 0 || baseline < t.baseline) {
+			t.baseline = baseline
+		}
+		t.judged++
+		t.calls += g.Calls.Calls
+		t.worse += len(g.Calls.Worse)
+		t.stranded += len(g.Calls.Stranded)
+		t.unlisted += g.Calls.Unlisted
+		if g.Calls.Partial {
+			t.partial = append(t.partial, g.Region)
+		}
+	}
+	return t
+}
+
+// reservations returns what a drill that has passed does not prove.
+func (r *Report) reservations() (out []string) {
+	t := r.callTotals()
+	if t.judged == 0 {
+		return nil
+	}
+	if t.calls == 0 && r.Kind != catalog.DrillFault {
+		out = append(out, "no calls were seen, so the drill does not show that the application worked")
+	}
+	if t.worse > 0 {
+		out = append(out, "calls got worse, which this drill only records")
+	}
+	if t.stranded > 0 {
+		out = append(out, "some calls would fail in a real loss")
+	}
+	if len(t.unjudged) > 0 {
+		out = append(out, "the calls of "+strings.Join(t.unjudged, ", ")+" were not judged")
+	}
+	return out
+}
+
+// describeCalls says what was judged. It returns "" while no region has reported anything.
+func (r *Report) describeCalls() string {
+	t := r.callTotals()
+	var parts []string
+	switch {
+	case t.judged == 0:
+	case t.calls == 0:
+		parts = append(parts, "none were seen; only sidecars, gateways and gRPC clients report their calls")
+	case t.worse == 0:
+		parts = append(parts, fmt.Sprintf("%d were compared with the %s before the drill, and were no worse", t.calls, brief.About(t.baseline)))
+	default:
+		parts = append(parts, fmt.Sprintf("%d were compared with the %s before the drill, and some were worse", t.calls, brief.About(t.baseline)))
+	}
+	if len(t.partial) > 0 {
+		parts = append(parts, "judged only in part in "+strings.Join(t.partial, ", ")+", whose leader changed")
+	}
+	if len(t.unjudged) > 0 {
+		parts = append(parts, "not judged in "+strings.Join(t.unjudged, ", ")+", which may run an earlier release")
+	}
+	if t.unlisted > 0 {
+		parts = append(parts, fmt.Sprintf("%d more findings are not listed", t.unlisted))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// callList is a list of calls in a report.
+type callList struct {
+	Title string
+	Rows  []callRow
+}
+
+// callRow describes calls of the clients in one region.
+type callRow struct{ Region, What string }
+
+// callLists returns the calls that got worse, and those that would fail in a real loss. It leaves out an empty list.
+func (r *Report) callLists() []callList {
+	worse := callList{Title: "Calls that got worse"}
+	stranded := callList{Title: "Calls that would fail in a real loss"}
+	for _, g := range r.Regions {
+		if g.Calls == nil {
+			continue
+		}
+		for _, f := range g.Calls.Worse {
+			worse.Rows = append(worse.Rows, callRow{g.Region, flat(f.String())})
+		}
+		for _, s := range g.Calls.Stranded {
+			stranded.Rows = append(stranded.Rows, callRow{g.Region, flat(s.String())})
+		}
+	}
+	return slices.DeleteFunc([]callList{worse, stranded}, func(l callList) bool { return len(l.Rows) == 0 })
+}

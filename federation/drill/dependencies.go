@@ -1,0 +1,94 @@
+package drill
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/callgraph"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/whatif"
+)
+
+// The codes of the findings that rest on the call graph.
+const (
+	dependency         = "dependency"          // a service calls one that would be lost with the scope
+	externalDependency = "external-dependency" // an external service has been called only from the scope's region
+)
+
+// maxAlike limits the findings of one code that each name a single service.
+const maxAlike = 20
+
+// dependencies warns of the services that would break in a real loss because of what they call. The drill itself hides
+// that, because it skips a service that has nowhere else to go.
+func (j *evaluator) dependencies() []Finding {
+	scope := j.d.Scope
+	if j.d.Kind != catalog.DrillEvacuate || len(j.w.Graph.Edges) == 0 {
+		return nil
+	}
+	world := whatif.World{Services: j.w.Services, Conditions: j.before, Graph: j.w.Graph}
+	moves := func(name catalog.ServiceName) bool {
+		s := world.Service(name)
+		return s != nil && touched(scope, s) && !whatif.OnlyIn(s, j.before, scope)
+	}
+	var broken []Finding
+	for _, b := range world.Breaks(scope) {
+		if b.Cause == whatif.NoEndpoints || !scope.Concerns(b.Service) {
+			continue
+		}
+		f := Finding{Code: dependency, Severity: Warns, Subject: "service " + b.Service.String(), Count: 1, Found: b.Reason(),
+			Do: "run what it depends on outside the scope too; these calls work during the drill, but would fail in a real loss"}
+		if moves(b.Service) {
+			f.Found = "it would move, but " + f.Found
+		}
+		if world.Service(b.Service) == nil {
+			f.Subject = "workload " + b.Service.String()
+		}
+		broken = append(broken, f)
+	}
+	return append(firstFew(broken), firstFew(j.untriedExternals(moves))...)
+}
+
+// untriedExternals warns of the external services that a moved service has called only from the drilled region. They
+// may accept calls only from there, or may run there.
+func (j *evaluator) untriedExternals(moves func(catalog.ServiceName) bool) (out []Finding) {
+	scope := j.d.Scope
+	if scope.Zone != "" || scope.Cluster != "" {
+		return nil
+	}
+	direct := slices.DeleteFunc(slices.Clone(j.w.Graph.Edges), func(e callgraph.Edge) bool { return e.Kind != signals.External || e.Gateway != "" })
+	elsewhere := map[catalog.ServiceName]bool{}
+	for _, e := range direct {
+		elsewhere[e.To] = elsewhere[e.To] || e.Region != scope.Region
+	}
+	for _, e := range direct {
+		if !elsewhere[e.To] && moves(e.From) {
+			out = append(out, Finding{Code: externalDependency, Severity: Warns, Subject: "service " + e.From.String(), Count: 1,
+				Found: fmt.Sprintf("it would move, but it calls the external service %s, which only %s has called recently", e.To, scope.Region),
+				Do:    "make sure that the external service accepts calls from the other regions, and does not run in " + scope.Region})
+		}
+	}
+	return out
+}
+
+// firstFew replaces the findings beyond [maxAlike] with one that counts them.
+func firstFew(findings []Finding) []Finding {
+	if len(findings) <= maxAlike {
+		return findings
+	}
+	rest := findings[maxAlike]
+	rest.Count = len(findings) - maxAlike
+	rest.Found = "the first is " + rest.String()
+	rest.Subject = brief.Count(rest.Count, "more finding")
+	return append(findings[:maxAlike:maxAlike], rest)
+}
+
+// graphAssumptions says what the plan knows about calls.
+func (w *World) graphAssumptions() []string {
+	if len(w.Graph.Edges) == 0 {
+		return w.Graph.Unknown
+	}
+	text := fmt.Sprintf("a service depends on what xDS clients have reported it to call in the last %s", brief.Span(callgraph.Window))
+	return append([]string{text}, w.Graph.Unknown...)
+}

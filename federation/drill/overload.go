@@ -1,0 +1,99 @@
+package drill
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/whatif"
+	"github.com/federator/federator/locality"
+)
+
+// The codes of the findings about capacity.
+const (
+	overload = "overload" // a service would get more requests than its declared capacity
+	// FewEndpoints means that a service without a capacity would move to far fewer endpoints.
+	FewEndpoints = "few-endpoints"
+)
+
+// fewEndpointsFactor is how many times a destination's own endpoints the moved ones must be for a warning.
+const fewEndpointsFactor = 2
+
+// overloads blocks a drill that would exceed a declared capacity. A running drill is judged by its calls instead, because
+// any workload can report a demand.
+func (j *evaluator) overloads() []Finding {
+	if j.d.Kind == catalog.DrillFault || j.d.State == catalog.DrillRunning {
+		return nil
+	}
+	during := j.during
+	if j.inside != nil {
+		during = j.inside
+	}
+	var out []Finding
+	for _, s := range j.w.Services {
+		if !j.concerns(s) {
+			continue
+		}
+		fills := whatif.Overloads(s, during)
+		if len(fills) == 0 || slices.Equal(fills, whatif.Overloads(s, j.before)) { // the drill would not be the cause
+			continue
+		}
+		out = append(out, Finding{Code: overload, Severity: Blocks, Subject: "service " + s.Name.String(), Count: 1,
+			Found: whatif.DescribeOverload(fills),
+			Do:    "add endpoints first; to see how many each cluster needs, run: federator what-if --service " + s.Name.String()})
+	}
+	return firstFew(out)
+}
+
+// crowding says that a service's traffic would move to far fewer endpoints, or returns "". loads are those of the service.
+func (j *evaluator) crowding(s *catalog.Service, loads []Load) string {
+	if j.d.Kind != catalog.DrillEvacuate || len(loads) == 0 || whatif.HasDemand(s, j.before) {
+		return ""
+	}
+	type size struct{ count, weight float64 }
+	var inside size
+	outside := map[string]size{}
+	backends := locality.AllBackends(s)
+	for i := range backends {
+		b := &backends[i]
+		for k := 0; b.Set != nil && k < len(b.Set.Endpoints); k++ {
+			e := &b.Set.Endpoints[k]
+			switch weight := float64(max(1, e.Weight)); {
+			case !feature.IsAvailable(healthOf(b, k)):
+			case holds(j.d.Scope, b.Region, b.Set.Cluster, e.Zone):
+				inside = size{inside.count + 1, inside.weight + weight}
+			default:
+				outside[b.Region] = size{outside[b.Region].count + 1, outside[b.Region].weight + weight}
+			}
+		}
+	}
+	moved := float64((&Group{Load: loads}).moved())
+	worst, text := 0.0, ""
+	for _, l := range loads {
+		own := outside[l.Place]
+		if l.Drilled || l.After <= l.Before || own.count == 0 || moved == 0 {
+			continue
+		}
+		share := float64(l.After-l.Before) / moved
+		if factor := share * inside.weight / own.weight; factor > fewEndpointsFactor && factor > worst {
+			worst = factor
+			text = fmt.Sprintf("the traffic of %s would move onto %.0f in %s; without a capacity and a demand, it is unknown whether that is enough",
+				brief.Count(int(max(1, math.Round(share*inside.count))), "endpoint"), own.count, l.Place)
+		}
+	}
+	return text
+}
+
+// crowded warns of the services whose traffic would move to far fewer endpoints.
+func (j *evaluator) crowded() []Finding {
+	do := map[string]string{FewEndpoints: "add endpoints there, or declare a capacity in the service's ResolutionPolicy, which the plan then checks"}
+	return firstFew(j.gather(Warns, do, func(v *effect) (string, string) {
+		if v.crowding == "" {
+			return "", ""
+		}
+		return FewEndpoints, v.crowding
+	}))
+}

@@ -1,0 +1,68 @@
+package drill
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+func capacityFindings(findings []Finding) (out []string) {
+	for _, f := range findings {
+		if f.Code == overload || f.Code == FewEndpoints {
+			out = append(out, string(f.Severity)+" "+f.String())
+		}
+	}
+	return out
+}
+
+func TestPlanBlocksAnOverload(t *testing.T) {
+	isolation := evacuation("us-west")
+	isolation.Kind = catalog.DrillIsolate
+	running := evacuation("us-west")
+	running.State = catalog.DrillRunning
+	for _, c := range []struct {
+		name       string
+		drill      catalog.Drill
+		west, east uint32
+		want       []string
+	}{
+		{"the rest has room", evacuation("us-west"), 300, 100, nil},
+		{"the rest is too small", evacuation("us-west"), 400, 200, []string{
+			"blocks service shop/checkout: eu-central would get 600 requests a second, and can serve 400 (150 %)",
+		}},
+		{"a zone overflows into another region", evacuation("us-west/a"), 600, 200, nil},
+		{"an isolated region cannot overflow", isolation, 1000, 0, []string{
+			"blocks service shop/checkout: us-west would get 1000 requests a second, and can serve 800 (125 %)",
+		}},
+		{"a reported demand aborts no running drill", running, 400, 200, nil},
+	} {
+		s := served("checkout", "eu-central/a", "us-west/a", "us-west/b/us-west-2")
+		s.Demand = []catalog.Demand{{Client: catalog.Locality{Region: "us-west", Zone: "a"}, RequestsPerSecond: c.west}}
+		capacity := &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"eu-central": c.east}}
+		w := newWorld(s).policy("shop/checkout", catalog.Policy{Capacity: capacity})
+		// A start and a vote use Check, and must agree with the plan.
+		for _, findings := range [][]Finding{MakePlan(w, c.drill).Findings, Check(w, c.drill)} {
+			if diff := cmp.Diff(c.want, capacityFindings(findings)); diff != "" {
+				t.Errorf("%s: -want +got:\n%s", c.name, diff)
+			}
+		}
+	}
+}
+
+func TestPlanWarnsOfMovingManyEndpointsOntoFew(t *testing.T) {
+	s := served("checkout", "eu-central!3", "us-west")
+	west := &s.Backends[1]
+	west.Set.Endpoints = slices.Repeat(west.Set.Endpoints[:1], 30)
+	west.Health = slices.Repeat(west.Health[:1], 30)
+	w := newWorld(s, served("search", "eu-central", "us-west"))
+	want := []string{
+		"warns service shop/checkout: the traffic of 30 endpoints would move onto 1 in eu-central; " +
+			"without a capacity and a demand, it is unknown whether that is enough",
+	}
+	if diff := cmp.Diff(want, capacityFindings(MakePlan(w, evacuation("us-west")).Findings)); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
+}

@@ -1,0 +1,16 @@
+// Package calljudge decides whether the calls of one region's clients have got worse during a drill. It does no I/O, and
+// reads no clock.
+//
+// Each service is compared with its own past, as a whole and for each cluster that answers. A call is bad if it fails,
+// or in a second comparison if it is slow. Three things keep false aborts rare:
+//
+//   - The share of bad calls must exceed a budget, and by default must have doubled. Routine errors drift, and with enough
+//     calls any drift is significant.
+//   - The difference must be significant. The required certainty grows with the number of services, because each of them
+//     is another chance for a false alarm.
+//   - Real errors come in bursts, which no test of significance sees through. So the first finding only raises a
+//     suspicion. After a pause, new calls must confirm it, and with many services up to three times.
+//
+// Any workload can report anything. Every caller therefore has the same weight, and a finding says whether it rests on
+// one caller alone.
+package calljudge

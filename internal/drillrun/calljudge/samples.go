@@ -1,0 +1,78 @@
+package calljudge
+
+import (
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/callgraph"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/loadreport"
+)
+
+// Target is a service that clients call. Those of different kinds may share a name.
+type Target struct {
+	Service catalog.ServiceName
+	Kind    signals.Kind
+}
+
+// Place is where calls went. It is zero for calls that reached no endpoint.
+type Place struct{ Region, Cluster string }
+
+// Sample counts the calls of one caller to one service in one place. A TCP connection counts as a call.
+type Sample struct {
+	Target
+	Place
+	Caller string
+	// Client says how the caller counts errors.
+	Client        loadreport.ClientKind
+	Calls, Failed uint64
+	// Cause is that of the failed calls, if it is known.
+	Cause   signals.Cause
+	Latency signals.Histogram
+}
+
+// Samples combines the golden signals of a period with the load reports of the clients that send none.
+func Samples(loads loadreport.Rows, golden []signals.Row) []Sample {
+	var out []Sample
+	for _, r := range loads {
+		if r.Kind == loadreport.Mirror || r.Kind == loadreport.Gateway || r.Requests <= r.Covered {
+			continue
+		}
+		s := Sample{
+			Target: Target{r.Service, callgraph.KindOf(r.Kind)},
+			Place:  Place{r.Locality.Region, r.Cluster},
+			Caller: r.Caller,
+			Client: r.Kind,
+			Calls:  r.Requests - r.Covered,
+			Failed: r.Errors - min(r.Errors, r.CoveredErrors),
+		}
+		if r.Kind == loadreport.GRPC {
+			s.Cause = signals.GRPCError
+		}
+		out = append(out, s)
+	}
+	for _, r := range golden {
+		// A gateway's refusals depend on its visitors. A refusal of plaintext is counted by the server.
+		if r.Kind == signals.Gateway || r.Cause.IsAtEdge() || r.Cause == signals.PlaintextRefused {
+			continue
+		}
+		s := Sample{
+			Target:  Target{r.Service, r.Kind},
+			Place:   Place{r.Locality.Region, r.Cluster},
+			Caller:  r.Caller,
+			Client:  loadreport.Envoy,
+			Calls:   r.Requests() + r.Connections,
+			Failed:  r.Errors + r.Failures,
+			Cause:   r.Cause,
+			Latency: r.Latency,
+		}
+		if r.Proxyless {
+			s.Client = loadreport.GRPC
+		}
+		if r.Cause.IsRefusal() { // a standby that denies or limits its new callers does not work for them
+			s.Failed = s.Calls
+		}
+		if s.Calls > 0 {
+			out = append(out, s)
+		}
+	}
+	return out
+}

@@ -1,0 +1,184 @@
+package whatif
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/locality"
+)
+
+// Fill says how full the endpoints of a service in one region are. Rates are in requests per second.
+type Fill struct {
+	Region             string
+	Requests, Capacity float64
+}
+
+// Percent returns how much of the capacity is used, rounded.
+func (f Fill) Percent() float64 { return math.Round(100 * f.Requests / max(1, f.Capacity)) }
+
+// Overloaded reports whether the requests exceed the capacity by more than rounding explains.
+func (f Fill) Overloaded() bool { return f.Capacity > 0 && f.Percent() > 100 }
+
+// splitPort returns the first port of a service that has a split, or 0.
+func splitPort(s *catalog.Service) uint16 {
+	if s.Traffic == nil || len(s.Traffic.Splits) == 0 {
+		return 0
+	}
+	return s.Traffic.Splits[0].Port
+}
+
+// demandOf returns the measured and the declared demand of a service, by the region of the clients and by version. It is
+// empty without a capacity. Zones are merged, because the cost of a division grows with the square of the clients.
+func demandOf(s *catalog.Service, c *catalog.Conditions) (all []catalog.Demand) {
+	if policy, _ := c.Policy(s.Name); policy.Capacity == nil {
+		return nil
+	}
+	add := func(region string, version catalog.ServiceName, rate float64) {
+		if c.Isolated && region != c.Region || rate < 0.5 { // an isolated region serves only its own clients
+			return
+		}
+		if version == s.Name {
+			version = catalog.ServiceName{}
+		}
+		i := slices.IndexFunc(all, func(d catalog.Demand) bool { return d.Client.Region == region && d.Version == version })
+		if i < 0 {
+			i = len(all)
+			all = append(all, catalog.Demand{Client: catalog.Locality{Region: region}, Version: version})
+		}
+		all[i].RequestsPerSecond = uint32(min(math.MaxUint32, float64(all[i].RequestsPerSecond)+math.Round(rate)))
+	}
+	for _, d := range s.Demand {
+		add(d.Client.Region, d.Version, float64(d.RequestsPerSecond))
+	}
+	for _, d := range locality.DemandOf(&catalog.Service{Name: s.Name}, c) { // only the declared demand
+		var backends []traffic.Backend
+		if splits := locality.SplitsOf(s, splitPort(s), d.Client.Region); len(splits) > 0 {
+			backends = splits[0].Backends
+		}
+		var total float64
+		for _, b := range backends {
+			total += float64(b.Weight)
+		}
+		if total == 0 {
+			add(d.Client.Region, s.Name, float64(d.RequestsPerSecond))
+			continue
+		}
+		for _, b := range backends {
+			add(d.Client.Region, catalog.ServiceName(b.Service), float64(d.RequestsPerSecond)*float64(b.Weight)/total)
+		}
+	}
+	return all
+}
+
+// HasDemand reports whether a service declares a capacity, and has a demand to compare it with.
+func HasDemand(s *catalog.Service, c *catalog.Conditions) bool { return len(demandOf(s, c)) > 0 }
+
+func totalOf(demand []catalog.Demand) (total float64) {
+	for _, d := range demand {
+		total += float64(d.RequestsPerSecond)
+	}
+	return total
+}
+
+// withPolicy returns conditions in which every service has one policy.
+func withPolicy(c *catalog.Conditions, policy catalog.Policy) *catalog.Conditions {
+	changed := *c
+	changed.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: policy}
+	return &changed
+}
+
+// loadsOf divides a demand among the localities of a service that declares a capacity.
+func loadsOf(s *catalog.Service, c *catalog.Conditions, demand []catalog.Demand) []locality.Load {
+	policy, _ := c.Policy(s.Name)
+	policy.Capacity = &catalog.Capacity{RequestsPerEndpoint: policy.Capacity.RequestsPerEndpoint} // the demand has the rest
+	loaded := *s
+	loaded.Demand = demand
+	return locality.Loads(locality.Input{Service: &loaded, Conditions: withPolicy(c, policy), Port: splitPort(s)})
+}
+
+// fillsOf adds up loads by region, in the order of their names. Versions have separate capacities, so the fullest one
+// stands for its region.
+func fillsOf(loads []locality.Load) []Fill {
+	type pool struct {
+		region  string
+		version traffic.Target
+	}
+	pools := map[pool]Fill{}
+	for _, l := range loads {
+		p := pool{region: l.Region}
+		if l.Version != nil {
+			p.version = *l.Version
+		}
+		pools[p] = Fill{l.Region, pools[p].Requests + l.Requests, pools[p].Capacity + l.Capacity}
+	}
+	var fills []Fill
+	for _, f := range pools {
+		if f.Capacity > 0 {
+			fills = append(fills, f)
+		}
+	}
+	slices.SortFunc(fills, func(a, b Fill) int {
+		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(b.Percent(), a.Percent()), cmp.Compare(b.Requests, a.Requests))
+	})
+	return slices.CompactFunc(fills, func(a, b Fill) bool { return a.Region == b.Region })
+}
+
+// Overloads returns the regions in which a service gets more requests than it can serve.
+func Overloads(s *catalog.Service, c *catalog.Conditions) []Fill {
+	demand := demandOf(s, c)
+	if len(demand) == 0 {
+		return nil
+	}
+	// No locality is overloaded while another has room, unless versions or networks divide the capacity. The sums then
+	// spare most services the division, which resolves once for each region.
+	if len(s.Versions) == 0 && !c.Topology.Separate() {
+		var capacity float64
+		for _, l := range loadsOf(s, c, nil) {
+			capacity += l.Capacity
+		}
+		if totalOf(demand) <= capacity {
+			return nil
+		}
+	}
+	return slices.DeleteFunc(fillsOf(loadsOf(s, c, demand)), func(f Fill) bool { return !f.Overloaded() })
+}
+
+// without returns a copy of a service and its versions that lacks the endpoints in a place. The demand of the clients
+// there remains, because their users would arrive elsewhere.
+func without(s *catalog.Service, place catalog.Scope) *catalog.Service {
+	rest := *s
+	rest.Backends = slices.Clone(s.Backends)
+	for i := range rest.Backends {
+		b := &rest.Backends[i]
+		if b.Set == nil || b.Region != place.Region {
+			continue
+		}
+		set := *b.Set
+		set.Endpoints = nil
+		var health []catalog.Health
+		for j := range b.Set.Endpoints {
+			if !isIn(place, b, &b.Set.Endpoints[j]) {
+				set.Endpoints = append(set.Endpoints, b.Set.Endpoints[j])
+				health = append(health, healthOf(b, j))
+			}
+		}
+		*b = catalog.Backend{Region: b.Region, Set: &set, Health: health, Stale: b.Stale, Lanes: b.Lanes}
+	}
+	if len(s.Versions) > 0 {
+		rest.Versions = map[traffic.Target]*catalog.Service{}
+		for target, version := range s.Versions {
+			rest.Versions[target] = without(version, place)
+		}
+	}
+	return &rest
+}
+
+// withoutDrills returns the conditions as they are once the running drills have ended.
+func withoutDrills(c *catalog.Conditions) *catalog.Conditions {
+	calm := *c
+	calm.Drills = nil
+	return &calm
+}

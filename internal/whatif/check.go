@@ -1,0 +1,105 @@
+package whatif
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/feature"
+)
+
+// Problem cannot-survive-loss (warning): A service that declares a capacity would be overloaded, or would have no endpoint left,
+// after [the loss of one region or zone](what-if.md).
+
+// maxProblems is how many services get a problem of their own.
+const maxProblems = 20
+
+// Snapshot checks the services of the facts, and so needs no state.
+type Snapshot struct{}
+
+// Examine implements [feature.Snapshot].
+func (Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	e := feature.Examination{Name: "spare capacity", Area: feature.Changes, Skipped: true}
+	c := withoutDrills(facts.Conditions)
+	if c.Isolated { // what it knows of the other regions is out of date
+		return []feature.Examination{e}
+	}
+	for _, s := range facts.Services {
+		if policy, _ := c.Policy(s.Name); policy.Capacity == nil {
+			continue
+		}
+		e.Skipped = false
+		found := weakness(s, c)
+		if found == "" {
+			continue
+		}
+		p := feature.Problem{
+			Severity: feature.Warning,
+			Code:     "cannot-survive-loss",
+			Subject:  "service " + s.Name.String(),
+			Expected: "a service that declares a capacity survives the loss of any one region or zone",
+			Found:    found,
+			Action:   "add endpoints elsewhere; to see how many each cluster needs, run: federator what-if --service " + s.Name.String(),
+			Affects:  feature.OfService(s.Name),
+		}
+		if len(e.Problems) == maxProblems {
+			p.Subject = "more services"
+			p.Found = fmt.Sprintf("besides these %d, %s and perhaps others would not survive", maxProblems, s.Name)
+			p.Action = "list them with: federator what-if"
+			e.Problems = append(e.Problems, p)
+			break
+		}
+		e.Problems = append(e.Problems, p)
+	}
+	return []feature.Examination{e}
+}
+
+// weakness says which loss a service would not survive, or returns "".
+func weakness(s *catalog.Service, c *catalog.Conditions) string {
+	for _, place := range worstLosses(s, c) {
+		if OnlyIn(s, c, place) {
+			return "it has no usable endpoint outside " + place.String()
+		}
+		if fills := Overloads(without(s, place), c); len(fills) > 0 {
+			return "without " + place.String() + ", " + DescribeOverload(fills)
+		}
+	}
+	return ""
+}
+
+// worstLosses returns the places whose loss is worth examining, the largest first. These are regions, unless the federation
+// has only one. The largest is enough if all capacity is one pool.
+func worstLosses(s *catalog.Service, c *catalog.Conditions) []catalog.Scope {
+	capacities := map[catalog.Scope]float64{}
+	for _, l := range loadsOf(s, c, nil) {
+		place := catalog.Scope{Region: l.Region}
+		if len(c.Reach) == 1 {
+			place.Zone = l.Zone
+		}
+		if l.Capacity > 0 && (len(c.Reach) > 1 || l.Zone != "") {
+			capacities[place] += l.Capacity
+		}
+	}
+	places := slices.SortedFunc(maps.Keys(capacities), func(a, b catalog.Scope) int {
+		return cmp.Or(cmp.Compare(capacities[b], capacities[a]), cmp.Compare(a.Region, b.Region), cmp.Compare(a.Zone, b.Zone))
+	})
+	if len(s.Versions) == 0 && !c.Topology.Separate() {
+		return places[:min(1, len(places))]
+	}
+	return places
+}
+
+// DescribeOverload describes overloaded regions, as in "eu-central would get 600 requests a second, and can serve 400 (150 %)".
+func DescribeOverload(fills []Fill) string {
+	var sum Fill
+	var regions []string
+	for _, f := range fills {
+		regions = append(regions, f.Region)
+		sum.Requests += f.Requests
+		sum.Capacity += f.Capacity
+	}
+	return fmt.Sprintf("%s would get %.0f requests a second, and can serve %.0f (%.0f %%)", brief.List(regions, 5), sum.Requests, sum.Capacity, sum.Percent())
+}
