@@ -125,6 +125,9 @@ func (s *Service) respond(ctx context.Context, w dns.ResponseWriter, m *dns.Msg)
 		code, reason := tsigFailure(w.TsigStatus())
 		reply.Rcode = dns.RcodeNotAuth
 		reply.IsTsig().Error = code
+		if code == dns.RcodeBadTime {
+			reportClock(reply.IsTsig(), signature)
+		}
 		if s.secretOf(key.String()) != nil {
 			s.noteUpdate(key, errors.New(reason))
 		} else {

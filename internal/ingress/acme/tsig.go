@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/hex"
+	"fmt"
 	"hash"
 
 	"github.com/miekg/dns"
@@ -55,4 +56,13 @@ func tsigFailure(err error) (code uint16, reason string) {
 		return dns.RcodeBadTime, "the clocks of the client and the replica differ by too much"
 	}
 	return dns.RcodeBadSig, "the signature is wrong; compare the client's secret with that of the key"
+}
+
+// reportClock moves the replica's time into the other data of a response, which then has the time of the request.
+// A client can thus verify it with its own clock (RFC 8945, section 5.2.3).
+func reportClock(response, request *dns.TSIG) {
+	response.OtherLen = 6
+	response.OtherData = fmt.Sprintf("%012x", response.TimeSigned)
+	response.TimeSigned = request.TimeSigned
+	response.Fudge = request.Fudge
 }

@@ -97,6 +97,15 @@ func TestTheOldestValuesGiveWay(t *testing.T) {
 	}
 }
 
+// cert-manager publishes a value once, and an order can wait for days, for example until the zone is delegated.
+func TestAChallengeOutlivesAStalledOrder(t *testing.T) {
+	now := time.Now()
+	values := applyEdits(nil, []edit{{Challenge: zonerecords.Challenge{Host: "www", Value: "a"}}}, now)
+	if authorizationEnds := now.Add(7 * 24 * time.Hour); values[0].Expires.Before(authorizationEnds) {
+		t.Errorf("the value expires after %s", values[0].Expires.Sub(now))
+	}
+}
+
 func TestAGatewayAsksForTheNamesOfItsListenersAndRoutes(t *testing.T) {
 	listeners := []*ingress.Listener{{Hostname: "*.a.app.example"}, {Hosts: []*ingress.Host{{Name: "b.app.example"}}}}
 	gateway := &ingress.Gateway{Cluster: "west", Ports: []*ingress.Port{{Listeners: listeners}}, AwaitedHosts: []string{"c.app.example"}}

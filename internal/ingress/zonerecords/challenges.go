@@ -14,8 +14,9 @@ import (
 const (
 	// ChallengeLabel is the first label of a challenge's name (RFC 8555).
 	ChallengeLabel = "_acme-challenge"
-	// Lifetime is how long a challenge is served unless its client deletes it.
-	Lifetime = time.Hour
+	// Lifetime is how long a challenge is served unless its client deletes it. cert-manager publishes a value only once, and
+	// then waits for as long as it takes to see it, for example until the zone has been delegated.
+	Lifetime = 30 * 24 * time.Hour
 	// MaxChallenges limits the values of one key. An order has at most 100 names.
 	MaxChallenges = 128
 
