@@ -73,6 +73,8 @@ func TestTheSectionsThatCameWithExternalAuthRequireTheirProtocol(t *testing.T) {
 		`{"forwardingHeaders":{}}`:                              17,
 		`{"preserve":{}}`:                                       17,
 		`{"loadBalancer":{"trustedNetworks":["::1"]}}`:          17,
+		`{"externalAuth":{"beforeJWT":true}}`:                   19,
+		`{"externalAuth":{"http":{"overrideHeaders":["a"]}}}`:   19,
 		`{"exempt":["externalAuth"]}`:                           17,
 		`{"routesMay":{"exempt":["grpcWeb"]}}`:                  17,
 		`{"apiKeys":{"sources":[{"digests":{"preserve":""}}]}}`: 0,

@@ -182,7 +182,8 @@ func (s *ingressStory) policies() {
 	// The application allows every check. A server in another namespace needs a grant.
 	for _, c := range [][2]string{{"name: web, port: 80", "<nil>"}, {"name: web, port: 80, namespace: login", "status 500"}} {
 		s.apply(`{apiVersion: federator.dev/v1alpha1, kind: EdgePolicy, metadata: {name: keys},
-  spec: {targetRefs: [{kind: HTTPRoute, name: web}], externalAuth: {protocol: HTTP, backendRef: {%s}, timeout: 10s}}}`, c[0])
+  spec: {targetRefs: [{kind: HTTPRoute, name: web}], externalAuth: {protocol: HTTP, backendRef: {%s}, timeout: 10s,
+    http: {allowedResponseHeaders: []}}}}`, c[0])
 		eventually(s.T, time.Minute, "a check at "+c[0], func(ctx context.Context) error {
 			if _, err := get(ctx, "http://"+s.address); !strings.HasPrefix(fmt.Sprint(err), c[1]) {
 				return fmt.Errorf("found %v", err)

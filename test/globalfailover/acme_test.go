@@ -271,8 +271,14 @@ func serves(r *edgeRegion, leaf []byte) error {
 func (w *issuing) orderInTwoRegions() {
 	third := w.Replica(w.east.name)
 	dir := w.Path("lego")
-	flags := fmt.Sprintf("lego --accept-tos --path %s --server %s --dns.resolvers %s ", dir, directory, publicAddress(third))
-	script := strings.Replace(w.localized(w.central, "RFC2136_NAMESERVER"), "lego ", flags, 1)
+	flags := fmt.Sprintf(" --accept-tos --path %s --server %s --dns.resolvers %s -d ", dir, directory, publicAddress(third))
+	script := w.localized(w.central, "RFC2136_NAMESERVER")
+	if !strings.Contains(w.central.gateway.Exec("lego", "run", "--help").Out, "--dns.propagation.wait") { // Debian has lego 4
+		page := manual.Section(w, "../../docs/ingress.md", "## Global failover")
+		environment, _, _ := strings.Cut(script, "lego run")
+		script = environment + regexp.MustCompile("With lego 4[^`]*`(.*)`").FindStringSubmatch(page)[1]
+	}
+	script = strings.Replace(script, " -d ", flags, 1)
 	authority := w.startPebble(w.central.gateway, third)
 	certbot := w.certbot(w.west, third)
 	var ordering sync.WaitGroup

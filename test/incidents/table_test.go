@@ -312,7 +312,8 @@ var acrossNetworks = []incident{
 // visitWithCheck publishes the row's service behind the authorization server NAME-auth.
 func (s *scene) visitWithCheck() load.Call {
 	s.static(s.name, "http", "")
-	const spec = "{targetRefs: [{kind: HTTPRoute, name: %s}], externalAuth: {protocol: HTTP, backendRef: {name: %[1]s-auth}, timeout: 3s}}"
+	const spec = "{targetRefs: [{kind: HTTPRoute, name: %s}], externalAuth: {protocol: HTTP, backendRef: {name: %[1]s-auth}, timeout: 3s, " +
+		"http: {allowedResponseHeaders: []}}}"
 	s.publish("edge", s.name)
 	s.apply("EdgePolicy", fmt.Sprintf(spec, s.name))
 	return s.visit(s.edge, http.Header{"Authorization": {"Basic YW5uOnNlY3JldA=="}})

@@ -100,7 +100,10 @@ func (s *authServer) Check(_ context.Context, r *authv3.CheckRequest) (*authv3.C
 		}
 		return &authv3.CheckResponse{Status: &status.Status{}, HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: allowed}}, nil
 	}
+	denial := typev3.StatusCode_Unauthorized
 	switch header.Get("Authorization") {
+	case "200":
+		denial = typev3.StatusCode_OK
 	case "ann":
 		return allow("x-verified-user: ann", "content-length: 0", "x-federator-caller: "+forged, ":path: /other", "host: other")
 	case "guest", "403":
@@ -113,7 +116,7 @@ func (s *authServer) Check(_ context.Context, r *authv3.CheckRequest) (*authv3.C
 	return &authv3.CheckResponse{
 		Status: &status.Status{Code: int32(codes.Unauthenticated)},
 		HttpResponse: &authv3.CheckResponse_DeniedResponse{
-			DeniedResponse: &authv3.DeniedHttpResponse{Status: &typev3.HttpStatus{Code: typev3.StatusCode_Unauthorized}},
+			DeniedResponse: &authv3.DeniedHttpResponse{Status: &typev3.HttpStatus{Code: denial}},
 		},
 	}, nil
 }

@@ -131,7 +131,7 @@ func (g *authorizing) overHTTP(t *testing.T) {
 	asked = g.server.last.Load()
 	equal(t, "a check with a fixed path", asked.target+" "+asked.header.Get("Cookie"), "/auth?group=a a=1")
 
-	for credential, want := range map[string]string{"202": "202", "204": "204", "403": "403", "500": "503", "502": "503"} {
+	for credential, want := range map[string]string{"202": "503", "204": "503", "403": "403", "500": "503", "502": "503"} {
 		g.expect(t, want, "http://fixed/never", "Authorization: "+credential)
 	}
 	equal(t, "refused requests at the backend", g.backend.count("/never"), 0)
@@ -158,9 +158,13 @@ func (g *authorizing) headers(t *testing.T) {
 	equal(t, "an exchanged credential", as("exchange", "ann").seen("Authorization", "X-Federator-Sent-Authorization"), "a|Bearer from-the-server|")
 	equal(t, "a credential that is not replaced", as("exchange", "guest").seen("Authorization"), "a|")
 
-	g.protect(t, "all", asks("HTTP", "auth", "http: {}"))
-	equal(t, "all headers", as("all", "ann").seen("X-User", "Content-Length", "Content-Type", "X-Federator-Caller"), "a|ann|35||")
-	g.expect(t, "a", "http://all/", "Authorization: ann")
+	g.protect(t, "override", asks("HTTP", "auth", "http: {overrideHeaders: [Authorization]}"))
+	equal(t, "an overridden credential", as("override", "ann").seen("Authorization"), "a|Bearer from-the-server")
+	equal(t, "a credential that is not overridden", as("override", "guest").seen("Authorization"), "a|guest")
+
+	g.protect(t, "none", asks("HTTP", "auth", "http: {}"))
+	equal(t, "no list", as("none", "ann").seen("Authorization", "Set-Cookie", "Content-Length", "Content-Type", "X-Federator-Caller"), "a|ann||35||")
+	g.expect(t, "a", "http://none/", "Authorization: ann")
 	equal(t, "smuggled requests", g.backend.count("/smuggled"), 0)
 
 	// The server's headers do not choose another rule, whose check the request would skip.
@@ -178,6 +182,7 @@ func (g *authorizing) overGRPC(t *testing.T) {
 	equal(t, "a guest", g.must(t, "http://grpc/", "Authorization: guest", "X-Verified-User: "+forged).seen("X-Verified-User"), "a|")
 	g.expect(t, "500", "http://grpc/", "Authorization: invalid")
 	g.expect(t, "503", "http://grpc/", "Authorization: 500")
+	g.expect(t, "503", "http://grpc/", "Authorization: 200")
 
 	g.replica.Apply(route("some", "some", checkedBy(asks("GRPC", "grpc", "grpc: {allowedHeaders: [Authorization]}"))+to("a")))
 	g.awaitWith(t, "a", "http://some/", "Authorization: guest", "X-Any: 1")
@@ -284,11 +289,12 @@ func (g *authorizing) sendCounted(t *testing.T) {
 	g.await(t, "401", "http://counted/")
 	g.expect(t, "302", "http://counted/", "Authorization: 302")
 	g.expect(t, "503", "http://counted/", "Authorization: 500")
+	g.expect(t, "503", "http://counted/", "Authorization: 202")
 	g.expect(t, "503", "http://counted/down", "Authorization: ann")
 }
 
 func (g *authorizing) causes(t *testing.T) {
 	const from, filter = "shop/edge-gateway in west: federated shop/counted ", " the ExternalAuth filter of httproute/shop/counted]: "
 	g.replica.Received.Await(t, "shop/counted",
-		from+"[auth-unavailable"+filter+"5xx=2 errors=2", from+"[edge-auth-denied"+filter+"4xx=1", from+"[edge-auth-denied]: 3xx=1")
+		from+"[auth-unavailable"+filter+"5xx=3 errors=3", from+"[edge-auth-denied"+filter+"4xx=1", from+"[edge-auth-denied]: 3xx=1")
 }

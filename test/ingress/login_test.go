@@ -115,6 +115,10 @@ func TestALoginSurvivesTheLossOfItsRegion(t *testing.T) {
 	nearest.Store(west)
 	b := newBrowser(t, "api.example.com", relay(t, func() string { return nearest.Load().envoy.At(8443) }), provider)
 	b.open(site + "/cart?item=1")
+	firstLogin, err := chromedp.Run(b.ctx, chromedp.Evaluate[string]("location.href"))
+	ok(t, err)
+	b.open(site + "/second-tab") // which must not end the first login
+	b.open(firstLogin)
 	b.until(`(f => f.login && (f.login.value = 'ann', f.password.value = 'any', f.submit(), true))(document.forms[0])`)
 	b.until(`(f => f.prompt.value === 'consent' && (f.submit(), true))(document.forms[0])`)
 	b.sees("west", "/cart?item=1")

@@ -197,13 +197,18 @@ spec:
                     required:
                     - name
                     type: object
+                  beforeJWT:
+                    description: BeforeJWT asks the server before tokens and API keys
+                      are verified, so that it can start a login and supply the token.
+                    type: boolean
                   dryRun:
                     description: DryRun asks the server and counts its decisions,
                       but lets every request pass.
                     type: boolean
                   forwardBody:
                     description: ForwardBody sends the body of the request to the
-                      server too.
+                      server too. The gateway waits for its end, so a gRPC stream
+                      hangs.
                     properties:
                       maxSize:
                         description: MaxSize is the largest body, in bytes. A larger
@@ -226,7 +231,8 @@ spec:
                     type: object
                   http:
                     description: HTTP has the settings of that protocol. Only status
-                      200 allows a request.
+                      200 allows a request, and after another 2xx the client gets
+                      503.
                     properties:
                       allowedHeaders:
                         description: AllowedHeaders are the client's headers that
@@ -240,7 +246,7 @@ spec:
                       allowedResponseHeaders:
                         description: |-
                           AllowedResponseHeaders are the server's headers that the backend gets. The client's own headers of these names are
-                          removed. Without the list, the backend gets all of the server's headers, and none of the client's is removed.
+                          removed. Write [] if the backend needs none; a missing list means the same, but gets a warning.
                         items:
                           maxLength: 256
                           type: string
@@ -251,6 +257,15 @@ spec:
                           the request in the check. It may have a query of its own.
                         maxLength: 1024
                         type: string
+                      overrideHeaders:
+                        description: |-
+                          OverrideHeaders are further headers of the server that the backend gets. If the server omits one, the backend gets the
+                          client's. List only credentials that the backend verifies, such as Authorization.
+                        items:
+                          maxLength: 256
+                          type: string
+                        maxItems: 64
+                        type: array
                       path:
                         description: Path comes before the path of the request in
                           the check.

@@ -45,6 +45,7 @@ func describe(s *catalog.Service) *Service {
 	for _, p := range s.Ports {
 		if p.Protocol == catalog.TCP {
 			out.Ports = append(out.Ports, traffic.Port{Number: p.Number, Name: p.Name})
+			out.Declare(p.Number, p.Name, p.AppProtocol)
 		}
 	}
 	return out

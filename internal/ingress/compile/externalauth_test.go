@@ -3,6 +3,8 @@ package compile
 import (
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/policy/traffic"
 )
 
 func asking(server string) string {
@@ -50,6 +52,64 @@ func TestAnAuthorizationServerThatCannotBeUsedFailsItsRequests(t *testing.T) {
 	w.Cluster().SetService(nameOf("later"), twoPorts)
 	if found := w.answer("x:80/"); found != "r" {
 		t.Errorf("expected the route to serve once the server exists, found %s", found)
+	}
+}
+
+func TestReportsNameSettingsThatDoLessThanTheySeemTo(t *testing.T) {
+	filter := func(settings string) string {
+		return "filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: b, port: 80}, " + settings + "}}]"
+	}
+	policy := func(settings string) string {
+		return "externalAuth: {protocol: HTTP, backendRef: {name: b, port: 80}, " + settings + "}"
+	}
+	header := func(name string) string {
+		return routeOn("r", "main", "", "matches: [{headers: [{name: "+name+", value: a}]}]")
+	}
+	const body = "http: {allowedResponseHeaders: [X-User]}, forwardBody: {maxSize: 9}"
+	plain := routeOn("r", "main", "", "name: x")
+	for name, c := range map[string]struct {
+		objects []string
+		want    string
+	}{
+		"a filter without a list":   {[]string{routeOn("r", "main", "", filter("http: {}"))}, "gets no header of the server"},
+		"a policy without a list":   {[]string{plain, policyOn("r", policy("http: {}"))}, "gets no header of the server"},
+		"a filter with no header":   {[]string{routeOn("r", "main", "", filter("http: {allowedResponseHeaders: []}"))}, ""},
+		"a policy with no header":   {[]string{plain, policyOn("r", policy("http: {allowedResponseHeaders: []}"))}, ""},
+		"a header for proxies":      {[]string{routeOn("r", "main", "", filter("http: {allowedResponseHeaders: [Proxy-Authorization]}"))}, "remove it"},
+		"a header of HTTP/2":        {[]string{plain, policyOn("r", policy("http: {allowedResponseHeaders: [HTTP2-Settings]}"))}, "remove it"},
+		"a challenge of proxies":    {[]string{plain, policyOn("r", policy("http: {allowedResponseHeaders: [proxy-authenticate]}"))}, "remove it"},
+		"the authority":             {[]string{plain, policyOn("r", policy("http: {allowedResponseHeaders: [Authority]}"))}, "remove it"},
+		"the body of HTTP requests": {[]string{routeOn("r", "main", "", filter(body))}, ""},
+		"the body for a gRPC port":  {[]string{routeOn("r", "main", "", filter(body)+", backendRefs: [{name: chat, port: 80}]")}, "stream"},
+		"the body of one method": {[]string{
+			"GRPCRoute r: parentRefs: [{name: gw}], rules: [{matches: [{method: {service: a.B, method: C}}], backendRefs: [{name: a, port: 80}]}]",
+			"EdgePolicy p: targetRefs: [{kind: Gateway, name: gw}], " + policy(body),
+		}, ""},
+		"the body on a GRPCRoute": {[]string{
+			"GRPCRoute r: parentRefs: [{name: gw}], rules: [{backendRefs: [{name: a, port: 80}]}]",
+			"EdgePolicy p: targetRefs: [{kind: Gateway, name: gw}], " + policy(body),
+		}, "stream"},
+		"a match on a CDN's header":       {[]string{header("CF-Connecting-IP")}, "removes the header cf-connecting-ip"},
+		"a match on a forwarded host":     {[]string{header("X-Forwarded-Host")}, "removes the header x-forwarded-host"},
+		"a match on the gateway's header": {[]string{header("X-Forwarded-Proto")}, ""},
+		"a match with an underscore":      {[]string{header("x_role")}, "removes the header x_role"},
+		"a preserved underscore": {[]string{
+			header("x_role"), "EdgePolicy p: targetRefs: [{kind: Gateway, name: gw}], preserve: {headersWithUnderscores: true}",
+		}, ""},
+	} {
+		w := newWorld(append(c.objects, threeListeners)...)
+		chat := &Service{Ports: []traffic.Port{{Number: 80}}}
+		chat.Declare(80, "", "grpc")
+		w.Cluster().SetService(nameOf("chat"), chat)
+		var found []string
+		for _, report := range w.Reports("") {
+			if report.Origin.Kind != Gateway {
+				found = append(found, report.Problems()...)
+			}
+		}
+		if text := strings.Join(found, "\n"); !strings.Contains(text, c.want) || c.want == "" && text != "" {
+			t.Errorf("%s: expected %q, found %q", name, c.want, text)
+		}
 	}
 }
 

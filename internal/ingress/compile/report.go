@@ -318,6 +318,9 @@ func (r reporter) reportRoute(report *Report, state *route, parents []gateway.Ro
 		report.add(Shadowed, "%v", warning)
 	}
 	r.reportPlacements(report, p)
+	for _, warning := range p.doubts {
+		report.add(Shadowed, "%s", warning)
+	}
 	for _, name := range slices.SortedFunc(maps.Keys(p.rules), traffic.Name.Compare) {
 		for _, o := range r.overlapsOn(name).byTaker[report.Origin] {
 			report.add(Unprotected, "%s", o)

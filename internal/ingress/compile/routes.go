@@ -43,6 +43,8 @@ type plan struct {
 	policies  []traffic.Status
 	edgeNotes []edgepolicy.Note
 	failures  map[traffic.Name]problem
+	// doubts describe the valid rules that do less than they seem to.
+	doubts []string
 }
 
 // reference is a parent reference to a Gateway or a ListenerSet of this controller.
@@ -292,6 +294,7 @@ func (r reader) buildRules(p *plan, rules []traffic.RouteRule, old map[traffic.N
 			} else if protection != nil {
 				rule.Failure = protection.Failure
 			}
+			r.examineRule(p, i, &rules[i], protection)
 			for _, written := range rules[i].Matches {
 				for _, rule.Match = range ingress.Spellings(written) {
 					all = append(all, new(rule))

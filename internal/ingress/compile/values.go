@@ -56,6 +56,8 @@ type Service struct {
 	Ports []traffic.Port
 	// ExternalName is true for a Service of that type, which cannot be a backend.
 	ExternalName bool
+	// grpcPorts are those that [Service.Declare] has found to carry gRPC.
+	grpcPorts []uint16
 }
 
 // Deployment says what became of the Envoys of a Gateway.

@@ -23,7 +23,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/edgepolicy"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/xds/translate"
 )
 
@@ -57,17 +57,7 @@ const (
 )
 
 // InternalHeaders returns the headers by which the filters talk to each other. No backend may get them.
-func InternalHeaders() []string { return []string{clientHeader, listsHeader} }
-
-// forgeable returns the headers from which frameworks take the client's address, its scheme or the original URL. A
-// star at the end stands for any text.
-func forgeable() []string {
-	return []string{
-		"x-forwarded*", "forwarded", "forwarded-for", "x-original-forwarded-for",
-		"x-real-ip", "client-ip", "x-client-ip", "x-cluster-client-ip", "true-client-ip", "cf-connecting-ip", "fastly-client-ip",
-		"x-original-url", "x-rewrite-url", "x-envoy-*", edgepolicy.VerifiedPrefix + "*",
-	}
-}
+func InternalHeaders() []string { return []string{clientHeader, listsHeader, askedHeader} }
 
 // Listener makes a listener expect the PROXY protocol if the Gateway's policy says so. It must have its filter chains.
 func Listener(g *ingress.Gateway, _ *ingress.Port, l *listenerv3.Listener) {
@@ -136,6 +126,10 @@ func trustedEntries(hops uint32) string {
 // The manager must have its filters. fromProxy is true if it gets only the connections of [TrustedPeers].
 func Manager(g *ingress.Gateway, fromProxy bool, m *hcmv3.HttpConnectionManager) {
 	preserve(g.Edge.Preserve, m)
+	if m.LocalReplyConfig == nil {
+		m.LocalReplyConfig = &hcmv3.LocalReplyConfig{}
+	}
+	m.LocalReplyConfig.Mappers = append(m.LocalReplyConfig.Mappers, failDenialWithSuccess())
 	// A mutation whose value is empty does nothing.
 	var before, after []*mutationv3.HeaderMutation
 	switch {
@@ -159,18 +153,16 @@ func Manager(g *ingress.Gateway, fromProxy bool, m *hcmv3.HttpConnectionManager)
 		otherwise := SetHeader(clientHeader, unnamed)
 		otherwise.GetAppend().AppendAction = corev3.HeaderValueOption_ADD_IF_ABSENT
 		after = append(after, SetHeader("x-forwarded-for", "%REQ("+clientHeader+")%"), otherwise)
-		if m.LocalReplyConfig == nil {
-			m.LocalReplyConfig = &hcmv3.LocalReplyConfig{}
-		}
 		m.LocalReplyConfig.Mappers = append(m.LocalReplyConfig.Mappers, explainUnknownClient())
 	}
-	mutations := []*mutationv3.HeaderMutation{removalOfAll(append(forgeable(), ownPrefix+"*"))}
+	mutations := []*mutationv3.HeaderMutation{removalOfAll(append(traffic.ForgeableHeaders(), ownPrefix+"*"))}
 	if len(before) > 0 {
 		mutations = append([]*mutationv3.HeaderMutation{removal(ownPrefix + "*")}, before...)
-		mutations = append(mutations, removalOfAll(forgeable()))
+		mutations = append(mutations, removalOfAll(traffic.ForgeableHeaders()))
 	}
 	if g.Edge.Preserve.HeadersWithUnderscores {
-		mutations = append(mutations, aliasRemovals(append(forgeable(), ownPrefix+"*", "content-length", "transfer-encoding"))...)
+		protected := append(traffic.ForgeableHeaders(), ownPrefix+"*", "content-length", "transfer-encoding")
+		mutations = append(mutations, aliasRemovals(protected)...)
 	}
 	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions,
 		extension("client", &earlyheadersv3.HeaderMutation{Mutations: append(mutations, after...)}))
@@ -190,17 +182,21 @@ func refuseUnreadable() *hcmv3.HttpFilter {
 
 // explainUnknownClient replaces the status and the text of the refusal [unknownClient].
 func explainUnknownClient() *hcmv3.ResponseMapper {
-	refused := &celv3.ExpressionFilter{Expression: "response.code_details == 'rbac_access_denied_matched_policy[" + unknownClient + "]'"}
 	return &hcmv3.ResponseMapper{
-		Filter: &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_ExtensionFilter{
-			ExtensionFilter: &accesslogv3.ExtensionFilter{
-				Name:       "cel",
-				ConfigType: &accesslogv3.ExtensionFilter_TypedConfig{TypedConfig: translate.Pack(refused)},
-			},
-		}},
+		Filter:     answersWith("response.code_details == 'rbac_access_denied_matched_policy[" + unknownClient + "]'"),
 		StatusCode: wrapperspb.UInt32(http.StatusBadRequest),
 		Body:       inline("federator: the load balancer has not named a valid address of the client\n"),
 	}
+}
+
+// answersWith selects Envoy's own answers by an expression of CEL.
+func answersWith(expression string) *accesslogv3.AccessLogFilter {
+	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_ExtensionFilter{
+		ExtensionFilter: &accesslogv3.ExtensionFilter{
+			Name:       "cel",
+			ConfigType: &accesslogv3.ExtensionFilter_TypedConfig{TypedConfig: translate.Pack(&celv3.ExpressionFilter{Expression: expression})},
+		},
+	}}
 }
 
 // forwardingHeaders sets the headers from which backends that were written for nginx read the original request.

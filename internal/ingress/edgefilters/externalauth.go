@@ -1,6 +1,7 @@
 package edgefilters
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +10,8 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
+	rbacfilterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
@@ -17,6 +20,8 @@ import (
 
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -29,6 +34,8 @@ const (
 	maxDenialBytes = 128 << 10
 	// sentPrefix starts the name under which a header of the client waits for the check, if the server sets it too.
 	sentPrefix = ownPrefix + "sent-"
+	// askedHeader marks the requests that have passed the [loginSlot].
+	askedHeader = ownPrefix + "asked"
 	// checkBackoff replaces Envoy's default of a second.
 	checkBackoff = 5 * time.Millisecond
 )
@@ -63,6 +70,26 @@ func externalAuth(p *edgepolicy.Resolved, cluster string, route *routev3.Route) 
 	return []proto.Message{changeRequest(before...), check}
 }
 
+// beforeJWT divides the filters of a check between the [loginSlot] and the [requestSlot]. The listeners of earlier releases
+// lack the former, and their connections outlive an upgrade. So the latter refuses the requests that have not passed it.
+func beforeJWT(check []proto.Message) (first, later []proto.Message) {
+	first = append([]proto.Message{changeRequest(SetHeader(askedHeader, "yes"))}, check...)
+	unasked := deny(loginSlot, not(headerHas(askedHeader, equalTo("yes"))))
+	return first, []proto.Message{&rbacfilterv3.RBAC{Matcher: allowUnless(unasked)}}
+}
+
+// failDenialWithSuccess replaces a denial whose status is 2xx. Envoy allows a request only after status 200, and would hand a
+// server's 202 to the client, which would believe that the backend has accepted its request. The mark makes it count as
+// auth-unavailable, also for a call of gRPC.
+func failDenialWithSuccess() *hcmv3.ResponseMapper {
+	return &hcmv3.ResponseMapper{
+		Filter:       answersWith("response.code_details == 'ext_authz_denied' && response.code < 300"),
+		StatusCode:   wrapperspb.UInt32(http.StatusServiceUnavailable),
+		Body:         inline("federator: the authorization server has neither allowed nor denied the request; only status 200 allows it\n"),
+		HeadersToAdd: []*corev3.HeaderValueOption{SetHeader(ir.CauseHeader, string(signals.ProtocolError)).GetAppend()},
+	}
+}
+
 // newCheck has the settings of both protocols.
 func newCheck(p *edgepolicy.Resolved) *authzv3.ExtAuthz {
 	a := p.Spec.ExternalAuth
@@ -81,13 +108,13 @@ func newCheck(p *edgepolicy.Resolved) *authzv3.ExtAuthz {
 	if a.DryRun { // whose decisions appear only in Envoy's metrics
 		check.StatPrefix = strings.ReplaceAll(p.Namespace+"_"+p.Name, ".", "_")
 	}
-	if len(a.ResponseHeaders()) == 0 { // validation has examined a list
+	if a.Protocol == traffic.AuthOverGRPC { // validation has examined the lists of HTTP
 		check.DecoderHeaderMutationRules = &mutationv3.HeaderMutationRules{
 			DisallowSystem:     wrapperspb.Bool(true),
 			DisallowExpression: translate.RouteRegex("(?i)" + traffic.ReservedAuthHeaders),
 		}
 	}
-	if a.ForwardBody != nil && a.ForwardBody.MaxSize > 0 {
+	if a.ForwardsBody() {
 		// A truncated body could hide what the server looks for. A dry run refuses nothing.
 		check.WithRequestBody = &authzv3.BufferSettings{MaxRequestBytes: a.ForwardBody.MaxSize, AllowPartialMessage: a.DryRun}
 	}
@@ -126,13 +153,10 @@ func httpCheck(a *traffic.ExternalAuth, cluster string, headers []*corev3.Header
 		AuthorizationResponse: &authzv3.AuthorizationResponse{
 			// Overwriting would keep only the last value of a repeated header.
 			AllowedUpstreamHeadersToAppend: headerList(a.ResponseHeaders()),
+			AllowedUpstreamHeaders:         headerList(a.OverrideHeaders()),
 			AllowedClientHeadersOnSuccess:  headerList([]string{"set-cookie"}),
 		},
 		RetryPolicy: checkRetries(a.Limit()),
-	}
-	if len(a.ResponseHeaders()) == 0 { // no header of the client has been removed, so appending would keep it
-		every := []*matcherv3.StringMatcher{matchingRegex(`[^:].*`)}
-		service.AuthorizationResponse.AllowedUpstreamHeaders = &matcherv3.ListStringMatcher{Patterns: every}
 	}
 	if a.HTTP != nil {
 		service.PathPrefix = strings.TrimRight(a.HTTP.Path, "/")

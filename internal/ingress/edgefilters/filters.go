@@ -31,7 +31,9 @@ const (
 	addressFilter   = "edge_addresses"
 	listNamesFilter = "edge_list_names"
 	listsFilter     = "edge_address_lists"
-	jwtFilter       = "edge_jwt"
+	// loginSlot asks an authorization server that comes before the tokens.
+	loginSlot = "edge_login"
+	jwtFilter = "edge_jwt"
 	// IdentityFilter has the digests of the API keys.
 	IdentityFilter = "edge_identity"
 	claimsFilter   = "edge_claims"
@@ -55,6 +57,7 @@ func Filters() []*hcmv3.HttpFilter {
 		translate.HTTPFilter(addressFilter, &rbacfilterv3.RBAC{}),
 		translate.HTTPFilter(listNamesFilter, &headermutationv3.HeaderMutation{}),
 		discoveredFilter(listsFilter, &rbacfilterv3.RBAC{}),
+		slot(loginSlot),
 		discoveredFilter(jwtFilter, &jwtv3.JwtAuthentication{}),
 		discoveredFilter(IdentityFilter, &luav3.Lua{}),
 		translate.HTTPFilter(claimsFilter, &rbacfilterv3.RBAC{}),
@@ -112,6 +115,11 @@ func Route(r *ingress.Rule, servers []string, route *routev3.Route) {
 	var checks [edgepolicy.MaxChecks][]proto.Message
 	for i, p := range e.Checks {
 		checks[i] = externalAuth(p, servers[i], route)
+	}
+	if e.AsksFirst {
+		var first []proto.Message
+		first, checks[0] = beforeJWT(checks[0])
+		configure(loginSlot, inSlot(loginSlot, first...))
 	}
 	nameGuards(e, route)
 	configure(underscoresFilter, withoutAliases(r))

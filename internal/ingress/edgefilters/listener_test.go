@@ -12,9 +12,10 @@ import (
 )
 
 // A listener of release 0.4.0 ignores the configuration of a filter that it lacks, and a new one costs every Gateway.
+// The exception is edge_login, without which edge_body refuses the requests of a route that needs it.
 func TestAPlainGatewayHasOnlyTheFiltersOfEarlierReleases(t *testing.T) {
 	earlier := strings.Fields(`edge_request_id edge_addresses edge_list_names edge_address_lists edge_jwt edge_identity edge_claims
-		edge_flood edge_body edge_brotli edge_gzip edge_cache`)
+		edge_flood edge_body edge_brotli edge_gzip edge_cache edge_login`)
 	m := &hcmv3.HttpConnectionManager{HttpFilters: Filters()}
 	Manager(&ingress.Gateway{}, false, m)
 	var found []string

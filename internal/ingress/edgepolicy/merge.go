@@ -42,6 +42,8 @@ type Effective struct {
 	Keys []*Resolved
 	// Checks are the policies with ExternalAuth, and last the rule's own filter of that name. None repeats another.
 	Checks []*Resolved
+	// AsksFirst is true if the first of the checks comes before tokens and API keys. It then precedes those of wider policies.
+	AsksFirst bool
 	// Addresses are the policies with ClientAddresses.
 	Addresses []*Resolved
 	// Limits are the policies with rate limits, each with the credentials that identify its consumers.
@@ -92,7 +94,8 @@ func (e *Effective) Headers() []string {
 		names = append(names, p.Spec.APIKeys.HeaderName())
 	}
 	for _, p := range e.Checks {
-		names = slices.Concat(names, p.Spec.ExternalAuth.RequestHeaders(), p.Spec.ExternalAuth.ResponseHeaders())
+		a := p.Spec.ExternalAuth
+		names = slices.Concat(names, a.RequestHeaders(), a.ResponseHeaders(), a.OverrideHeaders())
 	}
 	for _, b := range e.Limits {
 		for _, l := range b.Policy.Spec.RateLimits {
@@ -318,6 +321,7 @@ func (m *merger) authorization(rule Rule) {
 			m.Checks = append(m.Checks, p.Resolved)
 		}
 	}
+	m.orderChecks(checks)
 	if len(m.Checks) > MaxChecks {
 		m.fail("%d different external authorizations cover a rule, and at most %d may; remove %s, or exempt the rule from another",
 			len(m.Checks), MaxChecks, m.Checks[MaxChecks].CheckName())
@@ -331,12 +335,17 @@ func (m *merger) authorization(rule Rule) {
 	var set []string
 	for _, p := range m.policies {
 		switch a := p.Spec.ExternalAuth; {
+		case m.AsksFirst && m.Checks[0] == p.Resolved: // the limits see its headers
 		case slices.Contains(checks, p):
 			set = append(set, a.ResponseHeaders()...)
 		case a != nil: // a client still sends its own credentials to an exempt rule
 			isCredential := func(name string) bool { return name == "authorization" || slices.Contains(a.RequestHeaders(), name) }
 			m.Unverified = append(m.Unverified, slices.DeleteFunc(a.ResponseHeaders(), isCredential)...)
 		}
+	}
+	if m.AsksFirst { // which has replaced the client's headers already
+		replaced := m.Checks[0].Spec.ExternalAuth.ResponseHeaders()
+		m.Unverified = slices.DeleteFunc(m.Unverified, func(name string) bool { return slices.Contains(replaced, name) })
 	}
 	for _, p := range m.with(SectionRateLimits) {
 		for i, l := range p.Spec.RateLimits {
@@ -345,6 +354,38 @@ func (m *merger) authorization(rule Rule) {
 			}
 		}
 	}
+}
+
+// orderChecks moves the first check with beforeJWT to the front. Its server gets, and can answer, requests without credentials.
+// So a route may put it before the credentials of its Gateway only if it could also exempt itself from them.
+func (m *merger) orderChecks(checks []attached) {
+	for _, p := range checks {
+		i := slices.Index(m.Checks, p.Resolved)
+		if i < 0 || !p.Spec.ExternalAuth.BeforeJWT {
+			continue
+		}
+		switch owner, section := m.gatewayCredentials(); {
+		case m.AsksFirst:
+			m.note(p, "beforeJWT has no effect, because %s already comes first", m.Checks[0].CheckName())
+		case p.level != gatewayLevel && owner != nil:
+			m.note(p, "beforeJWT has no effect, because %s does not list %s in routesMay.exempt", owner.Origin, section)
+		default:
+			m.AsksFirst = true
+			m.Checks = slices.Insert(slices.Delete(m.Checks, i, i+1), 0, p.Resolved)
+		}
+	}
+}
+
+// gatewayCredentials returns a policy of the Gateway with a token or a key from which no route may exempt itself, or nil.
+func (m *merger) gatewayCredentials() (*Resolved, Section) {
+	for _, s := range []Section{SectionJWT, SectionAPIKeys} {
+		for _, p := range m.with(s) {
+			if p.level == gatewayLevel && (p.Spec.RoutesMay == nil || !slices.Contains(p.Spec.RoutesMay.Exempt, s)) {
+				return p.Resolved, s
+			}
+		}
+	}
+	return nil, ""
 }
 
 // bindLimits chooses the credentials that the limits of a policy count by. A narrower policy cannot replace those of

@@ -54,6 +54,7 @@ func describe(e *Effective) string {
 	for _, p := range e.Keys {
 		add(true, "key:", p.Name)
 	}
+	add(e.AsksFirst, "first")
 	for _, p := range e.Checks {
 		add(true, "check:", p.Name)
 	}
@@ -85,6 +86,8 @@ func TestMerge(t *testing.T) {
 		otherRule  = "targetRefs: [{kind: HTTPRoute, name: api, sectionName: other}]\n"
 		check      = "externalAuth: {protocol: HTTP, backendRef: {name: a}, http: {allowedResponseHeaders: [X-User, Authorization]}}\n"
 		otherCheck = "externalAuth: {protocol: GRPC, backendRef: {name: a}}\n"
+		login      = "externalAuth: {protocol: GRPC, backendRef: {name: login}, beforeJWT: true}\n"
+		ownKeys    = "apiKeys: {sources: [{secret: keys}]}\n"
 		noRule     = "targetRefs: [{kind: HTTPRoute, name: api, sectionName: renamed}]\n"
 	)
 	for _, c := range []struct {
@@ -124,6 +127,10 @@ func TestMerge(t *testing.T) {
 		{"a limit without consumers", []string{onGateway + limits}, "limits:a/-/- note:a"},
 
 		{"checks add up", []string{onRule + otherCheck, onGateway + check}, "check:b check:a"},
+		{"a login comes first", []string{onGateway + check, onRoute + login + ownKeys}, "key:b first check:b check:a"},
+		{"but not before the Gateway's credentials", []string{onGateway + ownKeys, onRoute + login}, "key:a check:b note:b"},
+		{"unless the Gateway allows it", []string{onGateway + ownKeys + "routesMay: {exempt: [apiKeys]}", onRoute + login}, "key:a first check:b"},
+		{"only one check comes first", []string{onGateway + login, onRoute + strings.Replace(login, "GRPC", "HTTP", 1)}, "first check:a check:b note:b"},
 		{"one check is made once", []string{onGateway + check, onRoute + check, onRule + check}, "check:a"},
 		{"too many checks", []string{onGateway + check, onRoute + otherCheck, onRule + "externalAuth: {protocol: HTTP, backendRef: {name: a}}"}, "500"},
 		{"a tenant cannot leave the Gateway's check", []string{onGateway + check, onRoute + "exempt: [externalAuth]"}, "check:a note:b"},

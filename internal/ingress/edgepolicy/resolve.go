@@ -27,7 +27,7 @@ type Resolved struct {
 	Server traffic.Backend
 	// Invalid says why the policy cannot be applied.
 	Invalid string
-	// Warnings describe the keys that are ignored.
+	// Warnings describe the keys that are ignored, and doubtful settings.
 	Warnings []string
 	// BytesPerMatch is about what a proxy needs for each match that the policy covers.
 	BytesPerMatch int
@@ -59,6 +59,9 @@ func Resolve(o *traffic.Object, secrets SecretLookup) *Resolved {
 		sections := r.Spec.Sections()
 		r.harmless = len(sections) > 0 && !slices.ContainsFunc(sections, func(s Section) bool { return !s.optional() })
 		return r
+	}
+	for _, warning := range r.Spec.ExternalAuth.Warnings("externalAuth") {
+		r.Warnings = append(r.Warnings, warning.Error())
 	}
 	r.BytesPerMatch = bytesPerMatch(r.Spec)
 	return r

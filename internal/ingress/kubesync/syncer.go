@@ -6,6 +6,7 @@
 package kubesync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -237,6 +238,7 @@ func (s *Syncer) setService(name traffic.Name, service *corev1.Service) {
 	for _, p := range service.Spec.Ports {
 		if p.Protocol == corev1.ProtocolTCP {
 			converted.Ports = append(converted.Ports, traffic.Port{Number: uint16(p.Port), Name: p.Name})
+			converted.Declare(uint16(p.Port), p.Name, *cmp.Or(p.AppProtocol, new(string)))
 		}
 	}
 	s.source.SetService(name, converted)

@@ -21,6 +21,7 @@ const (
 	gatewayLogProtocol   = 16
 	responsesProtocol    = 17
 	externalAuthProtocol = 17
+	loginProtocol        = 19
 	// FailoverProtocol came with shared failover, capacity, delayed failback and evacuations of less than a region.
 	FailoverProtocol = 19
 )
@@ -113,6 +114,9 @@ func GatewayTargets(_ string, spec []byte) int {
 
 // TokenOptions is the gate of the later fields of edge policies.
 func TokenOptions(_ string, spec []byte) int {
+	if bytes.Contains(spec, []byte(`"beforeJWT":true`)) || bytes.Contains(spec, []byte(`"overrideHeaders":[`)) {
+		return loginProtocol
+	}
 	if hasField(spec, "responseHeaders") {
 		return responsesProtocol
 	}

@@ -1,6 +1,8 @@
 package gatewayapi
 
 import (
+	"slices"
+
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/policy/traffic"
@@ -22,7 +24,7 @@ func (c *converter) externalAuth(at string, written *gateway.HTTPExternalAuthFil
 		a.HTTP = &traffic.HTTPAuth{
 			Path:                   h.Path,
 			AllowedHeaders:         texts(h.AllowedRequestHeaders),
-			AllowedResponseHeaders: texts(h.AllowedResponseHeaders),
+			AllowedResponseHeaders: slices.Clone(h.AllowedResponseHeaders), // an empty list differs from none
 		}
 	}
 	if g := written.GRPCAuthConfig; g != nil {

@@ -16,16 +16,18 @@ type ExternalAuth struct {
 	Protocol string `json:"protocol"`
 	// BackendRef is the server. One in another namespace requires a ReferenceGrant there.
 	BackendRef AuthServer `json:"backendRef"`
-	// HTTP has the settings of that protocol. Only status 200 allows a request.
+	// HTTP has the settings of that protocol. Only status 200 allows a request, and after another 2xx the client gets 503.
 	HTTP *HTTPAuth `json:"http,omitempty"`
 	// GRPC has the settings of that protocol.
 	GRPC *GRPCAuth `json:"grpc,omitempty"`
-	// ForwardBody sends the body of the request to the server too.
+	// ForwardBody sends the body of the request to the server too. The gateway waits for its end, so a gRPC stream hangs.
 	ForwardBody *ForwardBody `json:"forwardBody,omitempty"`
 	// Timeout limits the check with its retries, from 10ms to 1m. The default is 5s.
 	Timeout *Duration `json:"timeout,omitempty"`
 	// DryRun asks the server and counts its decisions, but lets every request pass.
 	DryRun bool `json:"dryRun,omitempty"`
+	// BeforeJWT asks the server before tokens and API keys are verified, so that it can start a login and supply the token.
+	BeforeJWT bool `json:"beforeJWT,omitempty"`
 }
 
 // AuthServer names a Service or a ServiceImport.
@@ -61,10 +63,15 @@ type HTTPAuth struct {
 	// +kubebuilder:validation:items:MaxLength=256
 	AllowedHeaders []string `json:"allowedHeaders,omitempty"`
 	// AllowedResponseHeaders are the server's headers that the backend gets. The client's own headers of these names are
-	// removed. Without the list, the backend gets all of the server's headers, and none of the client's is removed.
+	// removed. Write [] if the backend needs none; a missing list means the same, but gets a warning.
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=256
-	AllowedResponseHeaders []string `json:"allowedResponseHeaders,omitempty"`
+	AllowedResponseHeaders []string `json:"allowedResponseHeaders,omitzero"`
+	// OverrideHeaders are further headers of the server that the backend gets. If the server omits one, the backend gets the
+	// client's. List only credentials that the backend verifies, such as Authorization.
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=256
+	OverrideHeaders []string `json:"overrideHeaders,omitempty"`
 }
 
 // GRPCAuth describes the check of a gRPC server.
@@ -88,7 +95,8 @@ const AuthOverHTTP, AuthOverGRPC = "HTTP", "GRPC"
 // ReservedAuthHeaders is a regular expression for the headers that no authorization server may set. They describe its
 // own response, or belong to the gateway. With the server's Content-Length, for example, a backend would take the body
 // of a request for the next request.
-const ReservedAuthHeaders = `host|connection|keep-alive|proxy-connection|te|trailer|transfer-encoding|upgrade|expect|content-.*|` +
+const ReservedAuthHeaders = `host|connection|keep-alive|te|trailer|transfer-encoding|upgrade|expect|content-.*|` +
+	`authority|http2-settings|proxy-(?:connection|authenticate|authorization)|` +
 	`x-envoy-.*|x-federator-.*|x-forwarded-(?:for|proto|client-cert)|x-verified-(?:consumer|tier)`
 
 const (
@@ -133,6 +141,14 @@ func (a *ExternalAuth) ResponseHeaders() []string {
 	return lowered(cmp.Or(a.HTTP, &HTTPAuth{}).AllowedResponseHeaders)
 }
 
+// OverrideHeaders returns the headers that the server may replace, in lower case.
+func (a *ExternalAuth) OverrideHeaders() []string {
+	return lowered(cmp.Or(a.HTTP, &HTTPAuth{}).OverrideHeaders)
+}
+
+// ForwardsBody reports whether the check waits for the end of the request.
+func (a *ExternalAuth) ForwardsBody() bool { return a.ForwardBody != nil && a.ForwardBody.MaxSize > 0 }
+
 func lowered(names []string) (all []string) {
 	for _, name := range names {
 		all = append(all, strings.ToLower(name))
@@ -168,13 +184,13 @@ func (a *ExternalAuth) Validate(at string) []error {
 	return c.policyErrors
 }
 
-// Warnings describes what the gateway cannot protect with valid settings, whose field is at.
+// Warnings describes valid settings whose meaning has changed. Their field is at.
 func (a *ExternalAuth) Warnings(at string) []error {
-	if a == nil || a.Protocol != AuthOverHTTP || len(a.ResponseHeaders()) > 0 {
+	if a == nil || a.Protocol != AuthOverHTTP || a.HTTP != nil && (a.HTTP.AllowedResponseHeaders != nil || a.HTTP.OverrideHeaders != nil) {
 		return nil
 	}
-	return []error{FieldErrorf(at, "without http.allowedResponseHeaders, a client can send a header that the server leaves out; "+
-		"list the headers that the backend trusts, unless they start with x-verified-")}
+	return []error{FieldErrorf(at, "without http.allowedResponseHeaders, the backend gets no header of the server (federator 0.5.0 "+
+		"copied all), and a client can send any itself; list the headers that the backend trusts, or write [] if it needs none")}
 }
 
 func (c *routeChecker) authServer(at string, s AuthServer) {
@@ -201,11 +217,20 @@ func (c *routeChecker) httpAuth(at string, h *HTTPAuth) {
 		c.add(at, "expected path or fixedPath, found both")
 	}
 	c.authHeaders(at+".allowedHeaders", h.AllowedHeaders)
-	if !c.count(at+".allowedResponseHeaders", len(h.AllowedResponseHeaders), 0, maxAuthHeaders) {
+	c.authResponseHeaders(at+".allowedResponseHeaders", h.AllowedResponseHeaders)
+	c.authResponseHeaders(at+".overrideHeaders", h.OverrideHeaders)
+	allowed := lowered(h.AllowedResponseHeaders)
+	if slices.ContainsFunc(lowered(h.OverrideHeaders), func(name string) bool { return slices.Contains(allowed, name) }) {
+		c.add(at+".overrideHeaders", "a header is also in allowedResponseHeaders; remove it from one of the lists")
+	}
+}
+
+func (c *routeChecker) authResponseHeaders(at string, names []string) {
+	if !c.count(at, len(names), 0, maxAuthHeaders) {
 		return
 	}
-	for i, name := range h.AllowedResponseHeaders {
-		field := indexed(at+".allowedResponseHeaders", i)
+	for i, name := range names {
+		field := indexed(at, i)
 		c.text(field, name, authResponseHeader, "the name of a header, of letters, digits and hyphens")
 		if reservedAuthHeader.MatchString(name) {
 			c.add(field, "HTTP or the gateway itself uses the header %.100s; remove it from the list", name)
