@@ -26,14 +26,27 @@ type meshAccess struct {
 	hasNarrowDenial map[string]bool
 	// governing has the enforced policies of each Service.
 	governing map[*service][]*authorization
+	// waitingNamespaces has those in which a policy allows callers by their identity. allWait is true if one does so everywhere.
+	waitingNamespaces map[string]bool
+	allWait           bool
 }
 
 func (c *conversion) convertAccess(policies []*authorization, strictness *strictness) {
-	m := meshAccess{c, strictness, map[string]*authorization{}, map[string]bool{}, map[*service][]*authorization{}}
+	m := meshAccess{
+		conversion:        c,
+		strictness:        strictness,
+		closedBy:          map[string]*authorization{},
+		hasNarrowDenial:   map[string]bool{},
+		governing:         map[*service][]*authorization{},
+		waitingNamespaces: map[string]bool{},
+	}
 	policies = slices.DeleteFunc(policies, func(p *authorization) bool { return !m.survey(p) })
 	for _, p := range policies {
-		m.convert(p, policies)
+		for _, part := range p.byIdentity() {
+			m.convert(part, policies)
+		}
 	}
+	m.closeLayeredServices()
 	for _, namespace := range slices.Sorted(maps.Keys(m.closedBy)) {
 		m.close(namespace, policies)
 	}
@@ -50,17 +63,17 @@ func (c *conversion) convertAccess(policies []*authorization, strictness *strict
 
 // survey records what a policy governs. It returns false if that is only a gateway.
 func (m *meshAccess) survey(p *authorization) bool {
-	services := m.governed(p.scope)
-	if len(services) == 0 && m.selectsGateway(p.scope) {
+	if m.selectsOnlyGateways(p.scope) {
 		return false
 	}
-	var namespaces []string
+	services := m.governed(p.scope)
+	namespaces := m.namespacesOfPods(p.scope)
 	for _, group := range byNamespace(services) {
 		namespaces = append(namespaces, group[0].name.Namespace)
 	}
 	if len(services) == 0 && !p.isWide() {
-		m.warn(p.source.root, "its rules are left out, because it selects no Service or gateway of the input; "+
-			"add them and their workloads")
+		m.warn(p.source.root, "its rules are left out for sidecars, because it selects no Service of the input; "+
+			"add the Services or gateways, and their workloads")
 	}
 	if p.dryRun || p.denies && p.terms == nil {
 		return true
@@ -68,15 +81,16 @@ func (m *meshAccess) survey(p *authorization) bool {
 	for _, s := range services {
 		m.governing[s] = append(m.governing[s], p)
 	}
+	m.noteIdentities(p, services)
 	deniesPorts := p.denies && slices.ContainsFunc(p.terms, func(t term) bool { return t.has("ports") })
-	if p.selector == nil && !deniesPorts && (p.isWide() || len(services) == len(p.targets)) {
+	if p.selector == nil && !deniesPorts && (p.isWide() || len(services) == len(p.targets) || len(p.users) > 0) {
 		return true
 	}
 	if p.everywhere && p.isWide() {
 		namespaces = m.namespaces()
 		m.warn(p.source.root, "its rules with ports deny only in the namespaces of the input; add any others")
 	}
-	if !p.everywhere || namespaces == nil {
+	if !p.everywhere || len(namespaces) == 0 {
 		namespaces = []string{p.source.name.Namespace}
 	}
 	for _, namespace := range namespaces {
@@ -97,7 +111,12 @@ func (m *meshAccess) convert(p *authorization, all []*authorization) {
 		mayBeGeneral = mayBeGeneral && (p.denies || !has || !p.reaches(namespace))
 	}
 	general := access.Policy{DefaultDeny: !p.denies, DryRun: p.dryRun}
-	own := make([]access.Policy, len(services))
+	generalWaits := m.generalWaits(p)
+	own := make([]targeted, len(services))
+	for i, s := range services {
+		own[i].waits = m.waits(p, s)
+	}
+	needsCopy := func(i int) bool { return generalWaits && !own[i].waits }
 	for _, t := range p.terms {
 		cl, matches := m.clauseOf(t, p.denies)
 		if !matches || !m.spend(len(services)*20) {
@@ -110,15 +129,15 @@ func (m *meshAccess) convert(p *authorization, all []*authorization) {
 			m.warnOfUnlistedPorts(t.node, p.source.name.Namespace, "do not get this rule")
 		}
 		for i, s := range services {
-			m.addFor(&own[i], cl, p.denies, s, isGeneral)
+			m.addFor(&own[i].Policy, cl, p.denies, s, isGeneral && !needsCopy(i))
 		}
 		m.warnOfClause(p, cl, services, all)
 	}
 	if p.isWide() {
-		m.writeAccess(p.source, p.everywhere, p.source.name, general)
+		m.writeAccess(p.source, p.everywhere, p.source.name, general, generalWaits)
 	}
 	for i := range own {
-		own[i].DefaultDeny = !p.denies && !p.isWide()
+		own[i].DefaultDeny = !p.denies && (!p.isWide() || needsCopy(i))
 		own[i].DryRun = p.dryRun
 	}
 	m.writeTargeted(p.source, p.source.name.Name, services, own)
@@ -170,17 +189,26 @@ func (m *meshAccess) close(namespace string, policies []*authorization) {
 	}
 	from := m.closedBy[namespace].source
 	m.warnOfUnlistedPorts(from.root, namespace, "refuse all requests")
-	m.writeAccess(from, false, traffic.Name{Namespace: namespace, Name: "default-deny"}, access.Policy{DefaultDeny: true})
+	waits := m.namespaceWaits(namespace)
+	m.writeAccess(from, false, traffic.Name{Namespace: namespace, Name: "default-deny"}, access.Policy{DefaultDeny: true}, waits)
 	services := slices.DeleteFunc(m.meshServicesIn(namespace), m.isRestricted)
-	open := make([]access.Policy, len(services))
+	open := make([]targeted, len(services))
 	for i, s := range services {
-		m.addFor(&open[i], clause{term: term{node: from.root}}, false, s, false)
+		open[i].waits = waits
+		m.addFor(&open[i].Policy, clause{term: term{node: from.root}}, false, s, false)
 	}
 	m.writeTargeted(from, "unrestricted", services, open)
 }
 
+// targeted has the rules for one Service.
+type targeted struct {
+	access.Policy
+	// waits is true if they need identities.
+	waits bool
+}
+
 // writeTargeted writes one object for the Services of a namespace that have the same rules.
-func (m *meshAccess) writeTargeted(from *source, name string, services []*service, policies []access.Policy) {
+func (m *meshAccess) writeTargeted(from *source, name string, services []*service, policies []targeted) {
 	isWritten := make([]bool, len(services))
 	for i, first := range services {
 		if isWritten[i] || policies[i].Allow == nil && policies[i].Deny == nil && !policies[i].DefaultDeny || !m.spend(10*len(services)) {
@@ -193,18 +221,22 @@ func (m *meshAccess) writeTargeted(from *source, name string, services []*servic
 				policy.TargetRefs = append(policy.TargetRefs, access.TargetRef{Kind: "Service", Name: services[j].name.Name})
 			}
 		}
-		m.writeAccess(from, false, traffic.Name{Namespace: first.name.Namespace, Name: name}, policy)
+		m.writeAccess(from, false, traffic.Name{Namespace: first.name.Namespace, Name: name}, policy.Policy, policy.waits)
 	}
 }
 
 // writeAccess divides a policy with too many rules. If a part is invalid, its targets refuse every request.
-func (m *meshAccess) writeAccess(from *source, everywhere bool, name traffic.Name, p access.Policy) {
+func (m *meshAccess) writeAccess(from *source, everywhere bool, name traffic.Name, p access.Policy, waits bool) {
+	var marks []string
+	if waits {
+		marks = []string{IdentityLabel}
+	}
 	write := func(part access.Policy) bool {
 		if everywhere {
 			return m.write(from, "FederationPolicy", m.newName("FederationPolicy", "", "istio-"+name.Name),
-				defaults.Federation{Access: &part}, IdentityLabel)
+				defaults.Federation{Access: &part}, marks...)
 		}
-		return m.write(from, "AccessPolicy", m.newName("AccessPolicy", name.Namespace, name.Name), part, IdentityLabel)
+		return m.write(from, "AccessPolicy", m.newName("AccessPolicy", name.Namespace, name.Name), part, marks...)
 	}
 	const maxRules = 32
 	allow := chunks(p.Allow, maxRules)

@@ -1,6 +1,7 @@
 package istio
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -97,12 +98,17 @@ func (c *conversion) approximate(con constraint, denies bool, convert func(const
 
 // selectedPorts returns the ports of a Service on which Istio applies a term, apart from its protocols. Istio names the pod's port.
 func (c *conversion) selectedPorts(t term, denies bool, s *service) []corev1.ServicePort {
+	atWaypoint := t.has("ports") && cmp.Or(t.node.source.spec().get("targetRefs"), t.node.source.spec().get("targetRef")) != nil
 	return slices.DeleteFunc(slices.Clone(s.ports), func(port corev1.ServicePort) bool {
 		numbers := s.podPorts(port)
 		if numbers == nil && t.has("ports") {
 			c.warn(t.node, "its ports cannot be compared with the named port %.100s of %s, which is refused; "+
 				"add the workload to the input", port.TargetPort.StrVal, s.name)
 			return !denies
+		}
+		if atWaypoint && !slices.Contains(numbers, uint16(port.Port)) {
+			c.warn(t.node, "at a waypoint, its ports may mean those of %s or those of its pods, so it refuses either; name both", s.name)
+			numbers = append(numbers, uint16(port.Port))
 		}
 		// If the pods differ, one of them decides a denial, and all of them a permission.
 		decides := slices.ContainsFunc(numbers, func(number uint16) bool { return t.acceptsPort(number) == denies })

@@ -63,13 +63,21 @@ type cluster struct {
 	// servicesIn and workloadsIn are by namespace.
 	servicesIn  map[string][]*service
 	workloadsIn map[string][]*workload
+	// namespaceLabels has those of each Namespace, and gatewayClasses the class of each Gateway of the Gateway API.
+	namespaceLabels map[string]labels
+	gatewayClasses  map[traffic.Name]string
 }
 
 type workload struct {
-	source  *source
-	labels  labels
-	account string
-	ports   []corev1.ContainerPort
+	source    *source
+	namespace string
+	labels    labels
+	// annotations are those of its pods. The first that has a key counts.
+	annotations []*node
+	account     string
+	ports       []corev1.ContainerPort
+	// hasProxy is true if it declares Istio's container, and isGateway if it is a gateway.
+	hasProxy, isGateway bool
 }
 
 type service struct {
@@ -80,6 +88,8 @@ type service struct {
 	// ports has only those of TCP.
 	ports    []corev1.ServicePort
 	headless bool
+	// balancer is nil if the conversion has created the Service.
+	balancer *balancer
 	// parent is set if the conversion has created the Service, for some pods of that one.
 	parent *service
 	// pods are the workloads of the input that it selects.
@@ -87,8 +97,20 @@ type service struct {
 }
 
 func (c *conversion) readCluster() {
-	c.cluster = cluster{services: map[traffic.Name]*service{}, servicesIn: map[string][]*service{}, workloadsIn: map[string][]*workload{}}
+	c.cluster = cluster{
+		services:        map[traffic.Name]*service{},
+		servicesIn:      map[string][]*service{},
+		workloadsIn:     map[string][]*workload{},
+		namespaceLabels: map[string]labels{},
+		gatewayClasses:  map[traffic.Name]string{},
+	}
 	for _, s := range c.sources {
+		switch s.group + " " + s.kind {
+		case "v1 Namespace":
+			c.namespaceLabels[s.name.Name] = s.root.get("metadata", "labels").labels()
+		case gatewayGroup + " Gateway":
+			c.gatewayClasses[s.name] = s.spec().get("gatewayClassName").text()
+		}
 		if path := podTemplates[s.group+" "+s.kind]; path != nil {
 			c.workloadsIn[s.name.Namespace] = append(c.workloadsIn[s.name.Namespace], readWorkload(s, s.root.get(path...)))
 		} else if !s.isIstio() {
@@ -109,13 +131,17 @@ func (c *conversion) readCluster() {
 func readWorkload(s *source, pod *node) *workload {
 	spec := pod.get("spec")
 	w := &workload{
-		source:  s,
-		labels:  pod.get("metadata", "labels").labels(),
-		account: cmp.Or(spec.get("serviceAccountName").text(), spec.get("serviceAccount").text(), "default"),
+		source:      s,
+		namespace:   s.name.Namespace,
+		annotations: []*node{pod.get("metadata", "annotations")},
+		labels:      pod.get("metadata", "labels").labels(),
+		account:     cmp.Or(spec.get("serviceAccountName").text(), spec.get("serviceAccount").text(), "default"),
 	}
 	for _, container := range slices.Concat(spec.get("containers").items(), spec.get("initContainers").items()) {
+		isProxy := container.get("name").text() == "istio-proxy"
+		w.hasProxy = w.hasProxy || isProxy
 		for _, p := range container.get("ports").items() {
-			if isTCP(p) && container.get("name").text() != "istio-proxy" {
+			if isTCP(p) && !isProxy {
 				number := int32(p.get("containerPort").port())
 				w.ports = append(w.ports, corev1.ContainerPort{Name: p.get("name").text(), ContainerPort: number})
 			}
@@ -132,8 +158,15 @@ func readService(s *source) *service {
 		name:     s.name,
 		selector: s.spec().get("selector").labels(),
 		headless: s.spec().get("clusterIP").text() == "None",
+		ports:    readPorts(s.spec().get("ports")),
+		balancer: readBalancer(s.root, func(key string) *node { return s.spec().get(key) }, "ClusterIP"),
 	}
-	for _, p := range s.spec().get("ports").items() {
+	svc.balancer.annotations = s.root.get("metadata", "annotations").labels()
+	return svc
+}
+
+func readPorts(list *node) (ports []corev1.ServicePort) {
+	for _, p := range list.items() {
 		port := corev1.ServicePort{Name: p.get("name").text(), Port: int32(p.get("port").port())}
 		port.TargetPort = intstr.FromInt32(port.Port)
 		if target := p.get("targetPort").text(); target != "" {
@@ -143,10 +176,10 @@ func readService(s *source) *service {
 			port.AppProtocol = &protocol
 		}
 		if isTCP(p) && port.Port != 0 {
-			svc.ports = append(svc.ports, port)
+			ports = append(ports, port)
 		}
 	}
-	return svc
+	return ports
 }
 
 func (c *conversion) addService(s *service) {

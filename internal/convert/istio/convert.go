@@ -60,6 +60,11 @@ type conversion struct {
 	destinationRules map[string]*destinationRule // by host
 	virtualServices  []*virtualService           // the oldest first
 	ingresses        []*gatewayPods
+	// installed are the Services of the gateways of IstioOperators, each with one workload.
+	installed   []*service
+	hasOperator bool
+	// published is by the namespace of the Service.
+	published map[string][]publication
 	// routed has the ports for which a route was written. The number is zero for all ports of a Service.
 	routed map[routedPort]bool
 	// isSplit has the Services whose routes have other backends, and links each such pair with the host of its route.
@@ -79,6 +84,7 @@ func Convert(files []File, o Options) (*Result, error) {
 	c := &conversion{
 		Options:          o,
 		destinationRules: map[string]*destinationRule{},
+		published:        map[string][]publication{},
 		routed:           map[routedPort]bool{},
 		isSplit:          map[traffic.Name]bool{},
 		links:            map[[2]traffic.Name]*node{},
@@ -99,9 +105,10 @@ func Convert(files []File, o Options) (*Result, error) {
 		return nil, fmt.Errorf("expected objects of Istio, found none in %d files", len(files))
 	}
 	for _, step := range []func(){
-		c.readMeshConfig, c.readCluster, c.readGateways, c.readDestinationRules, c.readVirtualServices,
+		c.readMeshConfig, c.readCluster, c.readOperators, c.readGateways, c.readPublications,
+		c.readDestinationRules, c.readVirtualServices,
 		c.convertMeshRoutes, c.convertGateways, c.convertServiceEntries, c.reportUnusedRules, c.writeServicePolicies,
-		c.convertSecurity, c.convertTelemetry, c.writeGrants, c.reportLeftovers,
+		c.convertSecurity, c.convertTelemetry, c.writeGrants, c.reportMarks, c.reportLeftovers,
 	} {
 		step()
 		if !c.spend(0) || len(c.objects) > maxObjects {

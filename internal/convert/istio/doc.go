@@ -14,6 +14,8 @@
 // The result never allows more than the input. A condition that federator cannot express is narrowed in a rule that
 // allows, and widened in one that denies. A rule that cannot forward its requests correctly fails them.
 //
+// That also holds while the pods move: only the rules that need identities, and that no gateway depends on, wait.
+//
 // Routes are proved equal. Istio takes the first match and federator the most specific, so matches are added until
 // both choose alike for a set of requests that covers every case. A remaining difference is reported with its request.
 package istio

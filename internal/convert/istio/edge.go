@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -31,7 +32,10 @@ func everyClient() []string { return []string{"0.0.0.0/0", "::/0"} }
 
 func (c *conversion) convertEdge(g *gatewayPods, policies []*authorization, issuers []*requestAuthentication) {
 	e := edge{conversion: c, gateway: g}
-	e.restrictSources()
+	if g.servers != nil || g.isAPIGateway {
+		e.findClients()
+		e.restrictSources()
+	}
 	var authentication *source
 	for _, r := range issuers {
 		if e.isGovernedBy(r.scope) {
@@ -54,6 +58,16 @@ func (c *conversion) convertEdge(g *gatewayPods, policies []*authorization, issu
 			allowing = append(allowing, p)
 		}
 	}
+	// If the gateway's namespace is a guess, the policies of another may be void in Istio, and must not add alternatives.
+	isOwn := func(p *authorization) bool { return p.reaches(g.name.Namespace) }
+	if slices.ContainsFunc(allowing, isOwn) {
+		allowing = slices.DeleteFunc(allowing, func(p *authorization) bool {
+			if !isOwn(p) {
+				c.warn(p.source.root, "left out for the Gateway %s, which is in another namespace; add its Deployment to the input", g.name)
+			}
+			return !isOwn(p)
+		})
+	}
 	if allowing != nil {
 		e.allow(allowing)
 	}
@@ -63,6 +77,9 @@ func (c *conversion) convertEdge(g *gatewayPods, policies []*authorization, issu
 	}
 	if authentication != nil || e.needsToken {
 		e.requireToken()
+	}
+	if e.policy.JWT != nil && e.policy.ExternalAuth != nil {
+		e.policy.ExternalAuth.BeforeJWT = true // as in Istio, where the server may supply the token
 	}
 	e.writePolicies()
 }
@@ -74,7 +91,8 @@ func (e *edge) isGovernedBy(sc scope) bool {
 		return false
 	case !sc.governsGateway(g):
 		_, possible := sc.selector.and(g.labels)
-		if g.source != nil && !g.isEgress && !g.isKnown && possible && sc.selector != nil && sc.reaches(g.name.Namespace) &&
+		mayHaveOtherLabels := !g.isKnown || g.pods[0].source.kind == operatorKind
+		if g.source != nil && !g.isEgress && mayHaveOtherLabels && possible && sc.selector != nil && sc.reaches(g.name.Namespace) &&
 			len(e.governed(sc)) == 0 {
 			e.refuseAll(sc.source.root, "this policy may select its pods; add the gateway's Deployment to the input")
 		}
@@ -85,6 +103,8 @@ func (e *edge) isGovernedBy(sc scope) bool {
 				"add it, and convert them together", g.name)
 		}
 		return false
+	case slices.ContainsFunc(g.pods, func(w *workload) bool { return !sc.selector.selects(w.labels) }):
+		e.warn(sc.source.root, "it applies to the whole Gateway %s, although it selects only some of the pods behind its Service", g.name)
 	}
 	e.from = cmp.Or(e.from, sc.source)
 	return true
@@ -142,7 +162,7 @@ func (e *edge) deny(p *authorization) {
 
 // denyBy refuses the requests that meet a constraint, or returns false.
 func (e *edge) denyBy(con constraint) bool {
-	if networks, ok := networksOf(con); ok && con.negated {
+	if networks, ok := e.networksOf(con); ok && con.negated {
 		e.allowed = append(e.allowed, networks)
 		return true
 	} else if ok {
@@ -191,7 +211,7 @@ func (e *edge) allow(policies []*authorization) {
 	var union []string
 	chosen := false
 	for _, t := range terms {
-		networks, isAddress := networksOf(t.constraints[0])
+		networks, isAddress := e.networksOf(t.constraints[0])
 		switch {
 		case isAddress && len(t.constraints) == 1 && !t.constraints[0].negated && !chosen:
 			union = append(union, networks...)
@@ -221,7 +241,13 @@ func (e *edge) require(t term) bool {
 	return true
 }
 
-func networksOf(con constraint) (networks []string, ok bool) {
+// networksOf returns false unless a constraint is on the address that clientAddresses checks.
+func (e *edge) networksOf(con constraint) (networks []string, ok bool) {
+	if con.key == "ipBlocks" && e.policy.LoadBalancer != nil {
+		e.warn(con.node, "not converted, because behind a proxy the Gateway %s checks only the address that the proxy names; "+
+			"use remoteIpBlocks, or a firewall", e.gateway.name)
+		return nil, false
+	}
 	for _, value := range con.values {
 		network, err := parseNetwork(value)
 		if err != nil {
@@ -314,7 +340,20 @@ func (c *conversion) readServerOf(provider string) *traffic.ExternalAuth {
 		auth.HTTP = &traffic.HTTPAuth{
 			Path:                   n.get("pathPrefix").text(),
 			AllowedHeaders:         slices.Concat(n.get("includeRequestHeadersInCheck").texts(), n.get("includeHeadersInCheck").texts()),
-			AllowedResponseHeaders: n.get("headersToUpstreamOnAllow").texts(),
+			AllowedResponseHeaders: []string{},
+		}
+		// Istio leaves the client's header if the server omits it. That is kept for credentials, and would be a forgery otherwise.
+		for _, name := range n.get("headersToUpstreamOnAllow").texts() {
+			if lower := strings.ToLower(name); lower == "authorization" || lower == "cookie" || slices.Contains(auth.RequestHeaders(), lower) {
+				auth.HTTP.OverrideHeaders = append(auth.HTTP.OverrideHeaders, name)
+			} else {
+				auth.HTTP.AllowedResponseHeaders = append(auth.HTTP.AllowedResponseHeaders, name)
+			}
+		}
+		for _, header := range n.get("headersToDownstreamOnAllow").items() {
+			if !strings.EqualFold(header.text(), "set-cookie") {
+				c.report(header, "not converted: of the headers of a server that allows a request, the client gets only Set-Cookie")
+			}
 		}
 	}
 	server, isService := c.serviceOf(providerHost(n))

@@ -31,6 +31,8 @@ func TestAGatewayNeverAdmitsMoreThanInIstio(t *testing.T) {
 		{"all but a namespace denied", source("DENY", "notNamespaces: [shop]"), "closed"},
 		{"an allowed address", source("ALLOW", "ipBlocks: [192.0.2.1]"), "allow [192.0.2.1/32]"},
 		{"all but a network denied", source("DENY", "notRemoteIpBlocks: [192.0.2.0/24]"), "allow [192.0.2.0/24]"},
+		{"a rule for all in another namespace", source("ALLOW", "ipBlocks: [192.0.2.1]") + strings.Replace(
+			fmt.Sprintf(policy, "selector: {matchLabels: {istio: ingressgateway}}, rules: [{}]"), "istio-system", "shop", 1), "allow [192.0.2.1/32]"},
 		{"a malformed address", source("DENY", "ipBlocks: [192.0.2]"), "closed"},
 		{"a denied path", fmt.Sprintf(policy, "action: DENY, rules: [{to: [{operation: {paths: [/admin]}}]}]"), "closed"},
 		{"an allowed path", fmt.Sprintf(policy, "rules: [{to: [{operation: {paths: [/open]}}]}]"), "closed"},

@@ -124,9 +124,9 @@ var allKinds = []Kind{
 		missing("trafficPolicy", "tunnel proxyProtocol", "sidecars connect directly, or through an EgressGateway"),
 	}},
 	{"Gateway", []Row{
-		converted("", "selector", "One Gateway for all that select the same deployment, in its namespace, "+
+		converted("", "selector", "A Gateway for each selected deployment, in its namespace, "+
 			"with the annotations and source ranges of its Service."),
-		converted("servers", "port hosts", "A listener for each host name, with `allowedRoutes`."),
+		converted("servers", "port hosts", "Listeners on the port of the gateway's Service, with `allowedRoutes`."),
 		ignored("servers", "name defaultEndpoint"),
 		missing("servers", "bind", "a listener accepts connections on all addresses"),
 		converted("servers.tls", "mode credentialName credentialNames", "`tls`. "+
@@ -150,14 +150,16 @@ var allKinds = []Kind{
 		converted("", "selector portLevelMtls", "A strict namespace, whose `exempt` lists the Services and ports that accept plaintext."),
 	}},
 	{"AuthorizationPolicy", []Row{
-		converted("", "selector targetRef targetRefs", "An AccessPolicy for the selected Services, or an EdgePolicy. "+
+		converted("", "selector targetRef targetRefs", "An AccessPolicy for the selected Services or those of a waypoint, "+
+			"or an EdgePolicy. "+
 			"Mesh-wide rules become a FederationPolicy."),
 		converted("", "action provider", "`allow` or `deny`. `CUSTOM` becomes `externalAuth` at a gateway, and `deny` elsewhere. "+
 			"`AUDIT` is not converted."),
 		converted("rules.from.source", "principals namespaces serviceAccounts trustDomains",
 			"`callers`. The gateway's account also stands for the new Gateway."),
 		converted("rules.from.source", "notPrincipals notNamespaces notServiceAccounts notTrustDomains", "`exceptCallers`."),
-		converted("rules.from.source", "ipBlocks notIpBlocks remoteIpBlocks notRemoteIpBlocks", "`clientAddresses`, only at a gateway."),
+		converted("rules.from.source", "ipBlocks notIpBlocks remoteIpBlocks notRemoteIpBlocks", "`clientAddresses`, only at a gateway. "+
+			"Behind a proxy, `ipBlocks` is not converted."),
 		converted("rules.from.source", "requestPrincipals notRequestPrincipals", "`jwt`, only at a gateway."),
 		converted("rules.to.operation", "ports notPorts", "`ports`, with the numbers of the Service in place of the pod's."),
 		converted("rules.to.operation", "methods paths", "The same names, only for sidecars. `*` must stand for whole segments."),
@@ -196,8 +198,25 @@ var allKinds = []Kind{
 		converted("", "accessLogFile defaultProviders extensionProviders", "The defaults and the providers of the objects above."),
 		ignored("", "enablePrometheusMerge enableTracing"),
 		ignored("defaultProviders", "metrics"),
-		ignored("defaultConfig", "discoveryAddress holdApplicationUntilProxyStarts meshId image"),
-		missing("defaultConfig", "gatewayTopology", "set `loadBalancer` in an EdgePolicy of the Gateway"),
+		ignored("defaultConfig", "discoveryAddress holdApplicationUntilProxyStarts meshId image concurrency proxyStatsMatcher"),
+		{Under: "defaultConfig", Fields: "gatewayTopology", Becomes: "`loadBalancer` in an EdgePolicy.",
+			Advice: "it requires a Gateway in the input"},
+		missing("defaultConfig.gatewayTopology", "forwardClientCertDetails",
+			"a gateway forwards only a certificate that it has verified").unless("UNDEFINED SANITIZE_SET"),
+		missing("extensionProviders.envoyExtAuthzHttp", "headersToDownstreamOnDeny", "the client gets all headers of a denial"),
+	}},
+	{operatorKind, []Row{
+		converted("", "meshConfig namespace profile", "The mesh configuration, and the default gateway."),
+		converted("components", "ingressGateways", "The labels, annotations, ports, type and source ranges of each gateway, "+
+			"over those in `values.gateways`."),
+		ignored("", "hub tag revision installPackagePath"),
+		ignored("components.NAME", "enabled hub tag"),
+		ignored("components.NAME.k8s", "affinity hpaSpec imagePullPolicy nodeSelector podDisruptionBudget priorityClassName "+
+			"readinessProbe replicaCount resources securityContext strategy tolerations"),
+		ignored("components.NAME.k8s.service", "externalTrafficPolicy"),
+		ignored("values.gateways."+defaultGateway, "autoscaleEnabled autoscaleMax autoscaleMin externalTrafficPolicy injectionTemplate resources"),
+		ignored("values.global", "hub tag imagePullPolicy imagePullSecrets logging"),
+		ignored("values.global.proxy", "resources"),
 	}},
 }
 
@@ -237,19 +256,22 @@ func findRow(kind, field string) *Row {
 			return &rows[i]
 		}
 	}
-	if kind == meshConfigKind {
+	if kind == meshConfigKind || kind == operatorKind {
 		return &Row{Advice: "check whether your programs depend on this setting"}
 	}
 	return nil
 }
 
-// subfield returns the path of a child as the rows have it. The policies of subsets and ports have the fields of a trafficPolicy.
+// subfield returns the path of a child as the rows have it. The policies of subsets and ports have the fields of a trafficPolicy,
+// and the components of an IstioOperator share theirs.
 func subfield(field, key string) string {
 	switch path := strings.Trim(field+"."+key, "."); path {
 	case "spec":
 		return ""
 	case "subsets.trafficPolicy", "trafficPolicy.portLevelSettings":
 		return "trafficPolicy"
+	case "components.base", "components.pilot", "components.cni", "components.ztunnel", "components.ingressGateways":
+		return "components.NAME"
 	default:
 		return path
 	}

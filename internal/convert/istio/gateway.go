@@ -24,6 +24,9 @@ type gatewayPods struct {
 	labels  labels
 	account string
 	isKnown bool
+	// pods are its workloads, if it is known, and services those that select them. The Gateway replaces the first Service.
+	pods     []*workload
+	services []*service
 	// isAPIGateway is true for a Gateway of the Gateway API, which only needs another class.
 	isAPIGateway bool
 	isEgress     bool
@@ -37,7 +40,8 @@ type gatewayPods struct {
 type server struct {
 	node    *node
 	gateway string
-	port    uint16
+	// port is the one that clients call, and number the one that the server and its VirtualServices name.
+	port, number uint16
 	// protocol and tls are those of its listeners.
 	protocol  gateway.ProtocolType
 	tls       *gateway.ListenerTLSConfig
@@ -54,82 +58,38 @@ func (g *gatewayPods) caller() string { return g.name.Namespace + "/" + ingress.
 
 func (c *conversion) readGateways() {
 	for _, s := range c.objectsOf("Gateway") {
-		g := c.ingressFor(s, s.spec().get("selector").labels())
-		g.gateways = append(g.gateways, s.name.String())
-		if g.isEgress {
-			c.report(s.root, "not converted, because an EgressGateway needs its regions and exit addresses; write one named %s",
-				g.name.Name)
-			continue
-		}
-		for _, n := range s.spec().get("servers").items() {
-			if server := c.readServer(g, n); server != nil {
-				g.servers = append(g.servers, server)
-			}
+		for _, g := range c.ingressesFor(s, s.spec().get("selector").labels()) {
+			c.readServers(g, s)
 		}
 	}
 	for _, s := range c.sources {
 		if s.group == gatewayGroup && s.kind == "Gateway" && s.spec().get("gatewayClassName").text() == "istio" {
-			c.warn(s.spec().get("gatewayClassName"), "set it to %s; the Gateway and its routes need no other change", kinds.GatewayClass)
-			own := labels{gateway.GatewayNameLabelKey: s.name.Name}
-			g := &gatewayPods{source: s, name: s.name, labels: own, account: s.name.Name + "-istio", isKnown: true, isAPIGateway: true}
-			c.ingresses = append(c.ingresses, g)
+			c.readAPIGateway(s)
 		}
 	}
-	c.ingressFor(nil, labels{"istio": "ingressgateway"}) // policies may name it, although the input has no Gateway
+	c.ingressesFor(nil, labels{"istio": "ingressgateway"}) // policies may name it, although the input has no Gateway
 }
 
-// ingressFor returns the deployment that a selector selects. Without its workload, it assumes Istio's default installation.
-func (c *conversion) ingressFor(from *source, selector labels) *gatewayPods {
-	found := &gatewayPods{source: from, labels: selector, clientCAs: map[uint16]string{}}
-	namespace := c.mesh.rootNamespace
-	for _, name := range []string{"ingressgateway", "egressgateway"} {
-		if usual := (labels{"istio": name, "app": "istio-" + name}); len(selector) > 0 && selector.selects(usual) {
-			found.labels = usual
-			found.account = "istio-" + name + "-service-account"
+func (c *conversion) readServers(g *gatewayPods, s *source) {
+	g.gateways = append(g.gateways, s.name.String())
+	if g.isEgress {
+		c.report(s.root, "not converted, because an EgressGateway needs its regions and exit addresses; write one named %s", g.name.Name)
+		return
+	}
+	for _, n := range s.spec().get("servers").items() {
+		if !c.spend(1000) {
+			return
+		}
+		if server := c.readServer(g, n); server != nil {
+			g.servers = append(g.servers, server)
 		}
 	}
-	workloads := c.workloadsWith(selector)
-	switch {
-	case len(selector) > 0 && workloads != nil:
-		found.labels = workloads[0].labels
-		found.account = workloads[0].account
-		found.isKnown = true
-		namespace = workloads[0].source.name.Namespace
-		if from != nil && slices.ContainsFunc(workloads, func(w *workload) bool { return w.source.name.Namespace != namespace }) {
-			c.warn(from.root, "it selects gateways in several namespaces, and only the one in %s is converted; narrow its selector",
-				namespace)
-		}
-	case found.account == "" && from != nil:
-		namespace = from.name.Namespace
-		c.warn(from.root, "its Secrets and policies are assumed to be in this namespace; add the Deployment of its gateway to the input")
-	}
-	for _, g := range c.ingresses {
-		if g.name.Namespace == namespace && maps.Equal(g.labels, found.labels) {
-			return g
-		}
-	}
-	c.spend(len(c.ingresses))
-	name := cmp.Or(found.labels["istio"], found.labels["app"], "ingress")
-	found.name = c.newName("Gateway", namespace, name[:min(len(name), 48)]) // its Deployment has a longer name
-	found.isEgress = strings.Contains(name, "egress")
-	c.ingresses = append(c.ingresses, found)
-	return found
-}
-
-func (c *conversion) workloadsWith(selector labels) (found []*workload) {
-	for _, namespace := range slices.Sorted(maps.Keys(c.workloadsIn)) {
-		for _, w := range c.workloadsIn[namespace] {
-			if c.spend(1) && traffic.IsLabel(namespace) && selector.selects(w.labels) {
-				found = append(found, w)
-			}
-		}
-	}
-	return found
 }
 
 // readServer returns nil, and warns, if the server cannot be converted.
 func (c *conversion) readServer(g *gatewayPods, n *node) *server {
-	s := &server{node: n, gateway: n.source.name.String(), port: n.get("port", "number").port()}
+	s := &server{node: n, gateway: n.source.name.String(), number: n.get("port", "number").port()}
+	s.port = c.publicPort(g, n, s.number)
 	for _, ignored := range []*node{n.get("name"), n.get("port", "name"), n.get("port", "targetPort")} {
 		ignored.mark(skipped)
 	}
@@ -160,8 +120,11 @@ func (c *conversion) readServer(g *gatewayPods, n *node) *server {
 	}
 	problem := ""
 	switch {
-	case s.protocol == "" || s.port == 0 || s.hosts == nil:
+	case s.protocol == "" || s.number == 0 || s.hosts == nil:
 		problem = "it needs a port number, a protocol of TCP, and a host"
+	case s.port == 0:
+		problem = fmt.Sprintf("no port of the Service %s leads there, and a listener would publish it; if that is meant, add the port",
+			g.services[0].name)
 	case n.get("bind").text() != "" && n.get("bind").text() != "0.0.0.0":
 		problem = "a listener accepts connections on all addresses; put the server on a Gateway with a ClusterIP Service"
 	case s.protocol == gateway.HTTPSProtocolType || s.protocol == gateway.TLSProtocolType:
@@ -252,7 +215,7 @@ func (c *conversion) listenersOf(g *gatewayPods) (all []*listener) {
 				return other.port != s.port || other.protocol != s.protocol
 			})
 		}
-		for _, h := range s.hosts {
+		for _, h := range c.listenerHosts(g, s, all) {
 			if s.protocol == gateway.TCPProtocolType {
 				h.name = "*"
 			}
@@ -266,6 +229,31 @@ func (c *conversion) listenersOf(g *gatewayPods) (all []*listener) {
 		}
 	}
 	return all
+}
+
+// listenerHosts returns the host names for which a server needs listeners.
+//
+// A server of HTTPS serves all its hosts on one connection, and a listener answers 421 for the host of another. So they share
+// one listener without a host name, and the routes name them. That requires that no other listener would take their connections.
+func (c *conversion) listenerHosts(g *gatewayPods, s *server, earlier []*listener) []serverHost {
+	first := s.hosts[0]
+	if s.protocol != gateway.HTTPSProtocolType || !slices.ContainsFunc(s.hosts, func(h serverHost) bool { return h.name != first.name }) {
+		return s.hosts
+	}
+	isPossible := !slices.ContainsFunc(earlier, func(l *listener) bool { return l.servers[0].port == s.port && l.host == "*" })
+	for _, h := range s.hosts {
+		takesIt := func(other *server) bool {
+			return other != s && other.port == s.port && c.spend(len(other.hosts)) &&
+				slices.ContainsFunc(other.hosts, func(wide serverHost) bool { return covers(wide.name, h.name) })
+		}
+		isPossible = isPossible && h.namespace == first.namespace && !slices.ContainsFunc(g.servers, takesIt)
+	}
+	if !isPossible {
+		c.warn(s.node, "each of its hosts gets a listener, which answers 421 for the others; browsers then reconnect, "+
+			"but a proxy in front must send each host as the server name")
+		return s.hosts
+	}
+	return []serverHost{{first.namespace, "*"}}
 }
 
 func (l *listener) spec(g *gatewayPods) gateway.Listener {
@@ -282,7 +270,7 @@ func (l *listener) spec(g *gatewayPods) gateway.Listener {
 	var namespaces []string
 	for _, s := range l.servers {
 		for _, h := range s.hosts {
-			if covers(h.name, l.host) || s.protocol == gateway.TCPProtocolType {
+			if covers(h.name, l.host) || s.protocol == gateway.TCPProtocolType || s.tls != nil && l.host == "*" {
 				namespaces = append(namespaces, h.namespace)
 			}
 		}

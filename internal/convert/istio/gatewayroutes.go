@@ -17,6 +17,8 @@ import (
 type binding struct {
 	*virtualService
 	through []string
+	// number is the port that the first of their servers names.
+	number uint16
 }
 
 // attachment is a host name of a listener.
@@ -45,7 +47,7 @@ func (c *conversion) convertGateways() {
 			hosts := c.virtualHosts(g, l, redirect)
 			switch l.servers[0].protocol {
 			case gateway.HTTPProtocolType, gateway.HTTPSProtocolType:
-				routes = c.addHTTPRoutes(routes, l, hosts, hostsAt(l, listeners, hosts))
+				routes = c.addHTTPRoutes(routes, g, l, hosts, hostsAt(l, listeners, hosts))
 			default:
 				c.writeStreamRoutes(g, l, listeners, hosts)
 			}
@@ -79,7 +81,7 @@ func (c *conversion) virtualHosts(g *gatewayPods, l *listener, redirect *virtual
 		i := slices.IndexFunc(hosts[host], func(b binding) bool { return b.virtualService == vs })
 		if i < 0 {
 			i = len(hosts[host])
-			hosts[host] = append(hosts[host], binding{virtualService: vs})
+			hosts[host] = append(hosts[host], binding{virtualService: vs, number: s.number})
 		}
 		hosts[host][i].through = append(hosts[host][i].through, s.gateway)
 	}
@@ -130,11 +132,13 @@ func hostsAt[T any](l *listener, listeners []*listener, hosts map[string]T) []st
 	return slices.DeleteFunc(all, func(host string) bool { return host != widest && narrowestCover(siblings, host) != l.host })
 }
 
-func (c *conversion) addHTTPRoutes(routes []*gatewayRoute, l *listener, hosts map[string][]binding, names []string) []*gatewayRoute {
-	at := place{listening: listening{port: l.servers[0].port, scheme: strings.ToLower(string(l.servers[0].protocol))}}
+func (c *conversion) addHTTPRoutes(
+	routes []*gatewayRoute, g *gatewayPods, l *listener, hosts map[string][]binding, names []string,
+) []*gatewayRoute {
+	at := place{gateway: g, listening: listening{port: l.servers[0].number, scheme: strings.ToLower(string(l.servers[0].protocol))}}
 	tables := map[string][]entry{}
 	for _, host := range names {
-		tables[host] = gatewayTable(hosts[host], at.listening)
+		tables[host] = c.withoutRemovedHeaders(gatewayTable(hosts[host], at.listening))
 	}
 	names = slices.DeleteFunc(names, func(host string) bool { return tables[host] == nil })
 	for _, host := range names {
@@ -164,6 +168,7 @@ func gatewayTable(bindings []binding, at listening) []entry {
 	var specific, general []entry
 	for _, b := range bindings {
 		at.gateways = b.through
+		at.port = b.number
 		entries := b.entries(at)
 		if b.isRedirect {
 			return entries
@@ -175,6 +180,32 @@ func gatewayTable(bindings []binding, at listening) []entry {
 		specific = append(specific, entries...)
 	}
 	return append(specific, general...)
+}
+
+// withoutRemovedHeaders widens the refusals that depend on a header which a gateway removes, and warns of the other rules.
+func (c *conversion) withoutRemovedHeaders(entries []entry) []entry {
+	isRemoved := func(cond condition) bool {
+		return cond.place == inHeader && traffic.RemovedBeforeRouting(cond.name, false)
+	}
+	for i, e := range entries {
+		if has(e.conditions, attribute{inHeader, "x-forwarded-for"}) {
+			c.warn(e.node, "at a gateway, x-forwarded-for lacks the addresses before the client's; use clientAddresses in an EdgePolicy")
+		}
+		removed := slices.IndexFunc(e.conditions, isRemoved)
+		if removed < 0 {
+			continue
+		}
+		const cause = "because a gateway removes the header %s; match another header, or use clientAddresses or preserve in an EdgePolicy"
+		if e.rule.fixed == nil || e.rule.fixed.Status < 400 {
+			c.warn(e.node, "its requests take a later rule, "+cause, e.conditions[removed].name)
+			continue
+		}
+		c.warn(e.node, "refuses more requests than in Istio, "+cause, e.conditions[removed].name)
+		wider := *e.match
+		wider.conditions = slices.DeleteFunc(slices.Clone(e.conditions), isRemoved)
+		entries[i].match = &wider
+	}
+	return entries
 }
 
 // writeGatewayRoute writes one route for all host names if that attaches it nowhere else, and otherwise one for each.
@@ -228,7 +259,7 @@ func (c *conversion) writeStreamRoutes(g *gatewayPods, l *listener, listeners []
 	chosen := map[string]*streamRule{}
 	for _, host := range slices.Sorted(maps.Keys(hosts)) {
 		for _, b := range hosts[host] {
-			at := listening{gateways: b.through, port: first.port}
+			at := listening{gateways: b.through, port: b.number}
 			for _, r := range b.streams {
 				if passesThrough != (r.serverNames != nil) || !at.selects(r.port, r.gateways) {
 					continue
@@ -255,7 +286,7 @@ func (c *conversion) writeStreamRoute(g *gatewayPods, l *listener, host string, 
 	parent := traffic.GatewayParent{Kind: traffic.Gateway, Name: g.name, Listener: l.name}
 	route := traffic.Route{Gateways: []traffic.GatewayParent{parent}, Rules: []traffic.RouteRule{{}}}
 	for _, d := range r.destinations {
-		t, ok := c.resolve(d, place{listening: listening{port: l.servers[0].port}})
+		t, ok := c.resolve(d, place{gateway: g, listening: listening{port: l.servers[0].number}})
 		if !ok {
 			return
 		}

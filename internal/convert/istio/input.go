@@ -139,7 +139,7 @@ func (c *conversion) readDocument(file string, document *yaml.Node, version, kin
 		return fmt.Errorf("line %d: apiVersion: expected a group of Istio and its version, found %.100q", document.Line, version)
 	case !s.isIstio() && (!isContext(s) || textOf(strictyaml.ValueOf(metadata, "labels"), originLabel) != ""):
 		return nil
-	case s.kind != "IstioOperator" && s.isIstio() && (!traffic.IsSubdomain(s.name.Name) || !traffic.IsLabel(s.name.Namespace)):
+	case s.kind != operatorKind && s.isIstio() && (!traffic.IsSubdomain(s.name.Name) || !traffic.IsLabel(s.name.Namespace)):
 		return fmt.Errorf("line %d: metadata: expected a valid namespace and name, found %.100q", document.Line, s.name)
 	case len(c.sources) == maxObjects:
 		return errTooLarge
@@ -158,7 +158,7 @@ func isContext(s *source) bool {
 	switch s.group + " " + s.kind {
 	case "v1 ConfigMap":
 		return s.name.Name == "istio" || strings.HasPrefix(s.name.Name, "istio-")
-	case "v1 Service", gatewayGroup + " Gateway", gatewayGroup + " HTTPRoute":
+	case "v1 Service", "v1 Namespace", gatewayGroup + " Gateway", gatewayGroup + " HTTPRoute", gatewayGroup + " GRPCRoute":
 		return true
 	}
 	return podTemplates[s.group+" "+s.kind] != nil

@@ -87,7 +87,7 @@ func (c *conversion) readJWTRule(jwt *edgepolicy.JWT, n *node) {
 // trust a token, or a header with its claims, that nobody would verify.
 func (c *conversion) denyUnauthenticated(all []*requestAuthentication) (policies []*authorization) {
 	for _, r := range all {
-		if len(c.governed(r.scope)) > 0 || !c.selectsGateway(r.scope) {
+		if !c.selectsOnlyGateways(r.scope) {
 			c.warn(r.source.root, "its pods refuse every request, because only a gateway verifies tokens; "+
 				"select the gateway instead and allow only it to call them, or verify the token in the program and remove this object")
 			policies = append(policies, &authorization{scope: r.scope, denies: true, terms: []term{{node: r.source.root}}})

@@ -29,23 +29,26 @@ func (m *meshConfig) get(keys ...string) *node {
 }
 
 func (c *conversion) readMeshConfig() {
+	var namespace string
 	for _, s := range c.sources {
-		var n *node
+		var found []*node
 		switch s.kind {
-		case "IstioOperator":
-			n = s.spec().get("meshConfig")
-			c.note(s.root, "only its meshConfig is read, because the rest installs Istio")
+		case operatorKind:
+			found = []*node{s.spec().get("values", "meshConfig"), s.spec().get("meshConfig")}
+			namespace = cmp.Or(installNamespace(s), namespace)
 		case "ConfigMap":
-			n = c.parseEmbedded(s.root.get("data", "mesh"))
+			found = []*node{c.parseEmbedded(s.root.get("data", "mesh"))}
 		}
-		if n.entries() != nil {
-			c.mesh.nodes = append(c.mesh.nodes, n)
+		for _, n := range found {
+			if n.entries() != nil {
+				c.mesh.nodes = append(c.mesh.nodes, n)
+			}
 		}
 	}
 	for _, earlier := range c.mesh.nodes[:max(0, len(c.mesh.nodes)-1)] {
 		c.report(earlier, "left out, because the input has a later mesh configuration; pass only the one that is in use")
 	}
-	c.mesh.rootNamespace = cmp.Or(c.mesh.get("rootNamespace").text(), "istio-system")
+	c.mesh.rootNamespace = cmp.Or(c.mesh.get("rootNamespace").text(), namespace, "istio-system")
 	// In a policy, cluster.local always stands for the mesh's own trust domain.
 	c.mesh.trustDomains = append(c.mesh.get("trustDomainAliases").texts(), "cluster.local", c.mesh.get("trustDomain").text())
 	c.mesh.trustDomains = slices.DeleteFunc(c.mesh.trustDomains, func(domain string) bool { return domain == "" })

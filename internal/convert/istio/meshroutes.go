@@ -59,7 +59,7 @@ func (c *conversion) convertServiceRoute(vs *virtualService, h host, name traffi
 	var groups []*group
 	ports := c.portsOf(vs, h, name)
 	for _, port := range ports {
-		at := place{listening{[]string{meshGateway}, uint16(port.Port), "http"}, name}
+		at := place{listening: listening{[]string{meshGateway}, uint16(port.Port), "http"}, parent: name}
 		var rules []routeRule
 		vs.isServed = true
 		if isOpaque(port) {

@@ -116,7 +116,7 @@ func (c *conversion) convertNamespaceMTLS(
 			isStrict = isStrict || mode == defaults.Strict
 		}
 		switch {
-		case c.selectsGateway(p.scope):
+		case c.selectsOnlyGateways(p.scope):
 			c.note(p.source.root, "left out for the gateway, whose listeners decide how its clients connect")
 		case isStrict && base != defaults.Strict && spec.Mode != defaults.Strict:
 			spec.Mode = defaults.Strict
@@ -176,7 +176,7 @@ func modeOf(s *service, port corev1.ServicePort, base defaults.Mode, narrow []*p
 
 func (c *conversion) warnOfUnmatchedPeers(p *peerAuthentication) {
 	services := c.governed(p.scope)
-	if len(services) == 0 && !c.selectsGateway(p.scope) {
+	if len(services) == 0 && !c.selectsOnlyGateways(p.scope) {
 		c.warn(p.source.root, "it selects no Service of the input, so its pods get the mode of the namespace; "+
 			"add their Service and workload")
 		return

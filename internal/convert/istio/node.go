@@ -217,6 +217,11 @@ func (n *node) firstUnread() *node {
 	return nil
 }
 
+// hasRemark reports whether a value in n has been reported.
+func (n *node) hasRemark() bool {
+	return n != nil && (n.outcome == reported || n.outcome == read && slices.ContainsFunc(n.children, (*node).hasRemark))
+}
+
 // path returns the place of a value in its object, such as spec.http[0].timeout.
 func (n *node) path() string {
 	switch {

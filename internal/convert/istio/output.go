@@ -20,7 +20,7 @@ const (
 	gatewayGroup = kinds.GatewayGroup
 	// originLabel is on every object, so that the result can be listed and deleted, and is ignored in a later input.
 	originLabel = "federator.dev/converted-from"
-	// IdentityLabel is on the objects that refuse callers who still have Istio's sidecar.
+	// IdentityLabel is on the objects that refuse callers who still have Istio's sidecar, and can wait for them.
 	IdentityLabel = "federator.dev/needs-identities"
 )
 

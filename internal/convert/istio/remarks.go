@@ -81,16 +81,16 @@ func (rs *remarks) sortedRemarks() (all []Remark) {
 
 // reportLeftovers gives a remark to each value that no reader has used, so a reader cannot lose one by overlooking it.
 func (c *conversion) reportLeftovers() {
+	for _, n := range c.mesh.nodes { // first, because an IstioOperator may contain them
+		c.reportUnread(n, meshConfigKind, "")
+	}
 	for _, s := range c.sources {
 		switch {
-		case s.isIstio() && s.kind != "IstioOperator" && rowsOf(s.kind) == nil:
+		case s.isIstio() && rowsOf(s.kind) == nil:
 			c.report(s.root, "not converted: %s", otherKindAdvice(s.kind))
-		case s.isIstio() && s.kind != "IstioOperator":
+		case s.isIstio():
 			c.reportUnread(s.root, s.kind, "")
 		}
-	}
-	for _, n := range c.mesh.nodes {
-		c.reportUnread(n, meshConfigKind, "")
 	}
 }
 

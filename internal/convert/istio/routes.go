@@ -23,6 +23,8 @@ type place struct {
 	listening
 	// parent is the called Service. It is zero at a gateway.
 	parent traffic.Name
+	// gateway is nil inside the mesh.
+	gateway *gatewayPods
 }
 
 // rulesOf returns the rules that a table has for one VirtualService.
@@ -172,6 +174,9 @@ func (c *conversion) resolve(d destination, at place) (t target, ok bool) {
 		t.Port = uint16(parent.ports[0].Port)
 	default:
 		t.Port = at.port
+	}
+	if at.gateway != nil {
+		c.publish(publication{at.gateway, name, t.Port})
 	}
 	rule := c.destinationRuleFor(d.host)
 	t.policy = rule.policyOf(d.subset, t.Port)

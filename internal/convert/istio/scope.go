@@ -18,6 +18,8 @@ type scope struct {
 	// selector is nil unless the policy has one, and targets unless it has targetRefs, which are written KIND/NAME.
 	selector labels
 	targets  []string
+	// users are the Services whose waypoint it targets.
+	users map[traffic.Name]bool
 }
 
 // readScope reads a policy's selector or targets. In the root namespace, the selectors of only some kinds reach further.
@@ -37,6 +39,7 @@ func (c *conversion) readScope(s *source, selectsEverywhere bool) scope {
 		sc.targets = append(sc.targets, ref.get("kind").text()+"/"+ref.get("name").text())
 	}
 	sc.everywhere = s.name.Namespace == c.mesh.rootNamespace && sc.targets == nil && (sc.selector == nil || selectsEverywhere)
+	sc.users = c.waypointUsers(sc)
 	return sc
 }
 
@@ -50,6 +53,8 @@ func (sc scope) reaches(namespace string) bool {
 // governs reports whether the policy governs all pods of a Service.
 func (sc scope) governs(s *service) bool {
 	switch {
+	case sc.users[s.name] || s.parent != nil && sc.users[s.parent.name]:
+		return true
 	case !sc.reaches(s.name.Namespace):
 		return false
 	case sc.targets != nil:
@@ -74,13 +79,14 @@ func (sc scope) governsGateway(g *gatewayPods) bool {
 			slices.Contains(sc.targets, "GatewayClass/istio"))
 	}
 	// The namespace of an unknown deployment is only a guess.
-	return sc.selector.selects(g.labels) && (sc.reaches(g.name.Namespace) || !g.isKnown && sc.selector != nil)
+	isSelected := func(w *workload) bool { return sc.selector.selects(w.labels) }
+	return slices.ContainsFunc(g.podsOrUnknown(), isSelected) && (sc.reaches(g.name.Namespace) || !g.isKnown && sc.selector != nil)
 }
 
 // meshServices returns the Services that a policy reaches, without those of Istio's gateways.
 func (c *conversion) meshServices(sc scope) (all []*service) {
 	namespaces := []string{sc.source.name.Namespace}
-	if sc.everywhere {
+	if sc.everywhere || len(sc.users) > 0 {
 		namespaces = c.namespaces()
 	}
 	for _, namespace := range namespaces {
@@ -95,6 +101,9 @@ func (c *conversion) meshServicesIn(namespace string) []*service {
 	}
 	return slices.DeleteFunc(slices.Clone(c.servicesIn[namespace]), func(s *service) bool {
 		isOwnedBy := func(g *gatewayPods) bool { return g.name.Namespace == namespace && s.selector.selects(g.labels) }
+		if s.pods != nil {
+			return len(s.ports) == 0 || !slices.ContainsFunc(s.pods, func(w *workload) bool { return !w.isGateway })
+		}
 		return len(s.ports) == 0 || len(s.selector) == 0 || slices.ContainsFunc(c.ingresses, isOwnedBy)
 	})
 }
@@ -105,6 +114,25 @@ func (c *conversion) governed(sc scope) []*service {
 
 func (c *conversion) selectsGateway(sc scope) bool {
 	return !sc.isWide() && slices.ContainsFunc(c.ingresses, sc.governsGateway)
+}
+
+// namespacesOfPods returns those in which a policy's selector matches a workload other than a gateway, with or without a Service.
+func (c *conversion) namespacesOfPods(sc scope) []string {
+	if sc.selector == nil {
+		return nil
+	}
+	namespaces := []string{sc.source.name.Namespace}
+	if sc.everywhere {
+		namespaces = c.namespaces()
+	}
+	return slices.DeleteFunc(namespaces, func(namespace string) bool {
+		isSelected := func(w *workload) bool { return !w.isGateway && sc.selector.selects(w.labels) }
+		return !c.spend(len(c.workloadsIn[namespace])) || !slices.ContainsFunc(c.workloadsIn[namespace], isSelected)
+	})
+}
+
+func (c *conversion) selectsOnlyGateways(sc scope) bool {
+	return c.selectsGateway(sc) && len(c.governed(sc)) == 0 && len(c.namespacesOfPods(sc)) == 0
 }
 
 // separate writes a Service for the selected pods of each Service that also has others. A pod obeys the policies of all

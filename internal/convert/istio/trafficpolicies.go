@@ -180,7 +180,7 @@ func (c *conversion) writePortPolicies(name traffic.Name, rule *destinationRule)
 		}
 		itself := destination{node: p.node, host: hostOf(name), port: number, weight: 1}
 		written := &httpRule{node: p.node, name: "all", destinations: []destination{itself}}
-		converted := c.convertRule(written, &candidate{}, place{listening{[]string{meshGateway}, number, "http"}, name})
+		converted := c.convertRule(written, &candidate{}, place{listening: listening{[]string{meshGateway}, number, "http"}, parent: name})
 		route := traffic.Route{Parents: []traffic.Parent{{Service: name, Port: number}}}
 		c.writeRoute(p.node.source, name.Namespace, name.Name, route, []routeRule{converted.withoutMatches()})
 	}

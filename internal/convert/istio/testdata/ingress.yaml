@@ -107,6 +107,15 @@ spec:
 apiVersion: install.istio.io/v1alpha1
 kind: IstioOperator
 spec:
+  components:
+    ingressGateways:
+      - name: istio-ingressgateway
+        k8s:
+          replicaCount: 2
+          serviceAnnotations: {networking.gke.io/load-balancer-type: Internal}
+          service:
+            loadBalancerSourceRanges: [198.51.0.0/16]
+            ports: [{port: 80}, {port: 443}, {port: 8443}]
   meshConfig:
     extensionProviders:
       - name: opa
