@@ -5,7 +5,8 @@
 //	                (each replica)    (the region's leader)         (each replica, from the leader of each region)
 //
 // Demand is what clients send, wherever it goes. Moving traffic therefore does not change it, and there is no feedback
-// loop. Retries do raise it while servers refuse requests. That spreads the traffic further, which ends the retries.
+// loop. Retries do raise it while servers refuse requests. That spreads the traffic further, which ends the retries;
+// filter.go keeps that from becoming a cycle.
 //
 // Demand is not stored in Raft. It would crowd the audit log, and is worthless after a minute. Replicas poll each leader
 // once a second, and get only what has changed. Nothing is measured or sent while no policy declares a capacity.

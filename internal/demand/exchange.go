@@ -87,7 +87,7 @@ func (x *Exchange) Count(report lrs.Report) {
 		if l.Version != l.Service {
 			k.version = l.Version
 		}
-		x.meter.add(now, k, l.Requests, l.Period)
+		x.meter.add(now, k, l.Requests, l.Period, l.Overlap)
 	}
 }
 

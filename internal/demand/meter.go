@@ -10,8 +10,10 @@ import (
 const (
 	// meterWindow is the number of seconds that a measured rate is the mean of.
 	meterWindow = 3
-	// A report covers at least minPeriod and at most maxPeriod, whatever its client says.
-	minPeriod, maxPeriod = time.Second, 10 * time.Second
+	// meterDelay is the number of seconds that the meter waits for reports, which clients send every 2.5 seconds at most.
+	meterDelay = 3
+	// A report covers at least minPeriod, whatever its client says.
+	minPeriod = 500 * time.Millisecond
 	// maxKeys limits the rates of one replica, and those of one region.
 	maxKeys = 100_000
 )
@@ -27,23 +29,24 @@ type rates map[key]float64
 
 // meter turns the load reports of a replica's own clients into rates.
 //
-// A report is spread over as much time after its arrival as it covers. A sum over a fixed window would jump by a whole
-// report whenever one arrives a little early or late.
+// A report is spread over the time that it covers, and no time counts twice for one client. A late report can therefore
+// make a rate dip, which the [filter] ignores. A sum by time of arrival would also spike, and look like new demand.
 type meter struct {
 	mu     sync.Mutex
 	epoch  time.Time
 	series map[key]*series
 }
 
-// series has the requests of each second, from [meterWindow] ago until [maxPeriod] ahead.
-type series [16]struct {
+// series has the requests of each recent second.
+type series [meterDelay + meterWindow + 2]struct {
 	second   int64
 	requests float64
 }
 
 func newMeter(now time.Time) *meter { return &meter{epoch: now, series: map[key]*series{}} }
 
-func (m *meter) add(now time.Time, k key, requests uint64, period time.Duration) {
+// add counts the requests of a period that has just ended, except for those in its first part, the overlap.
+func (m *meter) add(now time.Time, k key, requests uint64, period, overlap time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.series[k]
@@ -54,33 +57,34 @@ func (m *meter) add(now time.Time, k key, requests uint64, period time.Duration)
 		s = new(series)
 		m.series[k] = s
 	}
-	length := min(max(period, minPeriod), maxPeriod).Seconds()
-	start := now.Sub(m.epoch).Seconds()
-	for second := int64(start); float64(second) < start+length; second++ {
+	period = max(period, minPeriod)
+	rate := float64(requests) / period.Seconds()
+	end := now.Sub(m.epoch).Seconds()
+	start := max(0, end-(period-overlap).Seconds(), end-meterDelay-meterWindow)
+	for second := int64(start); float64(second) < end; second++ {
 		slot := &s[second%int64(len(s))]
 		if slot.second != second {
 			slot.second = second
 			slot.requests = 0
 		}
-		overlap := min(float64(second+1), start+length) - max(float64(second), start)
-		slot.requests += float64(requests) * overlap / length
+		slot.requests += rate * (min(float64(second+1), end) - max(float64(second), start))
 	}
 }
 
-// read returns the rates of the last complete seconds, and forgets the keys that have no more requests.
+// read returns the rates of the last seconds that all clients have reported, and forgets the keys without requests.
 func (m *meter) read(now time.Time) rates {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	current := int64(now.Sub(m.epoch).Seconds())
+	end := int64(now.Sub(m.epoch).Seconds()) - meterDelay
 	out := make(rates, len(m.series))
 	for k, s := range m.series {
 		var complete, all float64
 		for _, slot := range s {
-			if slot.second < current-meterWindow {
+			if slot.second < end-meterWindow {
 				continue
 			}
 			all += slot.requests
-			if slot.second < current {
+			if slot.second < end {
 				complete += slot.requests
 			}
 		}

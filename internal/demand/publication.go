@@ -42,7 +42,7 @@ func (p *publication) step(measured rates) {
 			p.sequence = next
 			p.changed[k.service] = next
 		}
-		if f.published == 0 {
+		if f.published == 0 && f.relapse == 0 {
 			delete(p.filters, k)
 		}
 	}
@@ -66,7 +66,7 @@ func (p *publication) after(cursor *demandpb.Cursor) *demandpb.Published {
 		}
 	}
 	for k, f := range p.filters {
-		if all || services[k.service] != nil {
+		if f.published > 0 && (all || services[k.service] != nil) {
 			services.add(k, float64(f.published))
 		}
 	}

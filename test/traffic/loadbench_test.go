@@ -110,7 +110,7 @@ func startReporters(b *testing.B, replica *fleet.Replica, clients int) reporters
 				}},
 			})
 		}
-		stream, interval := openReports(b, replica, configs[i%benchIdentities])
+		stream, interval := openReports(b, replica, configs[i%benchIdentities], &corev3.Node{Id: "bench"})
 		intervals[i].Store(int64(interval))
 		running.Go(func() {
 			for r, err := stream.Recv(); err == nil; r, err = stream.Recv() {
@@ -149,7 +149,7 @@ func usageOf(b *testing.B, r *fleet.Replica) (cpuSeconds, requests float64) {
 	return sumOfMetric(string(page), "process_cpu_seconds_total "), sumOfMetric(string(page), "federator_load_requests_total{")
 }
 
-func workloadTLS(b *testing.B, r *fleet.Replica, identity string) *tls.Config {
+func workloadTLS(b testing.TB, r *fleet.Replica, identity string) *tls.Config {
 	dir := b.TempDir()
 	r.CLI("svid", "issue", identity, "--out", dir).OK(b)
 	certificate, err := tls.LoadX509KeyPair(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
@@ -161,7 +161,7 @@ func workloadTLS(b *testing.B, r *fleet.Replica, identity string) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{certificate}, RootCAs: roots}
 }
 
-func openReports(b *testing.B, r *fleet.Replica, config *tls.Config) (lrsv3.LoadReportingService_StreamLoadStatsClient, time.Duration) {
+func openReports(b testing.TB, r *fleet.Replica, config *tls.Config, node *corev3.Node) (lrsv3.LoadReportingService_StreamLoadStatsClient, time.Duration) {
 	address := strings.Replace(r.Peer, ":7443", ":7444", 1)
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithNoProxy())
 	if err != nil {
@@ -170,7 +170,7 @@ func openReports(b *testing.B, r *fleet.Replica, config *tls.Config) (lrsv3.Load
 	b.Cleanup(func() { _ = conn.Close() })
 	stream, err := lrsv3.NewLoadReportingServiceClient(conn).StreamLoadStats(b.Context(), grpc.WaitForReady(true))
 	if err == nil {
-		err = stream.Send(&lrsv3.LoadStatsRequest{Node: &corev3.Node{Id: "bench"}})
+		err = stream.Send(&lrsv3.LoadStatsRequest{Node: node})
 	}
 	var first *lrsv3.LoadStatsResponse
 	if err == nil {

@@ -62,8 +62,9 @@ type Load struct {
 	Mirrored bool
 	// Requests includes the Errors, and those include the requests that the caller abandoned.
 	Requests, Errors uint64
-	// Period is the time that the counts cover, according to the client.
-	Period time.Duration
+	// Period is the time that the counts cover, according to the client. Overlap is the part of it before the
+	// stream's previous report arrived, which shows that that one was delayed.
+	Period, Overlap time.Duration
 	// Timed requests came with the server's handling time, and Seconds is the sum of those times.
 	Timed   uint64
 	Seconds float64
@@ -216,6 +217,7 @@ func (s *Server) awaitChange(c *reporter, changed <-chan struct{}, failed <-chan
 
 func (s *Server) receiveReports(stream lrsv3.LoadReportingService_StreamLoadStatsServer, c *reporter) error {
 	pace := rate.NewLimiter(reportRate, reportBurst)
+	var previous time.Time
 	for first := true; ; first = false {
 		r, err := stream.Recv()
 		if err != nil {
@@ -232,6 +234,11 @@ func (s *Server) receiveReports(stream lrsv3.LoadReportingService_StreamLoadStat
 			c.unanswered.settle(tcpPorts{view: s.view, zone: s.zone, targets: c.TCPTargets, sidecar: c.Sidecar}, clusters)
 		}
 		entries := s.readLoads(clusters, &report, now)
+		for i := range report.Loads {
+			l := &report.Loads[i]
+			l.Overlap = l.Period - min(l.Period, now.Sub(previous))
+		}
+		previous = now
 		c.failing.Store(slices.ContainsFunc(report.Loads, func(l Load) bool { return l.Errors > 0 }))
 		s.pacer.noteCalls(&report, now)
 		c.history.note(report.Loads, now)

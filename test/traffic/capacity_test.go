@@ -1,0 +1,232 @@
+//go:build e2e
+
+package traffic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/time/rate"
+	"google.golang.org/grpc/codes"
+
+	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/internal/wait"
+)
+
+// resolutionPolicyYAML returns the policy of a service. fields are more fields of its spec, in flow style.
+func resolutionPolicyYAML(service, fields string) string {
+	return fmt.Sprintf(`
+---
+apiVersion: federator.dev/v1alpha1
+kind: ResolutionPolicy
+metadata: {name: %s, namespace: $NS}
+spec: {service: %[1]s, ramp: 0s, %s}
+`, service, fields)
+}
+
+// TestCapacityFollowsMeasuredDemand has clients whose demand exceeds all capacity at any speed of the machine.
+func TestCapacityFollowsMeasuredDemand(t *testing.T) {
+	s := newScenario(t)
+	s.export("west", "shop", s.server("west"))
+	s.export("east", "shop", s.server("east"), s.server("east"), s.server("east"))
+	s.apply("west", resolutionPolicyYAML("shop", "capacity: {requestsPerEndpoint: 1}"))
+	s.awaitOutput("west", "no demand is known", "resolve", "$NS/shop")
+	clients := s.clients("west", "web", "shop")
+	for _, c := range clients {
+		c.load(request{}, 50*time.Millisecond)
+	}
+	s.awaitOutput("south", `(?s)of 3 requests/s.*demand exceeds all capacity`, "resolve", "$NS/shop", "--from", "west")
+	for _, c := range clients {
+		c.awaitShares(request{}, map[string]float64{"west": 0.25, "east": 0.75})
+	}
+	s.apply("west", resolutionPolicyYAML("shop", "capacity: {requestsPerEndpoint: 1000000}"))
+	for _, c := range clients {
+		c.reaches(request{}, "west")
+	}
+}
+
+// The regions of TestCapacityInTheLossOfARegion are in failover order. The first is the largest.
+var (
+	fiveRegions = []string{"r1", "r2", "r3", "r4", "r5"}
+	regionSizes = []int{7, 6, 6, 5, 4}
+)
+
+const (
+	// A server refuses requests above serverRate, after a burst of one second. The clients send 70 % of that.
+	serverRate, clientRate = 50, 35
+	// Failures are counted separately for settleTime after the loss, and for the observedTime after that.
+	settleTime, observedTime = 5 * time.Second, 20 * time.Second
+)
+
+// TestCapacityInTheLossOfARegion measures the table in docs/failover.md.
+func TestCapacityInTheLossOfARegion(t *testing.T) {
+	suite.Full.Require(t)
+	f := fleet.New(t, fleet.Program(t))
+	f.Grow(1, fiveRegions...)
+	for _, kind := range []string{"Envoy", "gRPC", "DNS"} {
+		t.Run(kind, func(t *testing.T) {
+			without, with := loseLargestRegion(t, f, kind, false), loseLargestRegion(t, f, kind, true)
+			if without.share() < 0.05 || with.share() > without.share()/10 {
+				t.Errorf("expected the capacity to prevent nine tenths of a real overload, found %v without it and %v with it", without, with)
+			}
+		})
+	}
+}
+
+// failures counts requests.
+type failures struct{ sent, failed atomic.Int64 }
+
+func (f *failures) share() float64 { return float64(f.failed.Load()) / float64(max(1, f.sent.Load())) }
+
+func (f *failures) String() string {
+	return fmt.Sprintf("%d of %d (%.2f %%)", f.failed.Load(), f.sent.Load(), 100*f.share())
+}
+
+// loseLargestRegion returns the failures from settleTime after the loss.
+func loseLargestRegion(t *testing.T, f *fleet.Fleet, kind string, withCapacity bool) *failures {
+	settled := new(failures)
+	t.Run(fmt.Sprint("capacity=", withCapacity), func(t *testing.T) {
+		s := &scenario{T: t, namespace: fmt.Sprint("ns", scenarios.Add(1)), federation: f, local: fleet.New(t, f.Binary())}
+		policy := "regionOrder: [" + strings.Join(fiveRegions, ", ") + "]"
+		if withCapacity {
+			policy += capacityFor(kind)
+		}
+		s.apply("r1", resolutionPolicyYAML("shop", policy))
+		var servers [][]*echoServer
+		var clients []*client
+		for i, region := range fiveRegions {
+			servers = append(servers, s.limitedServers(region, regionSizes[i]))
+			s.exportWithCheck(region, "shop", servers[i]...)
+		}
+		for i, region := range fiveRegions {
+			s.awaitOutput(region, `(?s)(100% +100% +r\d.*)(0% +100% +r\d.*){4}`, "resolve", "$NS/shop")
+			switch kind {
+			case "Envoy":
+				clients = append(clients, s.envoy(region, "web").http("shop"))
+			case "gRPC":
+				clients = append(clients, s.grpcClient(region, "web", "shop"))
+			default:
+				clients = append(clients, s.dnsClients(region, "shop", clientRate*regionSizes[i]))
+			}
+			clients[i].reaches(request{}, region)
+		}
+
+		var phase atomic.Pointer[failures]
+		count := func(into *failures, length time.Duration) *failures {
+			phase.Store(into)
+			time.Sleep(length)
+			return into
+		}
+		phase.Store(new(failures))
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		var running sync.WaitGroup
+		for i, c := range clients {
+			running.Go(func() { c.sendSteadily(ctx, clientRate*regionSizes[i], &phase) })
+		}
+		count(new(failures), 10*time.Second) // until the demand is published
+		before := count(new(failures), 5*time.Second)
+		for _, server := range servers[0] {
+			server.stop()
+		}
+		early := count(new(failures), settleTime)
+		count(settled, observedTime)
+		stop()
+		running.Wait()
+		t.Logf("failed before the loss: %v; in its first %s: %v; afterwards: %v", before, settleTime, early, settled)
+	})
+	return settled
+}
+
+// capacityFor declares 80 % of the servers' limit, and the demand of clients that cannot report it.
+func capacityFor(kind string) string {
+	var unreported []string
+	for i, region := range fiveRegions {
+		if kind == "DNS" {
+			unreported = append(unreported, fmt.Sprintf("{from: %s, requestsPerSecond: %d}", region, clientRate*regionSizes[i]))
+		}
+	}
+	return fmt.Sprintf(", capacity: {requestsPerEndpoint: %d, unreportedDemand: [%s]}", serverRate*80/100, strings.Join(unreported, ", "))
+}
+
+// limitedServers starts servers that refuse requests above serverRate.
+func (s *scenario) limitedServers(name string, n int) (servers []*echoServer) {
+	for range n {
+		server, limit := s.server(name), rate.NewLimiter(serverRate, serverRate)
+		server.setBehavior(func(echo) behavior {
+			if limit.Allow() {
+				return behavior{}
+			}
+			return behavior{status: http.StatusTooManyRequests, code: codes.ResourceExhausted}
+		})
+		servers = append(servers, server)
+	}
+	return servers
+}
+
+// sendSteadily sends requests at a fixed rate, without waiting for their answers, and counts each in the phase in which it began.
+func (c *client) sendSteadily(ctx context.Context, perSecond int, phase *atomic.Pointer[failures]) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	start := time.Now()
+	for n := 0; wait.For(ctx, time.Until(start.Add(time.Duration(n)*time.Second/time.Duration(perSecond)))) && ctx.Err() == nil; n++ {
+		counts := phase.Load()
+		calls.Go(func() {
+			counts.sent.Add(1)
+			if c.call(request{timeout: 5 * time.Second}).err != nil {
+				counts.failed.Add(1)
+			}
+		})
+	}
+}
+
+// dnsClients returns a client that stands for n programs in turn. Each uses the first address of an answer until its
+// TTL has passed. Their first answers expire at different times, as if the programs had started independently.
+func (s *scenario) dnsClients(region, service string, n int) *client {
+	type program struct {
+		sync.Mutex
+		address string
+		until   time.Time
+	}
+	programs := make([]program, n)
+	var turn atomic.Int64
+	var servers sync.Map
+	query := new(dns.Msg).SetQuestion(dns.Fqdn(fleet.ServiceName(s.namespace+"/"+service)), dns.TypeA)
+	return &client{s: s, kind: "DNS", send: func(ctx context.Context, r request) response {
+		i := int(turn.Add(1)) % n
+		p := &programs[i]
+		p.Lock()
+		defer p.Unlock()
+		if time.Now().After(p.until) {
+			answer, err := dns.ExchangeContext(ctx, query.Copy(), s.replica(region).DNS)
+			if err != nil {
+				return response{err: err}
+			}
+			first := slices.IndexFunc(answer.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeA })
+			if first < 0 {
+				return response{err: errors.New("the answer has no address")}
+			}
+			ttl := time.Duration(answer.Answer[first].Header().Ttl) * time.Second
+			if p.address == "" {
+				ttl = ttl * time.Duration(i%5+1) / 5
+			}
+			p.address = fmt.Sprint(answer.Answer[first].(*dns.A).A, ":", servicePort)
+			p.until = time.Now().Add(ttl)
+		}
+		server, known := servers.Load(p.address)
+		if !known {
+			server, _ = servers.LoadOrStore(p.address, s.httpClient(p.address, s.host(service)))
+		}
+		return server.(*client).send(ctx, r)
+	}}
+}
