@@ -20,7 +20,6 @@ import (
 
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/wait"
 )
 
 // resolutionPolicyYAML returns the policy of a service. fields are more fields of its spec, in flow style.
@@ -63,7 +62,7 @@ var (
 
 const (
 	// A server refuses requests above serverRate, after a burst of one second. The clients send 70 % of that.
-	serverRate, clientRate = 50, 35
+	serverRate, clientRate = 20, 14
 	// Failures are counted separately for settleTime after the loss, and for the observedTime after that.
 	settleTime, observedTime = 5 * time.Second, 20 * time.Second
 )
@@ -106,7 +105,7 @@ func loseLargestRegion(t *testing.T, f *fleet.Fleet, kind string, withCapacity b
 		var clients []*client
 		for i, region := range fiveRegions {
 			servers = append(servers, s.limitedServers(region, regionSizes[i]))
-			s.exportWithCheck(region, "shop", servers[i]...)
+			s.apply(region, serviceYAML("shop", strings.Replace(healthCheck, "200ms", "500ms", 1), servers[i]...))
 		}
 		for i, region := range fiveRegions {
 			s.awaitOutput(region, `(?s)(100% +100% +r\d.*)(0% +100% +r\d.*){4}`, "resolve", "$NS/shop")
@@ -134,7 +133,7 @@ func loseLargestRegion(t *testing.T, f *fleet.Fleet, kind string, withCapacity b
 		for i, c := range clients {
 			running.Go(func() { c.sendSteadily(ctx, clientRate*regionSizes[i], &phase) })
 		}
-		count(new(failures), 10*time.Second) // until the demand is published
+		count(new(failures), 12*time.Second) // until the demand is published
 		before := count(new(failures), 5*time.Second)
 		for _, server := range servers[0] {
 			server.stop()
@@ -144,6 +143,9 @@ func loseLargestRegion(t *testing.T, f *fleet.Fleet, kind string, withCapacity b
 		stop()
 		running.Wait()
 		t.Logf("failed before the loss: %v; in its first %s: %v; afterwards: %v", before, settleTime, early, settled)
+		if due := clientRate * float64(len(slices.Concat(servers...))) * observedTime.Seconds(); float64(settled.sent.Load()) < 0.95*due {
+			t.Errorf("the machine was too slow to send %.0f requests", due)
+		}
 	})
 	return settled
 }
@@ -178,10 +180,13 @@ func (s *scenario) limitedServers(name string, n int) (servers []*echoServer) {
 func (c *client) sendSteadily(ctx context.Context, perSecond int, phase *atomic.Pointer[failures]) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	start := time.Now()
-	for n := 0; wait.For(ctx, time.Until(start.Add(time.Duration(n)*time.Second/time.Duration(perSecond)))) && ctx.Err() == nil; n++ {
+	// After a pause of the machine, it catches up on a quarter of a second at most.
+	pace, open := rate.NewLimiter(rate.Limit(perSecond), perSecond/4), make(chan struct{}, perSecond)
+	for pace.Wait(ctx) == nil {
+		open <- struct{}{}
 		counts := phase.Load()
 		calls.Go(func() {
+			defer func() { <-open }()
 			counts.sent.Add(1)
 			if c.call(request{timeout: 5 * time.Second}).err != nil {
 				counts.failed.Add(1)
