@@ -102,6 +102,10 @@ func TestAResolutionPolicyHasTheSchemaOfItsCRD(t *testing.T) {
   failoverRegions: [a, "no"]
   ramp: 1m30s
   safety: {minRegions: 1, minEndpointsPercent: 5, gates: [g]}
+  regionGroups: [[b, c]]
+  spreadWithin: 30ms
+  capacity: {requestsPerEndpoint: 200, unreportedDemand: [{from: a/z, requestsPerSecond: 5}]}
+  failback: {after: 10m}
 `
 	want := specs(t, text)
 	printed, err := load(text).Objects[0].YAML()

@@ -290,6 +290,27 @@ func TestEveryFieldOfAResolutionPolicyIsTranslated(t *testing.T) {
 	}
 }
 
+func TestGroupsCapacityAndFailbackAreTranslated(t *testing.T) {
+	p := resolution("all", "checkout", 0)
+	p.Spec.RegionGroups = []v1alpha1.Labels{{"west", "east"}}
+	p.Spec.SpreadWithin = new(v1alpha1.Duration("30ms"))
+	p.Spec.Capacity = &v1alpha1.Capacity{RequestsPerEndpoint: 200, UnreportedDemand: []v1alpha1.UnreportedDemand{{From: "west/a", RequestsPerSecond: 50}}}
+	p.Spec.Failback = &v1alpha1.Failback{After: new(v1alpha1.Duration("10m"))}
+	got, err := translate(p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := catalog.Policy{
+		RegionGroups: [][]string{{"west", "east"}},
+		SpreadWithin: new(catalog.Duration(30 * time.Millisecond)),
+		Capacity:     &catalog.Capacity{RequestsPerEndpoint: 200, UnreportedDemand: map[string]uint32{"west/a": 50}},
+		Failback:     &catalog.Failback{After: new(catalog.Duration(10 * time.Minute))},
+	}
+	if diff := cmp.Diff(want, got.Policy); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
+}
+
 func TestTheOrderInWhichTheAPIServerListsDoesNotMatter(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var objects []*v1alpha1.ResolutionPolicy

@@ -134,6 +134,11 @@ func TestWhatTheAPIServerSaysOfWhatUsersWrite(t *testing.T) {
 			"no ramp":                     {"{service: checkout, ramp: soon}", "spec.ramp in body should match"},
 			"a ramp to the past":          {"{service: checkout, ramp: -1s}", "spec.ramp in body should match"},
 			"more than everything left":   {"{service: checkout, safety: {minEndpointsPercent: 101}}", "spec.safety.minEndpointsPercent in body should be less than or equal to 100"},
+			"groups and a capacity":       {"{service: checkout, regionGroups: [[a, b]], spreadWithin: 30ms, failback: {after: 10m}, capacity: {requestsPerEndpoint: 1, unreportedDemand: [{from: a/z, requestsPerSecond: 5}]}}", ""},
+			"a group of one":              {"{service: checkout, regionGroups: [[a]]}", "expected at least two regions in each group"},
+			"a wide spread":               {"{service: checkout, spreadWithin: 2s}", "expected 1ms to 1s"},
+			"no capacity":                 {"{service: checkout, capacity: {requestsPerEndpoint: 0}}", "should be greater than or equal to 1"},
+			"two kinds of failback":       {"{service: checkout, failback: {after: 1m, manual: true}}", "expected either after, or manual: true"},
 			"a gate twice":                {"{service: checkout, safety: {gates: [till, till]}}", "spec.safety.gates: Invalid value: expected each name once"},
 		} {
 			t.Run(name, func(t *testing.T) { said(t, try(ctx, west, v1alpha1.ResourceResolutionPolicies, head+c.spec), c.says) })
