@@ -124,7 +124,7 @@ func (m *meshAccess) waits(p *authorization, s *service) bool {
 	for _, published := range m.publicationsOf(s) {
 		if m.restrictsGateway(together, s, published) {
 			m.warn(together[first].source.root, "it restricts what the Gateway %s may ask of %s, so it does not wait for identities, "+
-				"and refuses the callers with Istio's sidecar; keep that Service strict in Istio, and move it together with its callers",
+				"and refuses the callers with Istio's sidecar; make that Service STRICT in Istio, and move it with its callers",
 				published.gateway.name, s.name)
 			return false
 		}
