@@ -57,7 +57,7 @@ const (
 )
 
 // InternalHeaders returns the headers by which the filters talk to each other. No backend may get them.
-func InternalHeaders() []string { return []string{clientHeader, listsHeader, askedHeader} }
+func InternalHeaders() []string { return []string{clientHeader, listsHeader} }
 
 // Listener makes a listener expect the PROXY protocol if the Gateway's policy says so. It must have its filter chains.
 func Listener(g *ingress.Gateway, _ *ingress.Port, l *listenerv3.Listener) {

@@ -72,7 +72,8 @@ func externalAuth(p *edgepolicy.Resolved, cluster string, route *routev3.Route) 
 
 // beforeJWT divides the filters of a check between the [loginSlot] and the [requestSlot]. The listeners of earlier releases
 // lack the former, and their connections outlive an upgrade. So the latter refuses the requests that have not passed it.
-func beforeJWT(check []proto.Message) (first, later []proto.Message) {
+func beforeJWT(check []proto.Message, route *routev3.Route) (first, later []proto.Message) {
+	route.RequestHeadersToRemove = append(slices.Clip(route.RequestHeadersToRemove), askedHeader)
 	first = append([]proto.Message{changeRequest(SetHeader(askedHeader, "yes"))}, check...)
 	unasked := deny(loginSlot, not(headerHas(askedHeader, equalTo("yes"))))
 	return first, []proto.Message{&rbacfilterv3.RBAC{Matcher: allowUnless(unasked)}}

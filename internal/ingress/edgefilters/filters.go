@@ -118,7 +118,7 @@ func Route(r *ingress.Rule, servers []string, route *routev3.Route) {
 	}
 	if e.AsksFirst {
 		var first []proto.Message
-		first, checks[0] = beforeJWT(checks[0])
+		first, checks[0] = beforeJWT(checks[0], route)
 		configure(loginSlot, inSlot(loginSlot, first...))
 	}
 	nameGuards(e, route)

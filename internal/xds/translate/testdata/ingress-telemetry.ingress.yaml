@@ -602,6 +602,13 @@ listeners:
                     config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
                     type_urls: [envoy.extensions.filters.http.rbac.v3.RBAC]
                   disabled: true
+                - name: edge_login
+                  typed_config:
+                    '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
+                    extension_config:
+                      name: edge_login
+                      typed_config: {'@type': envoy.extensions.filters.http.composite.v3.Composite}
+                  disabled: true
                 - name: edge_jwt
                   config_discovery:
                     config_source: {ads: {}, initial_fetch_timeout: 0s, resource_api_version: V3}
@@ -1578,6 +1585,19 @@ listeners:
                           - header_filter: {header: {name: content-type, string_match: {prefix: application/grpc}}}
                     headers_to_add:
                       - header: {key: grpc-status, value: "4"}
+                        append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  - filter:
+                      extension_filter:
+                        name: cel
+                        typed_config:
+                          '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                          expression: response.code_details == 'ext_authz_denied' && response.code < 300
+                    status_code: 503
+                    body:
+                      inline_string: |
+                        federator: the authorization server has neither allowed nor denied the request; only status 200 allows it
+                    headers_to_add:
+                      - header: {key: x-federator-cause, value: protocol-error}
                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
               strip_trailing_host_dot: true
         name: http
