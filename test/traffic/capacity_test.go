@@ -61,8 +61,8 @@ var (
 )
 
 const (
-	// A server refuses requests above serverRate, after a burst of one second. The clients send 70 % of that.
-	serverRate, clientRate = 20, 14
+	// A server refuses requests above serverRate, after a burst of two seconds. The clients send 70 % of that.
+	serverRate, clientRate = 10, 7
 	// Failures are counted separately for settleTime after the loss, and for the observedTime after that.
 	settleTime, observedTime = 5 * time.Second, 20 * time.Second
 )
@@ -142,6 +142,9 @@ func loseLargestRegion(t *testing.T, f *fleet.Fleet, kind string, withCapacity b
 		count(settled, observedTime)
 		stop()
 		running.Wait()
+		for _, region := range fiveRegions {
+			s.run(region, "delete", "staticservice", "$NS/shop") // ends its health checks
+		}
 		t.Logf("failed before the loss: %v; in its first %s: %v; afterwards: %v", before, settleTime, early, settled)
 		if due := clientRate * float64(len(slices.Concat(servers...))) * observedTime.Seconds(); float64(settled.sent.Load()) < 0.95*due {
 			t.Errorf("the machine was too slow to send %.0f requests", due)
@@ -164,7 +167,7 @@ func capacityFor(kind string) string {
 // limitedServers starts servers that refuse requests above serverRate.
 func (s *scenario) limitedServers(name string, n int) (servers []*echoServer) {
 	for range n {
-		server, limit := s.server(name), rate.NewLimiter(serverRate, serverRate)
+		server, limit := s.server(name), rate.NewLimiter(serverRate, 2*serverRate)
 		server.setBehavior(func(echo) behavior {
 			if limit.Allow() {
 				return behavior{}
@@ -180,8 +183,9 @@ func (s *scenario) limitedServers(name string, n int) (servers []*echoServer) {
 func (c *client) sendSteadily(ctx context.Context, perSecond int, phase *atomic.Pointer[failures]) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	// After a pause of the machine, it catches up on a quarter of a second at most.
-	pace, open := rate.NewLimiter(rate.Limit(perSecond), perSecond/4), make(chan struct{}, perSecond)
+	// After a pause of the machine, it catches up on a second at most.
+	pace, open := rate.NewLimiter(rate.Limit(perSecond), perSecond), make(chan struct{}, 5*perSecond)
+	pace.AllowN(time.Now(), perSecond)
 	for pace.Wait(ctx) == nil {
 		open <- struct{}{}
 		counts := phase.Load()
