@@ -90,7 +90,11 @@ func TestCallWatchCoversTheMovedServiceAndItsNeighbours(t *testing.T) {
 		{"the caller of a service with a fault", fault, called("gateway", "front", "us-west", 10), true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			worse := watchDrill(t, c.change, c.failing).Worse
+			during := []loadreport.Row{c.failing}
+			if c.failing.Service != shop("checkout") {
+				during = append(during, called("front", "checkout", "eu-central", 0))
+			}
+			worse := watchDrill(t, c.change, during...).Worse
 			if found := len(worse) == 1 && worse[0].Service == c.failing.Service.String(); found != c.found {
 				t.Errorf("expected a finding: %t; found %v", c.found, worse)
 			}
@@ -108,6 +112,17 @@ func TestCallWatchListsTheCallsThatWouldFailInARealLoss(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got.Stranded); diff != "" || len(got.Worse) > 0 {
 		t.Errorf("-want +got:\n%s%v", diff, got.Worse)
+	}
+}
+
+func TestCallWatchNoticesThatTheMovedCallsHaveStopped(t *testing.T) {
+	unrelated := called("batch", "search", "us-west", 0)
+	if worse := watchDrill(t, func(*catalog.DrillView) {}, unrelated).Worse; len(worse) != 1 || !worse[0].Silent || !worse[0].MayAbort() {
+		t.Errorf("expected a silence that aborts the drill, found %v", worse)
+	}
+	wholeRegion := func(v *catalog.DrillView) { v.Scope.Service = catalog.ServiceName{} }
+	if worse := watchDrill(t, wholeRegion, unrelated).Worse; len(worse) > 0 {
+		t.Errorf("the callers in a drilled region may fall silent, but found %v", worse)
 	}
 }
 

@@ -42,6 +42,7 @@ type callWatch struct {
 	baseline          time.Duration
 	partial, complete bool
 	stranded          map[strandedKey]uint64
+	silence           silence
 }
 
 // strandedKey is a [calljudge.Stranded] without its count.
@@ -85,6 +86,9 @@ func newCallWatch(load *loadreport.Store, world whatif.World, v *catalog.DrillVi
 		w.baseline += max(0, usage.To.Sub(usage.From))
 	}
 	w.judge = calljudge.New(v.Calls, before, w.allowance)
+	if v.Kind == catalog.DrillEvacuate {
+		w.watchSilence(before)
+	}
 	return w
 }
 
@@ -169,7 +173,9 @@ func (w *callWatch) advance(v *catalog.DrillView, over, now time.Time) {
 		}
 		step := loadreport.Query{Since: w.next, Until: until}
 		golden := w.load.ReadGolden(step).Rows
-		w.judge.Observe(w.covered(w.load.Read(step).Rows, golden))
+		samples := w.covered(w.load.Read(step).Rows, golden)
+		w.judge.Observe(samples)
+		w.noteSilence(samples, until, now)
 		w.noteStranded(step, golden)
 		w.next = until
 		if isLast {
@@ -251,7 +257,8 @@ func (w *callWatch) gatewayProblem(caller string, external catalog.ServiceName, 
 
 // result returns what is known so far. nameOf replaces the SPIFFE IDs of callers.
 func (w *callWatch) result(nameOf func(spiffeID string) string) calljudge.Result {
-	r := calljudge.Result{Complete: w.complete, Partial: w.partial, Baseline: catalog.Duration(w.baseline), Worse: w.judge.Findings()}
+	r := calljudge.Result{Complete: w.complete, Partial: w.partial, Baseline: catalog.Duration(w.baseline)}
+	r.Worse = append(w.silenceFindings(), w.judge.Findings()...)
 	r.Calls, r.Services = w.judge.Seen()
 	for i := range r.Worse {
 		if f := &r.Worse[i]; f.Caller != "" {

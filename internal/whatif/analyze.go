@@ -87,33 +87,31 @@ func (f *followed) resolve(s *catalog.Service, c *catalog.Conditions) flow {
 	return out
 }
 
-// follow returns the services with a demand, and the busiest others. If no traffic is known at all, it assumes the same
-// from every region to every service.
+// follow returns the services with a demand, the busiest others, and some without known traffic. For those it assumes
+// the same traffic from every region.
 func (w *World) follow(services []*catalog.Service) []*followed {
-	var all, others []*followed
+	equal := map[string]float64{}
+	for _, region := range w.Conditions.Regions() {
+		equal[region] = 1
+	}
+	var declared, reported, assumed []*followed
 	totals := map[*followed]float64{}
 	for _, s := range services {
 		f := &followed{service: s, demand: demandOf(s, w.Conditions), rates: w.Traffic[s.Name], measured: true}
 		for _, rate := range f.rates {
 			totals[f] += rate
 		}
-		if len(f.demand) > 0 {
-			all = append(all, f)
-		} else if totals[f] > 0 {
-			others = append(others, f)
+		switch {
+		case len(f.demand) > 0:
+			declared = append(declared, f)
+		case totals[f] > 0:
+			reported = append(reported, f)
+		case len(assumed) < maxFollowed:
+			assumed = append(assumed, &followed{service: s, rates: equal})
 		}
 	}
-	slices.SortStableFunc(others, func(a, b *followed) int { return cmp.Compare(totals[b], totals[a]) })
-	all = append(all, others[:min(len(others), maxFollowed)]...)
-	if len(all) == 0 {
-		equal := map[string]float64{}
-		for _, region := range w.Conditions.Regions() {
-			equal[region] = 1
-		}
-		for _, s := range services[:min(len(services), maxFollowed)] {
-			all = append(all, &followed{service: s, rates: equal})
-		}
-	}
+	slices.SortStableFunc(reported, func(a, b *followed) int { return cmp.Compare(totals[b], totals[a]) })
+	all := slices.Concat(declared, reported[:min(len(reported), maxFollowed)], assumed)
 	for _, f := range all {
 		f.before = f.resolve(f.service, w.Conditions)
 	}
@@ -163,8 +161,8 @@ func (w *World) unknown(a *whatifpb.Analysis, idle []string, traffic []*followed
 	if len(idle) > 0 {
 		out = append(out, "no demand is known for "+brief.List(idle, 5)+"; for clients that send no load reports, set capacity.unreportedDemand")
 	}
-	if len(traffic) > 0 && !traffic[0].measured {
-		out = append(out, "no traffic is reported, so the shares assume that every region sends the same to every service")
+	if slices.ContainsFunc(traffic, func(f *followed) bool { return !f.measured }) {
+		out = append(out, "some services have no known traffic; where only those would move, the shares assume the same from every region")
 	}
 	if len(w.Graph.Edges) == 0 && len(w.Graph.Unknown) == 0 {
 		out = append(out, "dependencies are unknown, because no sidecar, gateway or gRPC client has reported a call")
@@ -183,8 +181,12 @@ func (w *World) addTraffic(loss *whatifpb.Loss, place catalog.Scope, traffic []*
 	}
 	gains := map[string]float64{}
 	var moved float64
+	knownMoves := false
 	for _, f := range traffic {
-		if left := footprintOf(f.service, w.Conditions, place); !left.inside {
+		if !f.measured && knownMoves { // the services without known traffic come last
+			break
+		}
+		if !footprintOf(f.service, w.Conditions, place).inside {
 			continue
 		}
 		after := f.resolve(without(f.service, place), w.Conditions)
@@ -203,6 +205,7 @@ func (w *World) addTraffic(loss *whatifpb.Loss, place catalog.Scope, traffic []*
 			if gain > 0.001 {
 				gains[region] += gain
 				moved += gain
+				knownMoves = f.measured
 			}
 		}
 		for _, fill := range after.fills {

@@ -99,12 +99,19 @@ func TestAnalyzeSaysWhereTrafficGoesAndHowFullThatIs(t *testing.T) {
 }
 
 func TestAnalyzeFollowsTheTrafficOfAServiceWithoutACapacity(t *testing.T) {
-	w := newWorld(service("search", sizes{"us": 30, "eu": 1, "asia": 5}))
+	w := newWorld(service("search", sizes{"us": 30, "eu": 1, "asia": 5}), service("unreported", sizes{"us": 1, "asia": 1}))
 	w.Traffic = map[catalog.ServiceName]map[string]float64{shop("search"): {"us": 90, "asia": 10}}
 	got := Analyze(w, []catalog.Scope{{Region: "us"}}, catalog.ServiceName{})
-	want := &whatifpb.Loss{Region: "us", Verdict: OK, Services: 1, RequestsPerSecond: 90, Destinations: []*whatifpb.Destination{{Region: "eu", SharePercent: 100}}}
+	want := &whatifpb.Loss{Region: "us", Verdict: OK, Services: 2, RequestsPerSecond: 90, Destinations: []*whatifpb.Destination{{Region: "eu", SharePercent: 100}}}
 	if diff := cmp.Diff(want, got.GetLosses()[0], protocmp.Transform()); diff != "" || !strings.Contains(got.GetUnknown()[0], "no capacity is declared") {
 		t.Errorf("-want +got:\n%s%q", diff, got.GetUnknown())
+	}
+
+	w.Traffic[shop("search")] = map[string]float64{"asia": 10}
+	want.RequestsPerSecond = 0
+	want.Destinations = []*whatifpb.Destination{{Region: "asia", SharePercent: 100}}
+	if diff := cmp.Diff(want, Analyze(w, []catalog.Scope{{Region: "us"}}, catalog.ServiceName{}).GetLosses()[0], protocmp.Transform()); diff != "" {
+		t.Errorf("where only unreported traffic moves: -want +got:\n%s", diff)
 	}
 }
 

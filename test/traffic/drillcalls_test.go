@@ -54,13 +54,16 @@ spec:
 
 func TestDrillJudgesTheCallsThatItMoves(t *testing.T) {
 	suite.Full.Require(t)
-	for _, kind := range []string{"envoy", "grpc", "record-only"} {
+	for _, kind := range []string{"envoy", "grpc", "grpc-refused", "record-only"} {
 		t.Run(kind, func(t *testing.T) {
 			s := newScenario(t)
 			standby := s.server("east")
 			standby.setBehavior(func(echo) behavior { return behavior{status: http.StatusServiceUnavailable, code: codes.Unavailable} })
 			s.export("west", "shop", s.server("west"))
 			s.export("east", "shop", standby)
+			if kind == "grpc-refused" {
+				standby.stop()
+			}
 			c := s.grpcClient("west", "front", "shop")
 			if kind == "envoy" {
 				c = s.envoy("west", "front").http("shop")
@@ -90,7 +93,11 @@ func TestDrillJudgesTheCallsThatItMoves(t *testing.T) {
 			if string(report.Outcome) != outcome || (report.Verdict == drill.Failed) != (outcome == "aborted") {
 				t.Errorf("expected the outcome %s, found %s and the verdict %s: %v", outcome, report.Outcome, report.Verdict, report.Why)
 			}
-			if len(worse) != 1 || worse[0].Service != s.expand("$NS/shop") || worse[0].Region != "east" || worse[0].Cause == "" {
+			if kind == "grpc-refused" {
+				if len(worse) != 1 || !worse[0].Silent {
+					t.Errorf("expected a finding of silence, found %v", worse)
+				}
+			} else if len(worse) != 1 || worse[0].Service != s.expand("$NS/shop") || worse[0].Region != "east" || worse[0].Cause == "" {
 				t.Errorf("expected a finding with the service, the place and the cause, found %v", worse)
 			}
 			c.reaches(request{}, "west")

@@ -42,6 +42,8 @@ type Finding struct {
 	// SlowAbove is set if the bad calls were slower than that. Otherwise they failed, most of them with the Cause.
 	SlowAbove catalog.Duration `json:"slowAbove,omitempty"`
 	Cause     signals.Cause    `json:"cause,omitempty"`
+	// Silent is true if no call has been answered at all. Calls is then the number that was due.
+	Silent bool `json:"silent,omitempty"`
 	// Calls is the number of calls on which the finding rests.
 	Calls uint64 `json:"calls"`
 	// Percent is the share of bad calls, where each caller has the same weight. PercentBefore is nil without earlier calls.
@@ -64,6 +66,10 @@ func (f Finding) compare(o Finding) int {
 
 // String names the service, the place and the cause.
 func (f Finding) String() string {
+	if f.Silent {
+		return fmt.Sprintf("no call to %s has been answered since its traffic moved, although %d were due at the earlier rate; "+
+			"its remaining endpoints may refuse connections or hang, which gRPC clients do not report", f.Service, f.Calls)
+	}
 	text := fmt.Sprintf("%g %% of %d calls", f.Percent, f.Calls)
 	if f.Caller != "" && f.Support != Disputed {
 		text += " from " + f.Caller

@@ -86,9 +86,9 @@ func printAnalysis(p *output.Printer, a *whatifpb.Analysis, detailed bool) {
 	lacking := slices.DeleteFunc(slices.Clone(a.GetNeeds()), func(n *whatifpb.Need) bool { return n.GetAvailable() >= n.GetNeeded() })
 	if len(lacking) > 0 && slices.ContainsFunc(a.GetLosses(), isHarmful) {
 		p.Gap()
-		p.Row("TO SURVIVE ANY LOSS", "CLUSTER", "HAS", "NEEDS")
+		p.Row("TO SURVIVE ANY LOSS", "CLUSTER", "ENDPOINTS", "NEEDED")
 		for _, n := range lacking[:min(len(lacking), 4*few)] {
-			p.Row(n.GetService(), n.GetCluster(), fmt.Sprint(n.GetAvailable()), brief.Count(int(n.GetNeeded()), "endpoint"))
+			p.Row(n.GetService(), n.GetCluster(), fmt.Sprint(n.GetAvailable()), fmt.Sprint(n.GetNeeded()))
 		}
 		if len(lacking) > 4*few {
 			p.Line("and more; pass --service, or -o json")
