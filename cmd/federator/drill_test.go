@@ -86,7 +86,8 @@ func TestTheFlagsOfADrillMakeADrill(t *testing.T) {
 	agent := &fakeAgent{}
 	_, errOut, code := runCLI(t, "", "drill", "start", "--evacuate", "us-west/a", "--service", "shop/checkout", "--id", "d1", "--ramp", "10s", "--hold", "30s", "--return", "5s",
 		"--objective", "2s", "--alarm-url", "door=https://x/y?a=b", "--alarm-query", "errors=rate(e[1m]) == 1", "--alarm-prometheus", "http://p:9090",
-		"--alarm-min", "errors=-1", "--alarm-max", "errors=0.5", "--reason", "why", "--force", "--socket", serve(t, agent))
+		"--alarm-min", "errors=-1", "--alarm-max", "errors=0.5", "--reason", "why", "--force",
+		"--max-error-increase-percent", "0.5", "--max-latency-increase-percent", "20", "--record-only", "--socket", serve(t, agent))
 	if code != exitOK {
 		t.Fatal(errOut)
 	}
@@ -95,6 +96,7 @@ func TestTheFlagsOfADrillMakeADrill(t *testing.T) {
 		ID: "d1", Kind: catalog.DrillEvacuate, Reason: "why", Forced: true, Objective: catalog.Duration(2 * time.Second),
 		Scope: catalog.Scope{Region: "us-west", Zone: "a", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}},
 		Shape: catalog.Shape{Ramp: catalog.Duration(10 * time.Second), Hold: catalog.Duration(30 * time.Second), Return: catalog.Duration(5 * time.Second)},
+		Calls: catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 20, RecordOnly: true},
 		Alarms: []catalog.Alarm{{Name: "door", URL: "https://x/y?a=b"},
 			{Name: "errors", Query: "rate(e[1m]) == 1", Prometheus: "http://p:9090", Min: &low, Max: &high}},
 	})
@@ -128,6 +130,8 @@ func TestMistakenDrillsAreUsageErrors(t *testing.T) {
 		"drill start --evacuate us-west --alarm-max q=1":                                "expected the name of an --alarm-query",
 		"drill start --evacuate us-west --alarm-query q=up --alarm-max q=much":          "expected NAME=NUMBER",
 		"drill start --evacuate us-west --alarm-query q=up --alarm-prometheus http://p": "expected min, max or both",
+		"drill start --evacuate us-west --max-error-increase-percent 0":                 "expected a percentage from 0.01 to 100",
+		"drill start --evacuate us-west --max-latency-increase-percent 0":               "expected at least 1",
 		"drill extend d1":        "--by is missing",
 		"drill gate open till":   "--for is missing",
 		"drill gate create till": "--operators is missing",

@@ -19,3 +19,12 @@ func TestDrillObjectWithAFaultBecomesAFaultDrill(t *testing.T) {
 		t.Error("an unknown gRPC status was accepted")
 	}
 }
+
+func TestDrillObjectPassesOnItsBudget(t *testing.T) {
+	o, in := practice("strict"), Drills{Cluster: "w1", Region: "west"}
+	o.Spec.Calls = &v1alpha1.DrillCalls{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 20, RecordOnly: true}
+	want := catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 20, RecordOnly: true}
+	if d, err := in.drill(o); err != nil || d.Calls != want {
+		t.Errorf("expected %+v, found %+v and the error %v", want, d.Calls, err)
+	}
+}

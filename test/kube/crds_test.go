@@ -205,6 +205,9 @@ func saidOfDrills(t *testing.T, c *controlplane.Cluster) {
 		"an isolation":              {"{kind: isolate, service: checkout, scope: {region: us-west}, shape: {hold: 5m}}", `unknown field "spec.kind"`},
 		"an objective of two days":  {"{service: checkout, scope: {region: us-west}, shape: {hold: 5m}, objective: 48h}", "spec.objective: Invalid value: expected 0s to 24h"},
 		"a reason that is too long": {"{service: checkout, scope: {region: us-west}, shape: {hold: 5m}, reason: " + strings.Repeat("r", 513) + "}", "spec.reason: Too long: may not be more than 512"},
+		"a budget":                  {"{service: checkout, scope: {region: us-west}, shape: {hold: 5m}, calls: {maxErrorIncreasePercent: 0.5, recordOnly: true}}", ""},
+		"a whole budget":            {"{service: checkout, scope: {region: us-west}, shape: {hold: 5m}, calls: {maxErrorIncreasePercent: 5}}", ""},
+		"no budget at all":          {"{service: checkout, scope: {region: us-west}, shape: {hold: 5m}, calls: {maxErrorIncreasePercent: 0}}", "expected 0.01 to 100"},
 		"a cluster that cannot be":  {"{service: checkout, scope: {region: us-west, cluster: a.b.c}, shape: {hold: 5m}}", "spec.scope.cluster in body should match"},
 	} {
 		t.Run(name, func(t *testing.T) { said(t, try(t.Context(), c, v1alpha1.ResourceDrills, head+one.spec), one.says) })

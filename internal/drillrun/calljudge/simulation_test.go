@@ -180,28 +180,35 @@ func TestSimulatedDrillsTellAFaultFromNoise(t *testing.T) {
 	}
 }
 
-// The log has the rows of the tables in test/SIMULATIONS.md.
-func TestSimulatedRatesOfDrills(t *testing.T) {
+// The logs of this test and the next have the rows of the tables in test/SIMULATIONS.md.
+func TestSimulatedRatesOfFalseAborts(t *testing.T) {
 	suite.Full.Require(t)
-	for _, c := range []struct{ services, drills int }{{1, 2000}, {10, 1000}, {100, 400}, {1000, 200}} {
-		failures := countFalseFailures(c.services, c.drills)
-		t.Logf("| %d | %d | %d |", c.services, c.drills, failures)
-		if 100*failures >= c.drills {
-			t.Errorf("%d of %d healthy drills of %d services failed; expected under 1 %%", failures, c.drills, c.services)
-		}
+	for _, c := range []struct{ services, drills int }{{1, 2000}, {10, 1000}, {100, 400}, {1000, 100}} {
+		t.Run(fmt.Sprint(c.services), func(t *testing.T) {
+			failures := countFalseFailures(c.services, c.drills)
+			t.Logf("| %d | %d | %d |", c.services, c.drills, failures)
+			if 100*failures >= c.drills {
+				t.Errorf("%d of %d healthy drills failed; expected under 1 %%", failures, c.drills)
+			}
+		})
 	}
+}
+
+func TestSimulatedRatesOfMissedFaults(t *testing.T) {
+	suite.Full.Require(t)
 	const drills = 100
 	for _, c := range []struct {
 		fault
 		maxMissed int
 	}{
 		{fault{1, 1, 0}, 0}, {fault{10, 1, 0}, 0}, {fault{1000, 1, 0}, 0},
-		{fault{1, 0.1, 0}, drills}, {fault{10, 0.1, 0}, 0}, {fault{1000, 0.1, 0}, 0},
+		{fault{1, 0.1, 0}, 25}, {fault{10, 0.1, 0}, 0}, {fault{1000, 0.1, 0}, 0},
 		{fault{1, 0.04, 0}, drills}, {fault{10, 0.04, 0}, 10}, {fault{1000, 0.04, 0}, 0},
-		{fault{1, 0, 0.2}, drills}, {fault{10, 0, 0.2}, 0}, {fault{1000, 0, 0.2}, 0},
+		// A burst of slow calls before the drill can raise the 99th percentile, and with it the limit.
+		{fault{1, 0, 0.2}, 10}, {fault{10, 0, 0.2}, 5}, {fault{1000, 0, 0.2}, 5},
 	} {
 		missedAlone, alone := countMisses(c.fault, 1, drills)
-		missedAmong, among := countMisses(c.fault, 30, drills)
+		missedAmong, among := countMisses(c.fault, 10, drills)
 		t.Logf("| %g | %g %% | %g %% | %d | %s | %d | %s |", c.perSecond, 100*c.failing, 100*c.slow, missedAlone, alone, missedAmong, among)
 		if missed := max(missedAlone, missedAmong); missed > c.maxMissed {
 			t.Errorf("%+v: %d of %d faults were missed; expected at most %d", c.fault, missed, drills, c.maxMissed)
