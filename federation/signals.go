@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/demand"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/apierror"
@@ -36,7 +37,16 @@ func (r *Replica) taps(meta func(context.Context) state.Meta) feature.Feature {
 // countLoad takes the load report of one of this replica's clients.
 func (r *Replica) countLoad(report lrs.Report) {
 	report.CountIn(r.load)
-	r.demand.Count(report)
+	r.demand.Count(catalog.Locality{Region: report.ClientRegion, Zone: report.ClientZone}, func(yield func(demand.Load) bool) {
+		for _, l := range report.Loads {
+			if l.Mirrored || l.Local || l.External {
+				continue
+			}
+			if !yield(demand.Load{Service: l.Service, Version: l.Version, Requests: l.Requests, Period: l.Period, Overlap: l.Overlap}) {
+				return
+			}
+		}
+	})
 }
 
 // serviceNames tells "top" which services clients can call.

@@ -3,6 +3,7 @@ package demand
 import (
 	"context"
 	"io"
+	"iter"
 	"reflect"
 	"slices"
 	"sync"
@@ -16,7 +17,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/demandpb"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -71,16 +71,24 @@ func (x *Exchange) Feature() feature.Feature {
 	}
 }
 
+// Load counts the requests of one load report to one destination.
+type Load struct {
+	// Version is the backend that served on behalf of Service, or else Service itself.
+	Service, Version catalog.ServiceName
+	Requests         uint64
+	// Period is the time that the report covers, and Overlap the part of it before the client's previous report arrived.
+	Period, Overlap time.Duration
+}
+
 // Count adds the load report of one of this replica's clients.
-func (x *Exchange) Count(report lrs.Report) {
+func (x *Exchange) Count(client catalog.Locality, loads iter.Seq[Load]) {
 	if !x.needed.Load() {
 		return
 	}
 	cond, now := x.Catalog.Conditions(), time.Now()
-	client := knownLocality(cond, catalog.Locality{Region: report.ClientRegion, Zone: report.ClientZone})
-	for i := range report.Loads {
-		l := &report.Loads[i]
-		if policy, _ := cond.Policy(l.Service); policy.Capacity == nil || l.Mirrored || l.Local || l.External {
+	client = knownLocality(cond, client)
+	for l := range loads {
+		if policy, _ := cond.Policy(l.Service); policy.Capacity == nil {
 			continue
 		}
 		k := key{service: l.Service, client: client}

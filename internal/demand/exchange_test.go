@@ -3,6 +3,7 @@ package demand
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"slices"
@@ -18,7 +19,6 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/demandpb"
-	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -104,14 +104,12 @@ func (r *replica) start(do func(context.Context)) (stop func()) {
 	return stop
 }
 
-// report runs a client that sends 100 requests a second, and mirrors as many.
+// report runs a client that sends 100 requests a second.
 func (r *replica) report(zone string) (stop func()) {
-	load := lrs.Load{Destination: lrs.Destination{Service: checkout, Version: checkout}, Requests: 250, Period: 2500 * time.Millisecond}
-	mirrored := load
-	mirrored.Mirrored = true
+	load := Load{Service: checkout, Version: checkout, Requests: 250, Period: 2500 * time.Millisecond}
 	return r.start(func(ctx context.Context) {
 		for wait.For(ctx, load.Period) {
-			r.Count(lrs.Report{ClientRegion: r.self.Region, ClientZone: zone, Loads: []lrs.Load{load, mirrored}})
+			r.Count(catalog.Locality{Region: r.self.Region, Zone: zone}, slices.Values([]Load{load}))
 		}
 	})
 }
@@ -234,5 +232,23 @@ func TestMeterDoesNotTakeDelayedReportsForDemand(t *testing.T) {
 	m.add(start.Add(5*period), k, 250, period, 0)
 	if rate := m.read(start.Add(14 * time.Second))[k]; rate != 100 {
 		t.Errorf("expected 100 requests a second, found %f", rate)
+	}
+}
+
+// BenchmarkLeaderSecond measures what a leader does each second for 1,000 services with clients in three zones.
+func BenchmarkLeaderSecond(b *testing.B) {
+	var keys []key
+	for i := range 3000 {
+		service := catalog.ServiceName{Namespace: "shop", Name: fmt.Sprint("s", i/3)}
+		keys = append(keys, key{service: service, client: catalog.Locality{Region: "west", Zone: fmt.Sprint("z", i%3)}})
+	}
+	var now time.Time
+	m, p := newMeter(now), newPublication(nil)
+	for b.Loop() {
+		now = now.Add(time.Second)
+		for _, k := range keys {
+			m.add(now, k, 100, time.Second, 0)
+		}
+		p.step(m.read(now))
 	}
 }

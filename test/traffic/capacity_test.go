@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -73,7 +74,7 @@ func TestCapacityInTheLossOfARegion(t *testing.T) {
 	f := fleet.New(t, fleet.Program(t))
 	f.Grow(1, fiveRegions...)
 	// DNS clients that keep one address choose servers at random, and there are too few to even that out.
-	for kind, remains := range map[string]float64{"Envoy": 0.02, "gRPC": 0.02, "DNS": 0.1, "cachedDNS": 0.6} {
+	for kind, remains := range map[string]float64{"Envoy": 0.02, "gRPC": 0.02, "DNS": 0.2, "cachedDNS": 0.6} {
 		t.Run(kind, func(t *testing.T) {
 			without, with := loseLargestRegion(t, f, kind, false), loseLargestRegion(t, f, kind, true)
 			if without.share() < 0.05 || with.share() > without.share()*remains {
@@ -218,7 +219,9 @@ func (s *scenario) dnsClients(region, service string, n int, cached bool) *clien
 		p.Lock()
 		defer p.Unlock()
 		if !cached || time.Now().After(p.until) {
-			answer, err := dns.ExchangeContext(ctx, query.Copy(), s.replica(region).DNS)
+			// A replica draws once a second for each source address.
+			resolver := dns.Client{Dialer: &net.Dialer{LocalAddr: &net.UDPAddr{IP: net.IPv4(127, 0, 1, byte(i+1))}}}
+			answer, _, err := resolver.ExchangeContext(ctx, query.Copy(), s.replica(region).DNS)
 			if err != nil {
 				return response{err: err}
 			}

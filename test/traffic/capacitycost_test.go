@@ -44,6 +44,7 @@ func TestCostOfCapacity(t *testing.T) {
 	first := f.Replicas("west")[0]
 	f.Join(first, "west", "west-1")
 	f.Join(first, "west", "west-2")
+	f.Voters("west")
 	s := &scenario{T: t, namespace: "cost", federation: f, local: f}
 	apply := func(fields string) {
 		var policies strings.Builder
