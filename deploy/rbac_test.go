@@ -192,7 +192,8 @@ func TestNothingIsGrantedThatNobodyNeeds(t *testing.T) {
 			"pods", "podcertificaterequests", "podcertificaterequests/status", "clustertrustbundles", "signers",
 			"httproutes", "httproutes/status", "grpcroutes", "grpcroutes/status", "referencegrants", "trafficpolicies", "trafficpolicies/status", "telemetrypolicies", "telemetrypolicies/status",
 			"accesspolicies", "accesspolicies/status", "mtlspolicies", "mtlspolicies/status", "rollouts", "rollouts/status", "customresourcedefinitions",
-			"namespacepolicies", "namespacepolicies/status", "federationpolicies", "federationpolicies/status", "egressgateways", "egressgateways/status"},
+			"namespacepolicies", "namespacepolicies/status", "federationpolicies", "federationpolicies/status", "egressgateways", "egressgateways/status",
+			"evacuations", "evacuations/status"},
 		"Role": {"secrets", "configmaps", "statefulsets", "leases"},
 	} {
 		granted := rules(t, kind)
@@ -217,7 +218,7 @@ func TestNothingIsGrantedThatNobodyNeeds(t *testing.T) {
 	clusterRules := rules(t, "ClusterRole")
 	for _, read := range []string{"pods", "nodes", "namespaces", "serviceexports", "resolutionpolicies", "drills",
 		"httproutes", "grpcroutes", "referencegrants", "trafficpolicies", "telemetrypolicies", "accesspolicies", "mtlspolicies", "rollouts", "customresourcedefinitions",
-		"namespacepolicies", "federationpolicies", "egressgateways"} {
+		"namespacepolicies", "federationpolicies", "egressgateways", "evacuations"} {
 		for _, verb := range []string{"create", "update", "patch", "delete"} {
 			for _, group := range []string{"", "multicluster.x-k8s.io", "federator.dev", "gateway.networking.k8s.io", "apiextensions.k8s.io"} {
 				if grants(clusterRules, need{group, read, verb}) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/builtin"
+	ownkinds "github.com/federator/federator/internal/kinds/v1alpha1"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
@@ -37,6 +38,10 @@ func TestApplyAcceptsEveryExampleOfAnObject(t *testing.T) {
 			case !ownKind.MatchString(m[1]):
 			case strings.Contains(m[1], "kind: Drill\n"): // only Kubernetes stores it
 				if err := yaml.UnmarshalStrict([]byte(m[1]), &v1alpha1.Drill{}); err != nil {
+					t.Errorf("%s: %v\n%s", path, err, m[1])
+				}
+			case strings.Contains(m[1], "kind: Evacuation\n"): // likewise
+				if err := yaml.UnmarshalStrict([]byte(m[1]), &ownkinds.Evacuation{}); err != nil {
 					t.Errorf("%s: %v\n%s", path, err, m[1])
 				}
 			default:

@@ -7,13 +7,14 @@ import (
 )
 
 // excludeHeld excludes the localities whose failback is delayed. They remain a last resort: all holds are ignored if the
-// other localities have no available endpoint, or would be in panic mode. A hold that would break a safety rule is ignored too.
+// other localities have no available endpoint, would be in panic mode, or lack the capacity.
+// A hold that would break a safety rule is ignored too.
 func (p *plan) excludeHeld() {
 	held := p.heldLocalities()
 	if len(held) == 0 {
 		return
 	}
-	othersServe := p.servesWithout(held)
+	othersServe := p.servesWithout(held) && p.hasRoomWithout(held)
 	for _, scope := range held {
 		remains := func(at *place) endpointCounts {
 			if isWithin(at.Locality, scope) {
@@ -60,7 +61,7 @@ func (p *plan) servesWithout(held []catalog.Locality) bool {
 		var rest endpointCounts
 		for i := range p.places {
 			at := &p.places[i]
-			if at.region == region && p.isIn(at) && !slices.ContainsFunc(held, func(h catalog.Locality) bool { return isWithin(at.Locality, h) }) {
+			if at.region == region && p.remainsWithout(at, held) {
 				rest.add(at.endpointCounts)
 			}
 		}
@@ -69,6 +70,27 @@ func (p *plan) servesWithout(held []catalog.Locality) bool {
 		}
 	}
 	return false
+}
+
+// hasRoomWithout reports whether the other localities can serve all demand, as far as that is known.
+func (p *plan) hasRoomWithout(held []catalog.Locality) bool {
+	if p.policy.Capacity == nil {
+		return true
+	}
+	var capacity, demand uint64
+	for i := range p.places {
+		if at := &p.places[i]; p.remainsWithout(at, held) {
+			capacity += capacityOf(p.policy.Capacity, at.weightHealthy+at.weightDegraded)
+		}
+	}
+	for _, d := range p.demand() {
+		demand += uint64(d.RequestsPerSecond)
+	}
+	return demand <= capacity
+}
+
+func (p *plan) remainsWithout(at *place, held []catalog.Locality) bool {
+	return p.isIn(at) && !slices.ContainsFunc(held, func(h catalog.Locality) bool { return isWithin(at.Locality, h) })
 }
 
 // isWithin reports whether a zone is in a locality, which may be a whole region.

@@ -17,7 +17,7 @@ func cluster(name string) *Facts {
 	return &Facts{
 		Context: name, Namespace: "federator-system", ID: "id-" + name, Server: "v1.34.4", Minor: 34, HasClock: true,
 		Definitions:  map[string][]string{"serviceexports": {"v1alpha1", "v1beta1"}, "serviceimports": {"v1beta1"}},
-		Own:          map[string][]string{"resolutionpolicies": {"v1alpha1"}, "drills": {"v1alpha1"}, "egressgateways": {"v1alpha1"}, "trafficpolicies": {"v1alpha1"}, "telemetrypolicies": {"v1alpha1"}, "accesspolicies": {"v1alpha1"}, "mtlspolicies": {"v1alpha1"}, "namespacepolicies": {"v1alpha1"}, "federationpolicies": {"v1alpha1"}, "rollouts": {"v1alpha1"}},
+		Own:          map[string][]string{"resolutionpolicies": {"v1alpha1"}, "drills": {"v1alpha1"}, "evacuations": {"v1alpha1"}, "egressgateways": {"v1alpha1"}, "trafficpolicies": {"v1alpha1"}, "telemetrypolicies": {"v1alpha1"}, "accesspolicies": {"v1alpha1"}, "mtlspolicies": {"v1alpha1"}, "namespacepolicies": {"v1alpha1"}, "federationpolicies": {"v1alpha1"}, "rollouts": {"v1alpha1"}},
 		HasNamespace: true, Installed: true, Image: "federator:1", Replicas: 3, Ready: 3, Region: name, Cluster: name + "-1", Expose: "hostport", Disruptions: true,
 		DNS: DNSFacts{Problem: "not looked at", lookup: lookup{resolved: true}},
 	}

@@ -129,7 +129,7 @@ func TestEverythingThatIsGrantedIsUsedAndNothingElseIsAskedFor(t *testing.T) {
 			// It also shows that those of routes and their policies are used.
 			ofRoutes := g.group == "gateway.networking.k8s.io" || g.group == "apiextensions.k8s.io" ||
 				slices.Contains([]string{"trafficpolicies/status", "telemetrypolicies/status", "accesspolicies/status", "mtlspolicies/status", "rollouts/status",
-					"namespacepolicies/status", "federationpolicies/status", "egressgateways/status"}, g.resource)
+					"namespacepolicies/status", "federationpolicies/status", "egressgateways/status", "evacuations/status"}, g.resource)
 			unusable := !signs && g.group == "certificates.k8s.io"
 			if !ofRoutes && !unusable && g.resource != "signers" && g.verb+" "+g.resource != "create clustertrustbundles" {
 				unused[g] = true

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
@@ -171,7 +172,7 @@ func TestEveryCommandThatReadsSpeaksJSONAndCheckSpeaksByItsExitCode(t *testing.T
 		{&pb.ListAuditResponse{}, "audit"},
 		{&pb.ListPoliciesResponse{}, "policy list"},
 		{nil, "policy get default"},
-		{&pb.ListEvacuationsResponse{}, "evacuate"},
+		{&evacuationpb.ListResponse{}, "evacuate"},
 		{&pb.ListTokensResponse{}, "token list"},
 		{&pb.ListOperatorsResponse{}, "operator list"},
 		{&pb.KeyringStatusResponse{}, "keyring status"},

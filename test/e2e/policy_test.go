@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/pb"
@@ -98,7 +99,7 @@ func TestAnEvacuatedRegionLeavesAllAnswersUntilItIsStoppedElsewhereOrEnds(t *tes
 	for _, r := range []*fleet.Replica{west, east, south} {
 		await.Until(f, 5*time.Second, r.String()+" to avoid west", func() error { return avoids(r, name, own("west")) })
 	}
-	var list pb.ListEvacuationsResponse
+	var list evacuationpb.ListResponse
 	if err := south.Ask(&list, "evacuate"); err != nil || len(list.GetEvacuations()) != 1 || list.GetEvacuations()[0].GetReason() != "power work" {
 		t.Errorf("expected the evacuation to be listed, found %v, %v", &list, err)
 	}

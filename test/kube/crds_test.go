@@ -33,6 +33,7 @@ func ownResources() map[string]string {
 		"TrafficPolicy": "trafficpolicies", "TelemetryPolicy": "telemetrypolicies", "AccessPolicy": "accesspolicies", "MTLSPolicy": "mtlspolicies", "Rollout": "rollouts",
 		"EgressPolicy": "egresspolicies", "ExternalService": "externalservices",
 		"NamespacePolicy": "namespacepolicies", "FederationPolicy": "federationpolicies", "EgressGateway": "egressgateways",
+		"Evacuation": "evacuations",
 	}
 }
 

@@ -22,7 +22,7 @@ metadata:
     app.kubernetes.io/name: federator
 rules:
   - apiGroups: [federator.dev]
-    resources: [resolutionpolicies, trafficpolicies, telemetrypolicies, accesspolicies, mtlspolicies, namespacepolicies, egresspolicies, externalservices, rollouts, drills]
+    resources: [resolutionpolicies, trafficpolicies, telemetrypolicies, accesspolicies, mtlspolicies, namespacepolicies, egresspolicies, externalservices, rollouts, drills, evacuations]
     verbs: [get, list, watch, create, update, patch, delete]
   - apiGroups: [gateway.networking.k8s.io]
     resources: [httproutes, grpcroutes, referencegrants]

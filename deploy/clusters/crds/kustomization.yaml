@@ -15,6 +15,7 @@ resources:
   - federator.dev_edgepolicies.yaml
   - federator.dev_egressgateways.yaml
   - federator.dev_egresspolicies.yaml
+  - federator.dev_evacuations.yaml
   - federator.dev_externalservices.yaml
   - federator.dev_federationpolicies.yaml
   - federator.dev_mtlspolicies.yaml

@@ -49,7 +49,7 @@ func TestCheckTellsOfDrillsThatDidNotGoWell(t *testing.T) {
 			tt.change(v)
 		}
 		var got []string
-		for _, p := range v.drills().Examine(v.Facts())[1].Problems {
+		for _, p := range v.drills().Examine(v.Facts())[0].Problems {
 			got = append(got, p.Severity+" "+p.Code)
 			if p.Action == "" || p.Found == "" {
 				t.Errorf("%s: %s says not what is found or what to do", name, p.Code)

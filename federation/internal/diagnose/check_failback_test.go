@@ -20,6 +20,7 @@ var _ = provoke(
 		e := catalog.ScopedEvacuation{Scope: catalog.Scope{Region: "eu-central", Zone: "a"}, Target: 250_000, Started: noon}
 		o := object(catalog.KindScopedEvacuation, "eu-central/a", e)
 		snapshotOf[*evacuation.Snapshot](v).Scoped = []*catalog.ActiveEvacuation{{ScopedEvacuation: e, Object: o}}
+		v.KnownRegions = v.Conditions.Regions()
 		v.Members[0].MaxProtocol = 18
 	}, "warning evacuation-not-followed region eu-central/a; info evacuated region eu-central/a", "asia-east (an older release runs on asia-east-0)"},
 	problemCase{"a failback is delayed", holdEurope(noon.Add(time.Minute)), "info failback-delayed locality eu-central", "shop/checkout"},
@@ -27,6 +28,7 @@ var _ = provoke(
 	problemCase{"a region has seen too many failures", func(v *View) {
 		o := object(catalog.KindFailures, "us-west", catalog.FailureRecord{Incomplete: true})
 		o.Version.Region = "us-west"
+		v.KnownRegions = v.Conditions.Regions()
 		v.Objects = append(v.Objects, o)
 	}, "warning failback-incomplete region us-west", "returns at once"},
 	problemCase{"a region flaps", func(v *View) {

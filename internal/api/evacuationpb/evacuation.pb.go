@@ -374,8 +374,10 @@ type ListResponse struct {
 	ScopedEvacuations []*pb.EvacuationInfo `protobuf:"bytes,2,rep,name=scoped_evacuations,json=scopedEvacuations,proto3" json:"scoped_evacuations,omitempty"`
 	// The regions whose load reports are missing from the traffic.
 	UnmeasuredRegions []string `protobuf:"bytes,3,rep,name=unmeasured_regions,json=unmeasuredRegions,proto3" json:"unmeasured_regions,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Always empty. Released versions of "federator evacuate -o json" print it.
+	NextPage      string `protobuf:"bytes,4,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListResponse) Reset() {
@@ -427,6 +429,13 @@ func (x *ListResponse) GetUnmeasuredRegions() []string {
 		return x.UnmeasuredRegions
 	}
 	return nil
+}
+
+func (x *ListResponse) GetNextPage() string {
+	if x != nil {
+		return x.NextPage
+	}
+	return ""
 }
 
 type ListHoldsRequest struct {
@@ -632,11 +641,12 @@ const file_federator_evacuation_v1_evacuation_proto_rawDesc = "" +
 	"\x05scope\x18\x01 \x01(\v2\x1e.federator.evacuation.v1.ScopeR\x05scope\x121\n" +
 	"\x06return\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06return\"\x0e\n" +
 	"\fStopResponse\"\r\n" +
-	"\vListRequest\"\xca\x01\n" +
+	"\vListRequest\"\xe7\x01\n" +
 	"\fListResponse\x12>\n" +
 	"\vevacuations\x18\x01 \x03(\v2\x1c.federator.v1.EvacuationInfoR\vevacuations\x12K\n" +
 	"\x12scoped_evacuations\x18\x02 \x03(\v2\x1c.federator.v1.EvacuationInfoR\x11scopedEvacuations\x12-\n" +
-	"\x12unmeasured_regions\x18\x03 \x03(\tR\x11unmeasuredRegions\"\x12\n" +
+	"\x12unmeasured_regions\x18\x03 \x03(\tR\x11unmeasuredRegions\x12\x1b\n" +
+	"\tnext_page\x18\x04 \x01(\tR\bnextPage\"\x12\n" +
 	"\x10ListHoldsRequest\"<\n" +
 	"\x05Holds\x123\n" +
 	"\x05holds\x18\x01 \x03(\v2\x1d.federator.evacuation.v1.HoldR\x05holds\"\x86\x02\n" +

@@ -7,6 +7,7 @@ var Stored = map[string]Entry{
 	"accesspolicy":            {Kind: "AccessPolicy", Protocol: 9, Fields: PathParsing},
 	"active-backend":          {Kind: "ActiveBackend", Protocol: 9},
 	"backendtlspolicy":        {Kind: "BackendTLSPolicy", Protocol: 13, Ingress: true},
+	"cluster-evacuation":      {Kind: "Evacuation", Protocol: 9},
 	"clusteraccesspolicy":     {Kind: "AccessPolicy", Protocol: 9, Fields: PathParsing},
 	"clusteregressgateway":    {Kind: "EgressGateway", Protocol: 17},
 	"clusterfederationpolicy": {Kind: "FederationPolicy", Protocol: 17},

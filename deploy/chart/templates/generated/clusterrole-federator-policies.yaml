@@ -25,6 +25,7 @@ rules:
   - externalservices
   - rollouts
   - drills
+  - evacuations
   verbs:
   - get
   - list

@@ -115,6 +115,7 @@ rules:
   - namespacepolicies
   - federationpolicies
   - rollouts
+  - evacuations
   verbs:
   - list
   - watch
@@ -133,6 +134,7 @@ rules:
   resources:
   - namespacepolicies/status
   - federationpolicies/status
+  - evacuations/status
   verbs:
   - update
 - apiGroups:
