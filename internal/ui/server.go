@@ -91,7 +91,7 @@ func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	views := []string{
 		"{$}", "services", "services/{namespace}/{name}", "graph", "operations", "drills/{id}", "rollouts/{id}", "identity", "problems",
-		"audit", "ingress", "sidecars", "external", "maintenance",
+		"audit", "ingress", "sidecars", "external", "maintenance", "what-if",
 	}
 	for _, view := range views {
 		mux.HandleFunc("GET /"+view, func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, static, "static/page.html") })

@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
@@ -60,6 +61,8 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 		return polled(a, loadpb.Load_Top_FullMethodName, &loadpb.TopRequest{}, &loadpb.TopResponse{}, parameters, topPause(parameters))
 	case "history":
 		return polled(a, loadpb.Load_History_FullMethodName, &loadpb.HistoryRequest{}, &loadpb.HistoryResponse{}, parameters, 5*time.Second)
+	case "whatif":
+		return polled(a, whatifpb.WhatIf_Analyze_FullMethodName, &whatifpb.AnalyzeRequest{}, &whatifpb.Analysis{}, parameters, 5*time.Second)
 	case "ca":
 		return polled(a, pb.Operator_CAStatus_FullMethodName, &pb.CAStatusRequest{}, &pb.CAStatusResponse{}, parameters, time.Second)
 	case "report":

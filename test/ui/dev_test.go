@@ -40,6 +40,7 @@ func TestThePageOfDev(t *testing.T) {
 	}{
 		{"views", b.checkViews},
 		{"keyboard and theme", b.checkKeyboardAndTheme},
+		{"what if", func() { b.checkWhatIf(filepath.Join(f.Dir, "dev"), run) }},
 		{"drill", b.checkDrill},
 		{"hostile text", func() { b.checkHostileText(f, run) }},
 		{"rollout", b.checkRollout},
@@ -85,6 +86,20 @@ func (b *tab) checkViews() {
 	b.until("location.pathname === '/services/pay/payments'")
 	b.visit("/graph?namespace=stock")
 	b.until("document.querySelectorAll('.edge').length === 2")
+}
+
+func (b *tab) checkWhatIf(dir string, run func(...string)) {
+	b.visit("/what-if", "Yes: you can lose any one region or zone")
+	b.lacks(".gauge.bad")
+	run("apply", "-f", filepath.Join(dir, "peak.yaml"))
+	b.sees("No: you cannot lose eu-central", "is overloaded in asia-east and us-west", "Endpoints to add")
+	b.has(".loss.edge-bad:first-child .gauge.bad")
+	b.inspect(view{"what-if-peak", "/what-if", "#needs"}, 3)
+	b.click(".loss.edge-bad .choices button:last-child")
+	b.sees("If eu-central/b is lost", "Rest of eu-central")
+	run("apply", "-f", filepath.Join(dir, "capacity.yaml"))
+	b.visit("/")
+	b.has("#health.good")
 }
 
 func (b *tab) checkKeyboardAndTheme() {

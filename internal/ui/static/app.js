@@ -17,6 +17,7 @@ import problems from './views/problems.js';
 import rollout from './views/rollout.js';
 import service from './views/service.js';
 import services from './views/services.js';
+import whatif from './views/whatif.js';
 import {notice} from './widgets.js';
 
 // A view has a section of the navigation, a title, the topics that it needs, and a render function.
@@ -25,7 +26,7 @@ const routes = [
   [/^\/$/, overview], [/^\/services$/, services], [/^\/services\/(.+)$/, service], [/^\/graph$/, graph],
   [/^\/operations$/, operations], [/^\/drills\/(.+)$/, drill], [/^\/rollouts\/(.+)$/, rollout],
   [/^\/identity$/, identity], [/^\/problems$/, problems], [/^\/audit$/, audit], [/^\/ingress$/, ingress],
-  [/^\/sidecars$/, coverage], [/^\/external$/, external], [/^\/maintenance$/, maintenance],
+  [/^\/sidecars$/, coverage], [/^\/external$/, external], [/^\/maintenance$/, maintenance], [/^\/what-if$/, whatif],
 ];
 
 const connection = new Connection(update);

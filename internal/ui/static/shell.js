@@ -14,6 +14,7 @@ const sections = [
   ['ingress', '/ingress', 'Ingress'],
   ['external', '/external', 'External'],
   ['coverage', '/sidecars', 'Sidecars'],
+  ['whatif', '/what-if', 'What if'],
   ['operations', '/operations', 'Drills and rollouts'],
   ['maintenance', '/maintenance', 'Maintenance'],
   ['identity', '/identity', 'Identity'],

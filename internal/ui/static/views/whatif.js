@@ -1,0 +1,109 @@
+// What the loss of each region or zone would do now.
+
+import {h} from '../dom.js';
+import {cli, count, list, percent, plural, sentence} from '../format.js';
+import {badge, card, command, empty, firstOf, folded, heading, loaded, note, notice, serviceLink, status, table} from '../widgets.js';
+
+const SHOWN_REGIONS = 12;
+const SHOWN_DESTINATIONS = 4;
+const SHOWN_SERVICES = 3;
+const SHOWN_NEEDS = 20;
+// A bar ends at this share of the capacity, so that an overload sticks out beyond its mark.
+const BAR_END = 150;
+const NEARLY_FULL = 90;
+
+// The tone, the label and the rank of each verdict.
+const verdicts = {broken: ['bad', 'Breaks services', 0], overloaded: ['bad', 'Overloads', 1], ok: ['good', 'Survivable', 2]};
+const verdictOf = loss => verdicts[loss.verdict] ?? ['unknown', sentence(loss.verdict), 0];
+const placeOf = loss => loss.zone ? `${loss.region}/${loss.zone}` : loss.region;
+
+export default {
+  section: 'whatif',
+  title: () => 'What if',
+  topics: () => ({whatif: {}}),
+  render: page => [
+    heading('Can we lose it now?', 'Where the traffic would go if a region or a zone failed, and whether the others could take it'),
+    loaded(page.topics.whatif, analysis => draw(page, analysis)),
+  ],
+};
+
+function draw(page, analysis) {
+  if (analysis.services === 0) return h('section.card', empty('No service is exported yet'));
+  const regions = analysis.losses.filter(loss => !loss.zone).sort((a, b) => verdictOf(a)[2] - verdictOf(b)[2]);
+  return [
+    headline(analysis),
+    folded(regions, SHOWN_REGIONS, some => h('div.losses', some.map(region => lossCard(page, region, analysis)))),
+    analysis.servicesWithCapacity > 0 && legend(),
+    needs(analysis.needs),
+    analysis.unknown.length > 0 && card({title: 'What this cannot know'}, h('ul.list', analysis.unknown.map(text => h('li', sentence(text))))),
+  ];
+}
+
+function headline({losses, services, servicesWithCapacity}) {
+  const weak = losses.filter(loss => loss.verdict !== 'ok');
+  const regions = weak.filter(loss => !loss.zone);
+  const names = (regions.length > 0 ? regions : weak).map(placeOf);
+  const named = names.length > 4 ? `${names.slice(0, 3).join(', ')} and ${count(names.length - 3)} more` : list(names);
+  const basis = `Capacity is known for ${count(servicesWithCapacity)} of ${plural(services, 'service')}. The others can break, but are never found overloaded.`;
+  const text = servicesWithCapacity < services ? [basis] : [];
+  if (weak.length > 0) return h('div', {id: 'verdict'}, notice('bad', `No: you cannot lose ${named}`, ...text));
+  if (servicesWithCapacity === 0) return h('div', {id: 'verdict'}, notice('unknown', 'No single loss breaks a service, but no capacity is declared', ...text));
+  return h('div', {id: 'verdict'}, notice('good', 'Yes: you can lose any one region or zone', ...text));
+}
+
+// lossCard shows the loss of a region, or that of the zone which the user has selected in it.
+function lossCard(page, region, analysis) {
+  const choices = analysis.losses.filter(loss => loss.region === region.region);
+  const loss = choices.find(choice => placeOf(choice) === page.query.lose) ?? region;
+  const [tone, label] = verdictOf(loss);
+  const choose = choice => h('button.quiet', {'aria-pressed': String(choice === loss), onclick: () => page.setQuery({lose: choice.zone && placeOf(choice)})},
+    status(verdictOf(choice)[0], choice.zone ? `Zone ${choice.zone}` : 'Region'), h('span.unseen', `: ${verdictOf(choice)[1]}`));
+  return card({title: `If ${placeOf(loss)} is lost`, hint: `It runs ${plural(loss.services, 'service')}`, controls: badge(tone, label), class: `loss edge-${tone}`},
+    h('div', destinations(loss), casualties(loss)),
+    choices.length > 1 && h('div.choices', {role: 'group', 'aria-label': `What is lost of ${region.region}`}, choices.map(choose)));
+}
+
+function destinations(loss) {
+  const taking = loss.destinations.filter(d => d.sharePercent > 0 || d.afterPercent > 100)
+    .sort((a, b) => b.afterPercent - a.afterPercent || b.sharePercent - a.sharePercent);
+  if (taking.length === 0) return note(loss.services > 0 ? 'No traffic would move.' : 'Nothing would change.');
+  return folded(taking, SHOWN_DESTINATIONS, some => h('ul.destinations', some.map(d => destination(loss, d))));
+}
+
+function destination(loss, d) {
+  const tone = d.afterPercent > 100 ? 'bad' : d.afterPercent >= NEARLY_FULL ? 'warn' : 'good';
+  const part = value => Math.min(value, BAR_END) / BAR_END;
+  return h('li',
+    h('span', h('strong', d.region === loss.region ? `Rest of ${d.region}` : d.region), h('span.soft', ` takes ${percent(d.sharePercent / 100)}`)),
+    d.fullestService ? [
+      h('span.fill', `${Math.round(d.beforePercent)}% → `, h('strong', {class: tone}, `${Math.round(d.afterPercent)}% full`)),
+      h('span.gauge', {class: tone, 'aria-hidden': 'true', '--before': part(Math.min(d.beforePercent, d.afterPercent)), '--after': part(d.afterPercent), '--full': part(100)}),
+      h('span.soft.fullest', d.fullestService),
+    ] : h('span.soft.fill', 'capacity unknown'));
+}
+
+function casualties(loss) {
+  const overloaded = Map.groupBy(loss.overloaded, o => o.service);
+  const items = [
+    ...loss.broken.map(b => [serviceLink(b.service), ' breaks: ', b.reason]),
+    ...[...overloaded].map(([service, all]) => [serviceLink(service), ` is overloaded in ${list(all.map(o => o.region))}`]),
+  ];
+  return items.length > 0 && h('div.part',
+    folded(items, SHOWN_SERVICES, some => h('ul.reasons', some.map(item => h('li', status('bad', item))))),
+    loss.brokenCount + loss.overloadedCount > loss.broken.length + loss.overloaded.length && command(cli`federator what-if ${placeOf(loss)}`));
+}
+
+function legend() {
+  const sample = (before, after, full) => h('span.gauge.sample.idle', {class: full > 0 && 'mark', '--before': before, '--after': after, '--full': full});
+  return h('ul.legend.gauges',
+    h('li', sample(1, 1, 0), 'Load now'), h('li', sample(0, 1, 0), 'Added by the loss'), h('li', sample(0, 0, 0.5), 'Capacity'),
+    h('li', 'Each bar is the service that would be fullest there.'));
+}
+
+function needs(all) {
+  const lacking = all.filter(need => need.needed > need.available);
+  return lacking.length > 0 && card({title: 'Endpoints to add', hint: 'With these, each service has the capacity for any one loss', id: 'needs'},
+    table(['Service', 'Cluster', 'Region', '#Available', '#Needed'], lacking.slice(0, SHOWN_NEEDS).map(need =>
+      [serviceLink(need.service), need.cluster, need.region, count(need.available), h('strong', count(need.needed))])),
+    firstOf(SHOWN_NEEDS, lacking.length));
+}
