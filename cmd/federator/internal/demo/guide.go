@@ -42,6 +42,7 @@ Cause a failure, then repeat the lookups:
   kill -KILL %[10]s %[11]d  # all of us-west
   federator evacuate us-west --for 10m --reason practice
   federator evacuate us-west --stop
+  federator evacuate us-west/a --percent 50 --for 10m --dry-run
 
 %[13]s
 Run a failover drill, and read its report:
@@ -55,7 +56,7 @@ printed below whenever it changes. To connect your own client or Envoy, see docs
 
 Press Ctrl-C to stop the demo.`,
 		l.dir, dig(west[0]), dig(central[0]), dig(east[0]), checkout, catalog,
-		east[0].Socket, unhealthy.FailURL, unhealthy.RecoverURL, agents, unhealthy.PID, l.alias(), l.canaryGuide()+"\n"+rolloutGuide+ordersGuide+l.gatewayGuide)
+		east[0].Socket, unhealthy.FailURL, unhealthy.RecoverURL, agents, unhealthy.PID, l.alias(), l.capacityGuide()+l.canaryGuide()+"\n"+rolloutGuide+ordersGuide+l.gatewayGuide)
 }
 
 // alias makes the commands below work in a shell that does not find this program.

@@ -132,6 +132,9 @@ func (p *Plan) addEndpoints(s site, port int) {
 	}
 	add(inventoryService, 61, "")
 	add(inventoryService, 62, "")
+	if s.region == largestRegion {
+		add(inventoryService, 63, "")
+	}
 	add("shop/ledger", 21, "ledger-0")
 	add("shop/ledger", 22, "ledger-1")
 }

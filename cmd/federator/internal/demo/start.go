@@ -63,6 +63,9 @@ func (l *Lab) Start(ctx context.Context) error {
 	if err := l.settled(ctx); err != nil {
 		return l.explain(ctx, err)
 	}
+	if err := l.declareCapacity(ctx); err != nil {
+		return l.explain(ctx, err)
+	}
 	if err := l.startCallers(ctx); err != nil {
 		return l.explain(ctx, err)
 	}

@@ -84,6 +84,7 @@ func (s *Story) runSteps(ctx context.Context) error {
 		{"us-west loses its replicas only", s.killControlPlane},
 		{"eu-central loses its leader, then a follower", s.killReplicas},
 		{"us-west is evacuated", s.evacuate},
+		{"at its peak, stock/inventory cannot lose eu-central, so that drill is refused", s.refuseDrill},
 		{"a drill rehearses the loss of us-west", s.runDrillStep},
 	} {
 		s.progress("== %s", c.title)
