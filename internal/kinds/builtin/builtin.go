@@ -5,6 +5,7 @@ import (
 	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/gateway"
+	"github.com/federator/federator/internal/evacuation/kubespec"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/ingress/zonerecords"
@@ -22,6 +23,7 @@ func All() kinds.Registry {
 	return append(kinds.Registry{
 		kinds.RegionTrustKind(), bundle.Declaration(), kinds.ExportRuleKind(), kinds.StaticServiceKind(), kinds.DrillGateKind(),
 		kinds.ResolutionPolicyKind(), policy.MTLSPolicyKind(), policy.AccessPolicyKind(), kinds.DrillScheduleKind(), drill(),
+		kubespec.Declaration(),
 		// A policy is written before the routes that it protects, and deleted after them.
 		edgepolicy.Declaration(), compile.BackendTLSPolicyKind(),
 		compile.GatewayClassKind(), compile.GatewayKind(), compile.ListenerSetKind(),

@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/gateway"
+	"github.com/federator/federator/internal/evacuation/kubespec"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/kinds/kindindex"
@@ -65,6 +66,9 @@ func newKind(declared *kinds.Kind) *kind {
 	case gateway.Kind:
 		k.convert = (*converter).validated
 		k.localize = nil // the sidecars get the stored version
+	case kubespec.Kind:
+		k.convert = (*converter).evacuation
+		k.localize = nil
 	case egress.Kind:
 		k.localize = localizeEgress
 	case external.Kind:
@@ -77,7 +81,7 @@ func (k *kind) isRoute() bool { return k.name.Is(traffic.CategoryRoute) }
 
 // isOnlyStored reports whether even the cluster's own sidecars get the kind from the federation's catalog.
 func (k *kind) isOnlyStored() bool {
-	return k.name == defaults.FederationPolicy || k.name == defaults.NamespacePolicy || k.name == gateway.Kind
+	return k.name == defaults.FederationPolicy || k.name == defaults.NamespacePolicy || k.name == gateway.Kind || k.name == kubespec.Kind
 }
 
 // kindsWhere returns the kinds that [traffic.Merge] reads, in which routes come before policies, and then the others by name.
@@ -135,7 +139,7 @@ func Resources() (all []schema.GroupVersionResource) {
 // RoutesAndPolicies returns the resources whose status says whether an object is accepted.
 func RoutesAndPolicies() (all []schema.GroupVersionResource) {
 	for _, k := range append(storedKinds(), sidecarKinds()...) {
-		if !k.Kubernetes.NoStatus {
+		if !k.Kubernetes.NoStatus && k.name != kubespec.Kind { // an Evacuation that has ended is no problem
 			all = append(all, k.preferredResource())
 		}
 	}

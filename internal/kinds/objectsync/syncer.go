@@ -271,6 +271,7 @@ func (s *Syncer) readVerdicts(in *input) {
 		in.accessVerdicts[v.Origin] = v
 	}
 	s.readGatewayVerdicts(in, cond)
+	s.readEvacuationVerdicts(in, cond)
 	if s.Local != nil {
 		s.readLocalVerdicts(&in.local)
 	}
