@@ -14,7 +14,14 @@ const NEARLY_FULL = 90;
 
 // The tone, the label and the rank of each verdict.
 const verdicts = {broken: ['bad', 'Breaks services', 0], overloaded: ['bad', 'Overloads', 1], ok: ['good', 'Survivable', 2]};
-const verdictOf = loss => verdicts[loss.verdict] ?? ['unknown', sentence(loss.verdict), 0];
+const unused = ['idle', 'Serves nothing', 3]; // such as a region that is already out
+
+function verdictOf(loss) {
+  if (loss.verdict === 'ok' && loss.services === 0) return unused;
+  return verdicts[loss.verdict] ?? ['unknown', sentence(loss.verdict), 0];
+}
+
+const anyOf = new Intl.ListFormat('en-GB', {type: 'disjunction'});
 const placeOf = loss => loss.zone ? `${loss.region}/${loss.zone}` : loss.region;
 
 export default {
@@ -43,7 +50,7 @@ function headline({losses, services, servicesWithCapacity}) {
   const weak = losses.filter(loss => loss.verdict !== 'ok');
   const regions = weak.filter(loss => !loss.zone);
   const names = (regions.length > 0 ? regions : weak).map(placeOf);
-  const named = names.length > 4 ? `${names.slice(0, 3).join(', ')} and ${count(names.length - 3)} more` : list(names);
+  const named = names.length > 4 ? `${names.slice(0, 3).join(', ')} or ${count(names.length - 3)} others` : anyOf.format(names);
   const basis = `Capacity is known for ${count(servicesWithCapacity)} of ${plural(services, 'service')}. The others can break, but are never found overloaded.`;
   const text = servicesWithCapacity < services ? [basis] : [];
   if (weak.length > 0) return h('div', {id: 'verdict'}, notice('bad', `No: you cannot lose ${named}`, ...text));
@@ -58,7 +65,7 @@ function lossCard(page, region, analysis) {
   const [tone, label] = verdictOf(loss);
   const choose = choice => h('button.quiet', {'aria-pressed': String(choice === loss), onclick: () => page.setQuery({lose: choice.zone && placeOf(choice)})},
     status(verdictOf(choice)[0], choice.zone ? `Zone ${choice.zone}` : 'Region'), h('span.unseen', `: ${verdictOf(choice)[1]}`));
-  return card({title: `If ${placeOf(loss)} is lost`, hint: `It runs ${plural(loss.services, 'service')}`, controls: badge(tone, label), class: `loss edge-${tone}`},
+  return card({title: `If ${placeOf(loss)} is lost`, hint: `It serves ${plural(loss.services, 'service')}`, controls: badge(tone, label), class: `loss edge-${tone}`},
     h('div', destinations(loss), casualties(loss)),
     choices.length > 1 && h('div.choices', {role: 'group', 'aria-label': `What is lost of ${region.region}`}, choices.map(choose)));
 }
