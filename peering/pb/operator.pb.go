@@ -1260,7 +1260,9 @@ type Problem struct {
 	Regions  []string `protobuf:"bytes,11,rep,name=regions,proto3" json:"regions,omitempty"`
 	Clusters []string `protobuf:"bytes,12,rep,name=clusters,proto3" json:"clusters,omitempty"`
 	// Gateways, their routes and policies, and external services, such as "gateway/shop/edge".
-	Objects       []string `protobuf:"bytes,13,rep,name=objects,proto3" json:"objects,omitempty"`
+	Objects []string `protobuf:"bytes,13,rep,name=objects,proto3" json:"objects,omitempty"`
+	// "SUBJECT (CODE)" of the problem in the same list that has probably caused this one. That problem has no cause itself.
+	CausedBy      string `protobuf:"bytes,14,opt,name=caused_by,json=causedBy,proto3" json:"caused_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1384,6 +1386,13 @@ func (x *Problem) GetObjects() []string {
 		return x.Objects
 	}
 	return nil
+}
+
+func (x *Problem) GetCausedBy() string {
+	if x != nil {
+		return x.CausedBy
+	}
+	return ""
 }
 
 // Page asks for a list in parts, of which each fits into a message. Builds that do not
@@ -10782,7 +10791,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\bproblems\x18\x01 \x03(\v2\x15.federator.v1.ProblemR\bproblems\x12\x18\n" +
 	"\achecked\x18\x02 \x03(\tR\achecked\x12\x16\n" +
 	"\x06health\x18\x03 \x01(\tR\x06health\x12%\n" +
-	"\x0ehealth_reasons\x18\x04 \x03(\tR\rhealthReasons\"\xed\x02\n" +
+	"\x0ehealth_reasons\x18\x04 \x03(\tR\rhealthReasons\"\x8a\x03\n" +
 	"\aProblem\x12\x1a\n" +
 	"\bseverity\x18\x01 \x01(\tR\bseverity\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
@@ -10797,7 +10806,8 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	" \x03(\tR\bservices\x12\x18\n" +
 	"\aregions\x18\v \x03(\tR\aregions\x12\x1a\n" +
 	"\bclusters\x18\f \x03(\tR\bclusters\x12\x18\n" +
-	"\aobjects\x18\r \x03(\tR\aobjects\"0\n" +
+	"\aobjects\x18\r \x03(\tR\aobjects\x12\x1b\n" +
+	"\tcaused_by\x18\x0e \x01(\tR\bcausedBy\"0\n" +
 	"\x04Page\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\rR\x04size\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\"P\n" +

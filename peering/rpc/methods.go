@@ -88,6 +88,9 @@ var methods = map[string]need{
 	loadpb.Load_Top_FullMethodName:             viewer,
 	loadpb.Load_History_FullMethodName:         viewer,
 
+	loadpb.EndpointLoad_List_FullMethodName:    viewer,
+	loadpb.EndpointLoad_Collect_FullMethodName: replica,
+
 	demandpb.Demand_GetMeasured_FullMethodName:  sibling,
 	demandpb.Demand_GetPublished_FullMethodName: replica,
 

@@ -308,8 +308,11 @@ type Request struct {
 	Cause string `protobuf:"bytes,15,opt,name=cause,proto3" json:"cause,omitempty"`
 	// Why Envoy could not connect or complete the TLS handshake, in the words of its libraries.
 	TransportFailure string `protobuf:"bytes,16,opt,name=transport_failure,json=transportFailure,proto3" json:"transport_failure,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// ADDRESS:PORT of the endpoint of the last try, in its own network. It is empty if the request reached none, and on the client
+	// side of an Envoy with a bootstrap of release 0.5.0 or earlier.
+	Endpoint      string `protobuf:"bytes,17,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
@@ -454,6 +457,13 @@ func (x *Request) GetTransportFailure() string {
 	return ""
 }
 
+func (x *Request) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
 var File_federator_tap_v1_tap_proto protoreflect.FileDescriptor
 
 const file_federator_tap_v1_tap_proto_rawDesc = "" +
@@ -481,7 +491,7 @@ const file_federator_tap_v1_tap_proto_rawDesc = "" +
 	"\n" +
 	"old_envoys\x18\x02 \x01(\rR\toldEnvoys\x12\x16\n" +
 	"\x06exists\x18\x03 \x01(\bR\x06exists\x12!\n" +
-	"\fcarries_http\x18\x04 \x01(\bR\vcarriesHttp\"\xe0\x03\n" +
+	"\fcarries_http\x18\x04 \x01(\bR\vcarriesHttp\"\xfc\x03\n" +
 	"\aRequest\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
 	"\x04side\x18\x02 \x01(\tR\x04side\x12\x16\n" +
@@ -500,7 +510,8 @@ const file_federator_tap_v1_tap_proto_rawDesc = "" +
 	"\tdenied_by\x18\r \x01(\tR\bdeniedBy\x12\x18\n" +
 	"\afailure\x18\x0e \x01(\tR\afailure\x12\x14\n" +
 	"\x05cause\x18\x0f \x01(\tR\x05cause\x12+\n" +
-	"\x11transport_failure\x18\x10 \x01(\tR\x10transportFailure2\x9d\x01\n" +
+	"\x11transport_failure\x18\x10 \x01(\tR\x10transportFailure\x12\x1a\n" +
+	"\bendpoint\x18\x11 \x01(\tR\bendpoint2\x9d\x01\n" +
 	"\x03Tap\x12J\n" +
 	"\x05Watch\x12\x1e.federator.tap.v1.WatchRequest\x1a\x1f.federator.tap.v1.WatchResponse0\x01\x12J\n" +
 	"\x05Relay\x12\x1e.federator.tap.v1.WatchRequest\x1a\x1f.federator.tap.v1.WatchResponse0\x01B3Z1github.com/federator/federator/internal/api/tappbb\x06proto3"
