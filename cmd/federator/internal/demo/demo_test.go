@@ -30,7 +30,7 @@ func testPlan() *Plan {
 
 func TestThePlanIsWhatTheManifestPromises(t *testing.T) {
 	p := testPlan()
-	if len(p.Replicas) != 9 || len(p.Endpoints) != 3*3+2*2+3*2+2*2+3*2+3*2*len(checkoutVersions()) {
+	if len(p.Replicas) != 9 || len(p.Endpoints) != 3*3+2*2+3*2+2*2+(3*2+1)+3*2*len(checkoutVersions()) {
 		t.Fatalf("%d replicas, %d endpoints", len(p.Replicas), len(p.Endpoints))
 	}
 	dns := map[string]string{"us-west-0": "127.0.0.1:8610", "eu-central-1": "127.0.0.1:8621", "asia-east-2": "127.0.0.1:8632"}
