@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/plaintextpb"
+	"github.com/federator/federator/internal/api/presencepb"
 	"github.com/federator/federator/internal/api/publicdnspb"
 	"github.com/federator/federator/internal/api/ratelimitpb"
 	"github.com/federator/federator/internal/api/regionpb"
@@ -108,6 +109,8 @@ var methods = map[string]need{
 
 	tappb.Tap_Watch_FullMethodName: operator,
 	tappb.Tap_Relay_FullMethodName: replica,
+
+	presencepb.Presence_Find_FullMethodName: sibling,
 
 	ratelimitpb.Counters_Charge_FullMethodName: sibling,
 

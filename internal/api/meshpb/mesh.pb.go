@@ -218,6 +218,150 @@ func (x *ResolveResponse) GetAddress() string {
 	return ""
 }
 
+type ReportUnknownRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 32.
+	Names         []*UnknownName `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportUnknownRequest) Reset() {
+	*x = ReportUnknownRequest{}
+	mi := &file_federator_mesh_v1_mesh_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportUnknownRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportUnknownRequest) ProtoMessage() {}
+
+func (x *ReportUnknownRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_mesh_v1_mesh_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportUnknownRequest.ProtoReflect.Descriptor instead.
+func (*ReportUnknownRequest) Descriptor() ([]byte, []int) {
+	return file_federator_mesh_v1_mesh_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ReportUnknownRequest) GetNames() []*UnknownName {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+type UnknownName struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In lower case, without the zone, such as wbe.shop.svc. It is empty for all names beyond the limit.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// How often the program has looked it up since the previous report.
+	Lookups uint32 `protobuf:"varint,2,opt,name=lookups,proto3" json:"lookups,omitempty"`
+	// The name ends in a search domain of the machine, so the program may have meant a host outside the federation.
+	Searched      bool `protobuf:"varint,3,opt,name=searched,proto3" json:"searched,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnknownName) Reset() {
+	*x = UnknownName{}
+	mi := &file_federator_mesh_v1_mesh_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnknownName) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnknownName) ProtoMessage() {}
+
+func (x *UnknownName) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_mesh_v1_mesh_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnknownName.ProtoReflect.Descriptor instead.
+func (*UnknownName) Descriptor() ([]byte, []int) {
+	return file_federator_mesh_v1_mesh_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *UnknownName) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UnknownName) GetLookups() uint32 {
+	if x != nil {
+		return x.Lookups
+	}
+	return 0
+}
+
+func (x *UnknownName) GetSearched() bool {
+	if x != nil {
+		return x.Searched
+	}
+	return false
+}
+
+type ReportUnknownResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportUnknownResponse) Reset() {
+	*x = ReportUnknownResponse{}
+	mi := &file_federator_mesh_v1_mesh_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportUnknownResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportUnknownResponse) ProtoMessage() {}
+
+func (x *ReportUnknownResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_mesh_v1_mesh_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportUnknownResponse.ProtoReflect.Descriptor instead.
+func (*ReportUnknownResponse) Descriptor() ([]byte, []int) {
+	return file_federator_mesh_v1_mesh_proto_rawDescGZIP(), []int{6}
+}
+
 var File_federator_mesh_v1_mesh_proto protoreflect.FileDescriptor
 
 const file_federator_mesh_v1_mesh_proto_rawDesc = "" +
@@ -233,10 +377,18 @@ const file_federator_mesh_v1_mesh_proto_rawDesc = "" +
 	"\x03key\x18\x02 \x01(\x06R\x03key\"C\n" +
 	"\x0fResolveResponse\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12\x18\n" +
-	"\aaddress\x18\x02 \x01(\tR\aaddress2\xae\x01\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\"L\n" +
+	"\x14ReportUnknownRequest\x124\n" +
+	"\x05names\x18\x01 \x03(\v2\x1e.federator.mesh.v1.UnknownNameR\x05names\"W\n" +
+	"\vUnknownName\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\alookups\x18\x02 \x01(\rR\alookups\x12\x1a\n" +
+	"\bsearched\x18\x03 \x01(\bR\bsearched\"\x17\n" +
+	"\x15ReportUnknownResponse2\x92\x02\n" +
 	"\x05Names\x12S\n" +
 	"\bDescribe\x12\".federator.mesh.v1.DescribeRequest\x1a#.federator.mesh.v1.DescribeResponse\x12P\n" +
-	"\aResolve\x12!.federator.mesh.v1.ResolveRequest\x1a\".federator.mesh.v1.ResolveResponseB4Z2github.com/federator/federator/internal/api/meshpbb\x06proto3"
+	"\aResolve\x12!.federator.mesh.v1.ResolveRequest\x1a\".federator.mesh.v1.ResolveResponse\x12b\n" +
+	"\rReportUnknown\x12'.federator.mesh.v1.ReportUnknownRequest\x1a(.federator.mesh.v1.ReportUnknownResponseB4Z2github.com/federator/federator/internal/api/meshpbb\x06proto3"
 
 var (
 	file_federator_mesh_v1_mesh_proto_rawDescOnce sync.Once
@@ -250,23 +402,29 @@ func file_federator_mesh_v1_mesh_proto_rawDescGZIP() []byte {
 	return file_federator_mesh_v1_mesh_proto_rawDescData
 }
 
-var file_federator_mesh_v1_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_federator_mesh_v1_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_federator_mesh_v1_mesh_proto_goTypes = []any{
-	(*DescribeRequest)(nil),  // 0: federator.mesh.v1.DescribeRequest
-	(*DescribeResponse)(nil), // 1: federator.mesh.v1.DescribeResponse
-	(*ResolveRequest)(nil),   // 2: federator.mesh.v1.ResolveRequest
-	(*ResolveResponse)(nil),  // 3: federator.mesh.v1.ResolveResponse
+	(*DescribeRequest)(nil),       // 0: federator.mesh.v1.DescribeRequest
+	(*DescribeResponse)(nil),      // 1: federator.mesh.v1.DescribeResponse
+	(*ResolveRequest)(nil),        // 2: federator.mesh.v1.ResolveRequest
+	(*ResolveResponse)(nil),       // 3: federator.mesh.v1.ResolveResponse
+	(*ReportUnknownRequest)(nil),  // 4: federator.mesh.v1.ReportUnknownRequest
+	(*UnknownName)(nil),           // 5: federator.mesh.v1.UnknownName
+	(*ReportUnknownResponse)(nil), // 6: federator.mesh.v1.ReportUnknownResponse
 }
 var file_federator_mesh_v1_mesh_proto_depIdxs = []int32{
-	0, // 0: federator.mesh.v1.Names.Describe:input_type -> federator.mesh.v1.DescribeRequest
-	2, // 1: federator.mesh.v1.Names.Resolve:input_type -> federator.mesh.v1.ResolveRequest
-	1, // 2: federator.mesh.v1.Names.Describe:output_type -> federator.mesh.v1.DescribeResponse
-	3, // 3: federator.mesh.v1.Names.Resolve:output_type -> federator.mesh.v1.ResolveResponse
-	2, // [2:4] is the sub-list for method output_type
-	0, // [0:2] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	5, // 0: federator.mesh.v1.ReportUnknownRequest.names:type_name -> federator.mesh.v1.UnknownName
+	0, // 1: federator.mesh.v1.Names.Describe:input_type -> federator.mesh.v1.DescribeRequest
+	2, // 2: federator.mesh.v1.Names.Resolve:input_type -> federator.mesh.v1.ResolveRequest
+	4, // 3: federator.mesh.v1.Names.ReportUnknown:input_type -> federator.mesh.v1.ReportUnknownRequest
+	1, // 4: federator.mesh.v1.Names.Describe:output_type -> federator.mesh.v1.DescribeResponse
+	3, // 5: federator.mesh.v1.Names.Resolve:output_type -> federator.mesh.v1.ResolveResponse
+	6, // 6: federator.mesh.v1.Names.ReportUnknown:output_type -> federator.mesh.v1.ReportUnknownResponse
+	4, // [4:7] is the sub-list for method output_type
+	1, // [1:4] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_federator_mesh_v1_mesh_proto_init() }
@@ -280,7 +438,7 @@ func file_federator_mesh_v1_mesh_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_mesh_v1_mesh_proto_rawDesc), len(file_federator_mesh_v1_mesh_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

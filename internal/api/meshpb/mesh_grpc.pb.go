@@ -19,8 +19,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Names_Describe_FullMethodName = "/federator.mesh.v1.Names/Describe"
-	Names_Resolve_FullMethodName  = "/federator.mesh.v1.Names/Resolve"
+	Names_Describe_FullMethodName      = "/federator.mesh.v1.Names/Describe"
+	Names_Resolve_FullMethodName       = "/federator.mesh.v1.Names/Resolve"
+	Names_ReportUnknown_FullMethodName = "/federator.mesh.v1.Names/ReportUnknown"
 )
 
 // NamesClient is the client API for Names service.
@@ -32,6 +33,8 @@ type NamesClient interface {
 	Describe(ctx context.Context, in *DescribeRequest, opts ...grpc.CallOption) (*DescribeResponse, error)
 	// Resolve returns the virtual address by which the program calls a service.
 	Resolve(ctx context.Context, in *ResolveRequest, opts ...grpc.CallOption) (*ResolveResponse, error)
+	// ReportUnknown counts the program's lookups of names in the zone that do not exist.
+	ReportUnknown(ctx context.Context, in *ReportUnknownRequest, opts ...grpc.CallOption) (*ReportUnknownResponse, error)
 }
 
 type namesClient struct {
@@ -62,6 +65,16 @@ func (c *namesClient) Resolve(ctx context.Context, in *ResolveRequest, opts ...g
 	return out, nil
 }
 
+func (c *namesClient) ReportUnknown(ctx context.Context, in *ReportUnknownRequest, opts ...grpc.CallOption) (*ReportUnknownResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportUnknownResponse)
+	err := c.cc.Invoke(ctx, Names_ReportUnknown_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NamesServer is the server API for Names service.
 // All implementations must embed UnimplementedNamesServer
 // for forward compatibility.
@@ -71,6 +84,8 @@ type NamesServer interface {
 	Describe(context.Context, *DescribeRequest) (*DescribeResponse, error)
 	// Resolve returns the virtual address by which the program calls a service.
 	Resolve(context.Context, *ResolveRequest) (*ResolveResponse, error)
+	// ReportUnknown counts the program's lookups of names in the zone that do not exist.
+	ReportUnknown(context.Context, *ReportUnknownRequest) (*ReportUnknownResponse, error)
 	mustEmbedUnimplementedNamesServer()
 }
 
@@ -86,6 +101,9 @@ func (UnimplementedNamesServer) Describe(context.Context, *DescribeRequest) (*De
 }
 func (UnimplementedNamesServer) Resolve(context.Context, *ResolveRequest) (*ResolveResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Resolve not implemented")
+}
+func (UnimplementedNamesServer) ReportUnknown(context.Context, *ReportUnknownRequest) (*ReportUnknownResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportUnknown not implemented")
 }
 func (UnimplementedNamesServer) mustEmbedUnimplementedNamesServer() {}
 func (UnimplementedNamesServer) testEmbeddedByValue()               {}
@@ -144,6 +162,24 @@ func _Names_Resolve_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Names_ReportUnknown_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportUnknownRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NamesServer).ReportUnknown(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Names_ReportUnknown_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NamesServer).ReportUnknown(ctx, req.(*ReportUnknownRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Names_ServiceDesc is the grpc.ServiceDesc for Names service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -158,6 +194,10 @@ var Names_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Resolve",
 			Handler:    _Names_Resolve_Handler,
+		},
+		{
+			MethodName: "ReportUnknown",
+			Handler:    _Names_ReportUnknown_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
