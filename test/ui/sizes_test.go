@@ -62,7 +62,7 @@ func TestEveryViewAtEverySize(t *testing.T) {
 				{"external", "/external", "tbody .status.unknown"},
 				{"sidecars", "/sidecars", "#plaintext tbody"},
 				{"maintenance", "/maintenance", ".facts"},
-				{"what-if", "/what-if", ".loss.edge-bad .reasons a"},
+				{"what-if", "/what-if", ".loss .destinations"},
 				{"operations", "/operations?plan=drill", "#plan"},
 				{"drill", drill, "iframe"},
 				{"rollout", rollout, ".steps"},

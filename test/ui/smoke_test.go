@@ -64,7 +64,7 @@ func TestSmoke(t *testing.T) {
 		{"/external", ".empty .command"},
 		{"/sidecars", "#plaintext"},
 		{"/maintenance", ".empty .command"},
-		{"/what-if", ".loss.edge-bad .reasons a"},
+		{"/what-if", ".loss .badge"},
 		{"/identity", ".tree"},
 		{"/audit", "#by-people tbody"},
 		{"/operations", "a[href^='/drills/']"},

@@ -36,7 +36,9 @@ export default {
 
 function draw(page, analysis) {
   if (analysis.services === 0) return h('section.card', empty('No service is exported yet'));
-  const regions = analysis.losses.filter(loss => !loss.zone).sort((a, b) => verdictOf(a)[2] - verdictOf(b)[2]);
+  // The only region of a federation is not analyzed as a whole, so each of its zones gets a card.
+  const wholes = analysis.losses.filter(loss => !loss.zone);
+  const regions = (wholes.length > 0 ? wholes : [...analysis.losses]).sort((a, b) => verdictOf(a)[2] - verdictOf(b)[2]);
   return [
     headline(analysis),
     folded(regions, SHOWN_REGIONS, some => h('div.losses', some.map(region => lossCard(page, region, analysis)))),
@@ -55,12 +57,12 @@ function headline({losses, services, servicesWithCapacity}) {
   const text = servicesWithCapacity < services ? [basis] : [];
   if (weak.length > 0) return h('div', {id: 'verdict'}, notice('bad', `No: you cannot lose ${named}`, ...text));
   if (servicesWithCapacity === 0) return h('div', {id: 'verdict'}, notice('unknown', 'No single loss breaks a service, but no capacity is declared', ...text));
-  return h('div', {id: 'verdict'}, notice('good', 'Yes: you can lose any one region or zone', ...text));
+  return h('div', {id: 'verdict'}, notice('good', `Yes: you can lose any one ${losses.some(loss => !loss.zone) ? 'region or zone' : 'zone'}`, ...text));
 }
 
 // lossCard shows the loss of a region, or that of the zone which the user has selected in it.
 function lossCard(page, region, analysis) {
-  const choices = analysis.losses.filter(loss => loss.region === region.region);
+  const choices = region.zone ? [region] : analysis.losses.filter(loss => loss.region === region.region);
   const loss = choices.find(choice => placeOf(choice) === page.query.lose) ?? region;
   const [tone, label] = verdictOf(loss);
   const choose = choice => h('button.quiet', {'aria-pressed': String(choice === loss), onclick: () => page.setQuery({lose: choice.zone && placeOf(choice)})},
