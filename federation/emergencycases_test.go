@@ -98,6 +98,34 @@ func TestEmergencyCases(t *testing.T) {
 			f.restore(f.regions[0], true)
 			f.restore(f.regions[1], true)
 		}},
+		{"the authority region is restored after a removal that no other region has seen", []int{1, 1, 1}, func(f *simFederation) {
+			f.takeBackup(f.node(1, 1))
+			f.crash(f.node(3, 1))
+			f.wait(5 * time.Second)
+			f.must(f.deleteRegion(f.node(1, 1), f.regions[1]))
+			f.wait(12 * time.Second) // until r2 has fetched the trust list
+			f.restore(f.regions[0], false)
+		}},
+		{"a revocation is interrupted", []int{3}, func(f *simFederation) {
+			leader := f.regions[0].leader()
+			stolen := f.regions[0].nodes[(slices.Index(f.regions[0].nodes, leader)+1)%3]
+			f.must(leader.authority.Revoke(f.t.Context(), stolen.members.Self, "test", ""))
+			f.ledger.suspects = append(f.ledger.suspects, stolen)
+		}},
+		{"a region joins while the restored authority region waits for the others", []int{1, 1}, func(f *simFederation) {
+			f.takeBackup(f.node(1, 1))
+			f.crash(f.node(2, 1))
+			f.restore(f.regions[0], false)
+			f.wait(2 * time.Second)
+			if f.joinRegion(f.node(1, 1)) != nil && f.node(1, 1).region.Record("r3") != nil {
+				f.t.Error("the join has failed, but its region is registered")
+			}
+		}},
+		{"a region is recovered while the authority region is unreachable", []int{1, 3}, func(f *simFederation) {
+			f.split(allPackets, 1)
+			f.recoverRegion(f.node(2, 2))
+			f.wait(5 * time.Second)
+		}},
 		{"the same copy is put back twice", []int{1, 1}, func(f *simFederation) {
 			f.takeDiskCopy(f.node(2, 1))
 			for range 2 {

@@ -24,10 +24,14 @@ type simLedger struct {
 	writes      []objectWrite
 	removals    []regionRemoval
 	revocations []keyRevocation
+	// suspects are the compromised machines whose removal has failed.
+	suspects []*simNode
 	// uncertain has the objects with a write that was not acknowledged, and may still have been made.
 	uncertain map[catalog.ObjectKey]bool
 	// rewound has the endpoints that had failed when their region went back to older data.
 	rewound []netip.Addr
+	// copyPutBack is set once a region has gone back to an older data directory.
+	copyPutBack bool
 	// keysChanged is set once a command has changed who trusts whom.
 	keysChanged bool
 	// mayOverrule lets a takeover undo a removal or revocation, if check reports that. See docs/ca.md for when it does.
@@ -102,6 +106,9 @@ func (f *simFederation) writeObject(n *simNode, key catalog.ObjectKey, what stri
 			f.ledger.noteUncertain(key)
 		}
 		return
+	}
+	if leader := n.home.leader(); leader != nil && n.disk.hung.Load() != nil {
+		n = leader // the replica has forwarded the command, and cannot apply it
 	}
 	var versions []catalog.Object
 	n.region.Read(func(s *state.State) {
@@ -236,10 +243,18 @@ func (f *simFederation) revoke(n *simNode) error {
 		return os.ErrNotExist
 	}
 	stolen := n.home.running()[i]
-	chain := stolen.keys.Source.Chain()
 	f.ledger.keysChanged = true
 	n.home.backup, n.home.diskCopy = nil, nil
 	f.discardCopiesOfAuthority(n)
+	err := f.leaveCompromised(n, stolen)
+	if err != nil {
+		f.ledger.suspects = append(f.ledger.suspects, stolen)
+	}
+	return err
+}
+
+func (f *simFederation) leaveCompromised(n, stolen *simNode) error {
+	chain := stolen.keys.Source.Chain()
 	acked, err := f.command(n, "leave --compromised "+stolen.place.Name, func(ctx context.Context, s *operator.Server) error {
 		_, err := s.Leave(ctx, &pb.LeaveRequest{Name: stolen.place.Name, Compromised: true})
 		return err
@@ -249,6 +264,22 @@ func (f *simFederation) revoke(n *simNode) error {
 		f.discard(stolen)
 	}
 	return err
+}
+
+// finishRevocations does what check advises after a revocation that failed halfway. It switches off a machine whose removal has
+// taken effect without an answer.
+func (f *simFederation) finishRevocations() {
+	for _, stolen := range f.ledger.suspects {
+		leader := stolen.home.leader()
+		if stolen.Replica == nil || leader == nil || leader == stolen {
+			continue
+		}
+		if (simReports{leader.home: f.problems(leader)}).has(leader.home, "replica-revoked", stolen.place.Name) {
+			_ = f.leaveCompromised(leader, stolen)
+		} else if !slices.ContainsFunc(leader.members.Siblings(), func(r catalog.Replica) bool { return r.Name == stolen.place.Name }) {
+			f.discard(stolen)
+		}
+	}
 }
 
 // discard switches a machine off permanently.
@@ -261,6 +292,19 @@ func (f *simFederation) joinRegion(through *simNode) error {
 	region := f.newRegion()
 	_, err := f.command(through, "join "+region.name, func(context.Context, *operator.Server) error { return f.join(through, region) })
 	return err
+}
+
+// deleteEmptyRegions gives up the joins that failed after their region had been registered. Check reports those as region-unknown.
+func (f *simFederation) deleteEmptyRegions() {
+	authority, err := f.authority()
+	if err != nil {
+		return
+	}
+	for _, region := range f.regions {
+		if record := authority.region.Record(region.name); len(region.nodes) == 0 && record != nil && !record.Removed {
+			_ = f.deleteRegion(authority, region)
+		}
+	}
 }
 
 // canBeRestored is false while keys change that a backup must have. The manual says to take a new backup after that.

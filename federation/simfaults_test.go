@@ -135,6 +135,7 @@ func (f *simFederation) putBackDiskCopy(region *simRegion) {
 	f.replaceDisk(saved.of, saved.path)
 	f.start(saved.of)
 	if saved.replicas == 1 {
+		f.ledger.copyPutBack = true
 		f.noteRewind(region)
 	} else {
 		f.wait(5 * time.Second)

@@ -59,6 +59,8 @@ func (f *simFederation) awaitAgreement() {
 	var err error
 	for time.Since(healed) < agreeWithin {
 		f.wait(2 * time.Second)
+		f.finishRevocations()
+		f.deleteEmptyRegions()
 		if err = f.disagreement(); err == nil {
 			err = f.unkeptPromise()
 		}
@@ -236,18 +238,15 @@ func (f *simFederation) unkeptPromise() error {
 	members := f.members(authority)
 	for region := range reports {
 		switch p, member := reports.firstError(region), slices.Contains(members, region); {
-		case member && p != nil && !f.hasVanishedMember(authority):
+		case member && p != nil:
 			return fmt.Errorf("the regions agree, but check in %s reports %s: %s", region.name, p.GetCode(), p.GetFound())
+		case member && reports.has(region, "copy-diverged", "") && !f.ledger.copyPutBack:
+			return fmt.Errorf("check in %s reports that a copy differed, although no data directory was put back", region.name)
 		case !member && p == nil:
 			return fmt.Errorf("%s is no member, but its check reports no error", region.name)
 		}
 	}
 	return errors.Join(f.lostService(authority, members), f.lostWrite(authority, members, reports), f.undoneRemoval(authority, members, reports))
-}
-
-// hasVanishedMember reports whether a region was registered by a join that then failed. Check rightly reports it as unreachable.
-func (f *simFederation) hasVanishedMember(authority *simNode) bool {
-	return len(f.members(authority)) < len(authority.members.Regions())
 }
 
 func (f *simFederation) lostService(authority *simNode, members []*simRegion) error {

@@ -106,6 +106,15 @@ func (s *Service) answers(r catalog.Replica) bool {
 	return r.Name == s.Self.Name || s.Alive(r.Name)
 }
 
+// hasHungDisk reports whether a replica cannot vote although it answers.
+func (s *Service) hasHungDisk(r catalog.Replica) bool {
+	region, ok := s.Raft.(*consensus.Region)
+	if ok && r.Name == s.Self.Name {
+		return region.DiskHung() != nil
+	}
+	return ok && region.HasHungDisk(r.Name)
+}
+
 // handOver announces a replica's departure, and waits until the region can do without it. That must precede the deletion of
 // its record, because the other replicas neither find nor trust a leader without one.
 func (s *Service) handOver(ctx context.Context, leaver catalog.Replica, compromised bool) error {
@@ -198,6 +207,12 @@ func (s *Service) remove(ctx context.Context, r *pb.LeaveRequest, leaver catalog
 	if err != nil && leaver.Name != s.Self.Name && s.Proposer.CatchUp(ctx) == nil && !slices.ContainsFunc(s.Replicas(), isLeaver) {
 		return warnings, nil
 	}
+	if err != nil && r.GetCompromised() {
+		return nil, apierror.Unmet("NOT_REKEYED",
+			"the key of %s is revoked, but the keys that it knew have not been replaced, because its removal was not confirmed (%s); "+
+				"repeat the command, and if that no longer finds the replica, run federator ca taint intermediate --region %s",
+			leaver.Name, status.Convert(err).Message(), s.Self.Region)
+	}
 	return warnings, err
 }
 
@@ -287,7 +302,7 @@ func (s *Service) afterLoss(leaver catalog.Replica, replicas []catalog.Replica) 
 		}
 	}
 	for _, c := range replicas {
-		if c.Name != leaver.Name && s.answers(c) {
+		if c.Name != leaver.Name && s.answers(c) && !s.hasHungDisk(c) {
 			usable++
 		}
 	}

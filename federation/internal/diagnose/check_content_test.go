@@ -35,6 +35,11 @@ var _ = provoke(
 	problemCase{"a revocation was not repeated", addSnapshot(func(since time.Time) feature.Snapshot {
 		return superseded.Snapshot{Pending: []superseded.Pending{{Since: since, Loss: superseded.Loss{Revocations: make([]identity.Revocation, 2)}}}}
 	}), "error decisions-pending the trust list", "revocations (2)"},
+	problemCase{"a member's key is revoked", func(v *View) {
+		member := &v.regionReplica("us-west-1").Replica
+		member.PublicKey = []byte("stolen")
+		v.Trust.Revoked = append(v.Trust.Revoked, identity.Revocation{Region: "us-west", KeyID: identity.SPKIKeyID(member.PublicKey)})
+	}, "error replica-revoked replica us-west-1", "leave us-west-1 --compromised"},
 	problemCase{"a takeover has overruled a removal", addSnapshot(func(since time.Time) feature.Snapshot {
 		return superseded.Snapshot{Overruled: []superseded.Overruled{{Since: since, Revocation: identity.Revocation{Region: "east", KeyID: identity.KeyID{1}}}}}
 	}), "warning revocation-overruled key " + identity.KeyID{1}.Short() + " of east", "ca taint intermediate --region east"},

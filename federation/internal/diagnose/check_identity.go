@@ -11,6 +11,9 @@ import (
 
 // Problem trust-list (warning, error): The trust list is outdated or missing, or does not list this region.
 //
+// Problem replica-revoked (error): The [response to a compromised machine](security.md#respond-to-a-compromised-machine) was
+// interrupted after it had revoked the replica's key.
+//
 // Problem secret-locked (warning, error): A replica cannot unseal a secret.
 
 // checkTrust compares this replica's trust list with the one that the authority region publishes.
@@ -37,6 +40,33 @@ func (v *View) checkTrust() []feature.Problem {
 		return nil
 	}
 	return []feature.Problem{p}
+}
+
+// checkRevokedReplicas reports the region's members whose key is revoked. They cannot take part in Raft, and the region still
+// uses the secrets that they knew.
+func (v *View) checkRevokedReplicas() []feature.Problem {
+	var out []feature.Problem
+	for _, m := range v.Members {
+		if m.Replica.Region != v.Self.Region || len(m.Replica.PublicKey) == 0 {
+			continue
+		}
+		key := identity.SPKIKeyID(m.Replica.PublicKey)
+		i := slices.IndexFunc(v.Trust.Revoked, func(r identity.Revocation) bool { return r.KeyID == key && r.Region == v.Self.Region })
+		if i < 0 {
+			continue
+		}
+		out = append(out, feature.Problem{
+			Severity: severe,
+			Code:     "replica-revoked",
+			Subject:  "replica " + m.Replica.Name,
+			Expected: "a member with a trusted key",
+			Found:    "its key is revoked, so the other replicas reject it, but it is still listed as a member",
+			Action: "check with federator members on another replica whether it has been removed. Only if it is still listed there, " +
+				"run federator leave " + m.Replica.Name + " --compromised again, which also replaces the keys that it knew",
+			Since: v.Trust.Revoked[i].At,
+		})
+	}
+	return out
 }
 
 // checkSecrets reports secrets that this replica should be able to open and

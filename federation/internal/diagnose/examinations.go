@@ -46,7 +46,7 @@ func (v *View) examine() []feature.Examination {
 		},
 		areas[feature.Certificates],
 		[]feature.Examination{
-			{Name: "the trust list", Problems: ofRegion(v.checkTrust())},
+			{Name: "the trust list", Problems: ofRegion(append(v.checkTrust(), v.checkRevokedReplicas()...))},
 			{Name: trusted, Problems: v.checkRegionTrust()},
 			{Name: "object signatures", Problems: v.checkSignatures()},
 		},

@@ -37,10 +37,21 @@ func (a *Registry) Reconcile(ctx context.Context) error {
 	}
 	if a.Region.IsLeader() {
 		for _, region := range a.Members.Others() {
-			errs = append(errs, a.updateRecord(ctx, region))
+			errs = append(errs, a.repeatRemoval(ctx, region), a.updateRecord(ctx, region))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// repeatRemoval removes a region that was removed after the backup, if only the trust list still says so. That happens when no
+// other region had the new registry.
+func (a *Registry) repeatRemoval(ctx context.Context, region string) error {
+	record := a.Region.Record(region)
+	if record == nil || record.Removed || !wasRemoved(a.Verifier.List(), record, a.Certs.Plan()) {
+		return nil
+	}
+	a.Log.Info("removing a region again that was removed after the backup", "peer", region)
+	return a.Region.Write(ctx, &state.RemoveRegion{Region: region})
 }
 
 // unregistered returns the regions of the trust list that the registry lacks.

@@ -70,6 +70,9 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 	if !ok {
 		return nil, fmt.Errorf("%w: this replica does not hold the root", enroll.ErrUnavailable)
 	}
+	if !a.MaySign() { // the join would fail below, and leave a region without replicas, for which all rotations wait
+		return nil, fmt.Errorf("%w: the authority region has not yet asked the other regions for the current trust list", enroll.ErrUnavailable)
+	}
 	request, err := identity.ParseRequest(csr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: certificate request of the region: %w", enroll.ErrInvalid, err)

@@ -12,6 +12,9 @@ import (
 	"github.com/federator/federator/identity"
 )
 
+// removalReason is the reason with which the trust list revokes the CAs of a removed region.
+const removalReason = "region %s was removed"
+
 // DesiredList returns the trust list that follows from the registry and the plan. It lists the roots and the
 // CAs of all member regions, and permanently revokes the CAs that are tainted or belong to a removed region.
 // Earlier revocations are kept. A region that the registry lacks stays listed, because it joined after the
@@ -34,12 +37,11 @@ func DesiredList(trustDomain string, previous identity.List, regions []*catalog.
 	revoke := func(key identity.KeyID, region, why string) {
 		next.Revoked = withRevocations(next.Revoked, identity.Revocation{KeyID: key, Region: region, Reason: fmt.Sprintf(why, region), At: now.UTC()})
 	}
-	const removed = "region %s was removed"
 	for _, r := range regions {
 		switch cert, err := identity.ParseCertificate(r.Intermediate); {
 		case err != nil: // not certified yet
 		case r.Removed:
-			revoke(identity.CertKeyID(cert), r.Name, removed)
+			revoke(identity.CertKeyID(cert), r.Name, removalReason)
 		default:
 			next.Intermediates = append(next.Intermediates, listed(r.Name, cert, plan)...)
 		}
@@ -49,7 +51,7 @@ func DesiredList(trustDomain string, previous identity.List, regions []*catalog.
 		case i < 0, regions[i].Removed && regions[i].Epoch < old.Epoch:
 			next.Intermediates = append(next.Intermediates, old)
 		case regions[i].Removed:
-			revoke(old.KeyID, old.Region, removed)
+			revoke(old.KeyID, old.Region, removalReason)
 		case !next.Lists(old.KeyID) && plan.IsTainted(old.KeyID):
 			revoke(old.KeyID, old.Region, "the CA of %s was tainted")
 		}
@@ -59,6 +61,20 @@ func DesiredList(trustDomain string, previous identity.List, regions []*catalog.
 		return slices.ContainsFunc(next.Revoked, func(r identity.Revocation) bool { return r.KeyID == in.KeyID && r.Region == in.Region })
 	})
 	return next
+}
+
+// wasRemoved reports whether a trust list proves the removal of a registered region. It compares keys and not names, because a
+// removed region's name can be used again.
+func wasRemoved(list identity.List, region *catalog.Region, plan *rotation.Plan) bool {
+	cert, err := identity.ParseCertificate(region.Intermediate)
+	if err != nil {
+		return false
+	}
+	cas := identity.List{Intermediates: listed(region.Name, cert, plan)}
+	return slices.ContainsFunc(list.Revoked, func(r identity.Revocation) bool {
+		isItsCA := r.KeyID == identity.CertKeyID(cert) || cas.Lists(r.KeyID)
+		return isItsCA && r.Region == region.Name && r.Reason == fmt.Sprintf(removalReason, region.Name)
+	})
 }
 
 // withRevocations adds the revocations that are missing.

@@ -22,13 +22,15 @@ func (d *Detector) VerifyCache(ctx context.Context, feed *replication.Feed, repa
 			return nil
 		}
 	}
+	needsEpoch := d.Region.About().NeedsEpoch
 	own := d.Region.Own()
 	for feed.Version(self).Compare(own.Version) < 0 {
 		if !wait.Poll(ctx, time.Second) {
 			return nil
 		}
 	}
-	if feed.Differs(own) {
+	// A recovery or restore changes the state without a new version. The snapshot of the next epoch replaces the copy.
+	if feed.Differs(own) && !needsEpoch {
 		d.Log.Error("the cached copy of this region differs from its Raft state; replacing it", "version", own.Version.String())
 		d.mu.Lock()
 		d.localRepair = time.Now()
