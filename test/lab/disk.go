@@ -65,7 +65,7 @@ func copyDir(from, to string) error {
 	if err := os.MkdirAll(to, 0o700); err != nil {
 		return err
 	}
-	return filepath.WalkDir(from, func(path string, d os.DirEntry, err error) error {
+	return filepath.WalkDir(from+"/", func(path string, d os.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -89,7 +89,11 @@ func copyDir(from, to string) error {
 
 // swapDir makes a directory hold what another one holds.
 func swapDir(from, to string) error {
-	return errors.Join(os.RemoveAll(to), copyDir(from, to))
+	entries, err := os.ReadDir(to) // the directory itself may be a link to a disk of its own
+	for _, entry := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(to, entry.Name())))
+	}
+	return errors.Join(err, copyDir(from, to))
 }
 
 // cutShort leaves out the last part of a file.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 
+	"github.com/federator/federator/internal/test/smalldisk"
 	"github.com/federator/federator/test/internal/network/wan"
 )
 
@@ -47,3 +48,23 @@ func (f OldDisk) whileKilled(w *World, do func(dir, saved string) error) error {
 	}
 	return errors.Join(do(f.Replica.Dir, f.Replica.Dir+".old"), killed.End(w))
 }
+
+// HungDisk is that no write to a replica's disk completes. The replica must go on answering lookups.
+type HungDisk struct {
+	Replica *replica
+	thaw    func() error
+}
+
+func (f *HungDisk) String() string { return "hung: the disk of " + f.Replica.String() }
+
+// Touches implements [Fault].
+func (f *HungDisk) Touches() []string { return []string{f.Replica.String()} }
+
+// Begin implements [Fault].
+func (f *HungDisk) Begin(*World) (err error) {
+	f.thaw, err = smalldisk.Freeze(f.Replica.Dir)
+	return err
+}
+
+// End implements [Fault].
+func (f *HungDisk) End(*World) error { return f.thaw() }

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -31,6 +32,8 @@ type Roster struct {
 	// Lasting are replicas that never die, so that growth shows which takes hours. A region
 	// that has one is not lost as a whole.
 	Lasting []*replica
+	// Freezable are the replicas whose disks can hang.
+	Freezable []*replica
 }
 
 // mortal are those replicas that may die.
@@ -122,6 +125,7 @@ func (who Roster) draw(luck *rand.Rand) Fault {
 		halfBroken("UDP", workload, caller, func(l *wan.Link) { l.NoUDP = true }),
 		halfBroken("large packets", workload, caller, func(l *wan.Link) { l.MTU = 1200 }),
 		OldDisk{dies},
+		&HungDisk{Replica: who.Freezable[luck.IntN(len(who.Freezable))]},
 	}
 	return kinds[luck.IntN(len(kinds))]
 }
@@ -138,12 +142,21 @@ func soakBounds() Bounds {
 // Round is the n-th round of a soak.
 func Round(n int) Scenario {
 	name := fmt.Sprintf("round %d", n)
-	return Scenario{Name: name, Says: "Faults drawn at random, up to three at once.", Bounds: soakBounds(), Do: func(s *Stage) {
-		turns := Compose(s.Luck, Roster{s.regions, s.Live(""), s.workers, s.lasting()}, soakRound)
+	return Scenario{Name: name, Says: "Faults drawn at random, up to three at once, while an operator follows a runbook.", Bounds: soakBounds(), Do: func(s *Stage) {
+		turns := Compose(s.Luck, Roster{s.regions, s.Live(""), s.workers, s.lasting(), s.Live(s.opt.Tight)}, soakRound)
 		for _, t := range turns {
 			s.story.Say("  planned: %s", t)
 		}
-		s.perform(turns)
+		performed := make(chan error, 1)
+		go func() { performed <- s.perform(turns) }()
+		defer func() { // also if the procedure ends the scenario
+			if err := <-performed; err != nil {
+				s.Fatal(err)
+			}
+		}()
+		procedure := procedures[n%len(procedures)]
+		s.story.Say("  meanwhile: %s", procedure.Name)
+		procedure.Do(s)
 	}}
 }
 
@@ -169,8 +182,7 @@ func (w *World) lasting() []*replica {
 }
 
 // perform begins and ends each fault at its time.
-func (s *Stage) perform(turns []Turn) {
-	s.Helper()
+func (s *Stage) perform(turns []Turn) error {
 	type step struct {
 		at   time.Duration
 		what string
@@ -182,14 +194,13 @@ func (s *Stage) perform(turns []Turn) {
 	}
 	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	began := time.Now()
+	var errs []error
 	for _, one := range steps {
 		s.For(one.at - time.Since(began))
 		s.story.Say("%s", one.what)
 		if err := one.do(s.World); err != nil {
-			s.Fatalf("%s: %v", one.what, err)
+			errs = append(errs, fmt.Errorf("%s: %w", one.what, err))
 		}
 	}
-	if err := s.Awake(); err != nil {
-		s.Fatal(err)
-	}
+	return errors.Join(append(errs, s.Awake())...)
 }

@@ -36,8 +36,8 @@ func TestSoak(t *testing.T) {
 			t.Fatalf("%s: %v", roundVariable, err)
 		}
 	}
-	o := lab.Wide()
-	o.Name, o.Seed = "soak", lab.Seed()
+	o := lab.Soak()
+	o.Seed = lab.Seed()
 	t.Logf("%s=%d", lab.SeedVariable, o.Seed)
 	w := lab.NewWorld(t, fleet.Program(t), o)
 	w.Settle(60 * time.Second)
@@ -63,6 +63,7 @@ func roster() lab.Roster {
 		}
 	}
 	who.Lasting = []*fleet.Replica{who.Replicas[1], who.Replicas[5]}
+	who.Freezable = who.Replicas[6:]
 	return who
 }
 

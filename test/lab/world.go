@@ -33,6 +33,8 @@ type Options struct {
 	// Tight is a region that has as many on small disks of their own, Single one
 	// with a single replica, and Spare one that scenarios may found; "" for none.
 	Tight, Single, Spare string
+	// Freezable makes the disks of the Tight region large, and lets them hang.
+	Freezable bool
 	// Config is the agents' config file.
 	Config string
 }
@@ -118,14 +120,21 @@ func (w *World) populate() {
 	}
 }
 
-// tightDisk is the size of a small disk in MiB.
-const tightDisk = 48
+// The sizes of the disks in MiB.
+const (
+	tightDisk     = 48
+	freezableDisk = 1024
+)
 
 // joinTight has a replica join whose data is on a small disk of its own.
 func (w *World) joinTight(issuer *fleet.Replica, n int) {
 	w.Helper()
 	r := w.Place(w.opt.Tight, fmt.Sprintf("%s-%d", w.opt.Tight, n))
-	release, err := smalldisk.Make(r.Dir, tightDisk)
+	makeDisk, size := smalldisk.Make, tightDisk
+	if w.opt.Freezable {
+		makeDisk, size = smalldisk.MakeFreezable, freezableDisk
+	}
+	release, err := makeDisk(r.Dir, size)
 	if err != nil {
 		w.Fatal(err)
 	}

@@ -42,3 +42,16 @@ func Deep() Options {
 
 // DeepScenarios are those played on [Deep], in their order.
 func DeepScenarios() []Scenario { return slices.Concat(diskScenarios(), memberScenarios()) }
+
+// Soak is three regions of three replicas, one of them on disks that can hang, and a region for the operators' commands.
+func Soak() Options {
+	return Options{
+		Name:      "soak",
+		Regions:   []string{"west", "east"},
+		Replicas:  3,
+		Tight:     "south",
+		Freezable: true,
+		Spare:     "north",
+		Config:    "leafLifetime: 3m\n",
+	}
+}

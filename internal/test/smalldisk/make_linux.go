@@ -13,11 +13,18 @@ import (
 // process, and gone when nobody has that or a file of it open, so that a crash
 // leaves nothing.
 func Make(at string, mebibytes int) (release func() error, err error) {
-	fs, err := unix.Fsopen("tmpfs", unix.FSOPEN_CLOEXEC)
+	return mount(at, "tmpfs", map[string]string{"size": fmt.Sprintf("%dm", mebibytes), "mode": "0700"})
+}
+
+func mount(at, fsType string, options map[string]string) (release func() error, err error) {
+	fs, err := unix.Fsopen(fsType, unix.FSOPEN_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	err = errors.Join(unix.FsconfigSetString(fs, "size", fmt.Sprintf("%dm", mebibytes)), unix.FsconfigSetString(fs, "mode", "0700"), unix.FsconfigCreate(fs))
+	for name, value := range options {
+		err = errors.Join(err, unix.FsconfigSetString(fs, name, value))
+	}
+	err = errors.Join(err, unix.FsconfigCreate(fs))
 	mount := -1
 	if err == nil {
 		mount, err = unix.Fsmount(fs, unix.FSMOUNT_CLOEXEC, 0)
