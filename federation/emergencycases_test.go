@@ -126,6 +126,34 @@ func TestEmergencyCases(t *testing.T) {
 			f.recoverRegion(f.node(2, 2))
 			f.wait(5 * time.Second)
 		}},
+		{"a region joins through a root that the takeover has already retired", []int{1, 1}, func(f *simFederation) {
+			f.ledger.mayOverrule = true
+			f.split(allPackets, 2)
+			f.wait(5 * time.Second)
+			f.must(f.joinRegion(f.node(1, 1)))
+			f.must(f.takeOver(f.node(2, 1)))
+			f.applyPolicy(f.node(3, 1), "shop/a")
+			f.wait(15 * time.Second)
+			f.must(f.rotateCA(f.node(2, 1), ""))
+			f.wait(5 * time.Second)
+		}},
+		{"a region of three replicas removes the region that takes over", []int{3, 1, 1}, func(f *simFederation) {
+			f.ledger.mayOverrule = true
+			f.split(allPackets, 1)
+			f.wait(8 * time.Second)
+			f.must(f.deleteRegion(f.node(1, 3), f.regions[1]))
+			f.must(f.takeOver(f.node(2, 1)))
+			f.wait(8 * time.Second)
+		}},
+		{"a write is edited by a region that its writer does not know yet", []int{1, 1, 1}, func(f *simFederation) {
+			f.applyPolicy(f.node(3, 1), "shop/a")
+			f.cut(allPackets, 1, 3)
+			f.cut(allPackets, 3, 1)
+			f.must(f.joinRegion(f.node(2, 1)))
+			f.wait(5 * time.Second)
+			f.applyPolicy(f.node(4, 1), "shop/a")
+			f.wait(5 * time.Second)
+		}},
 		{"the same copy is put back twice", []int{1, 1}, func(f *simFederation) {
 			f.takeDiskCopy(f.node(2, 1))
 			for range 2 {

@@ -41,7 +41,7 @@ func (f *follower) run(ctx context.Context) error {
 	defer stop()
 	watch := f.catalog.Watch()
 	defer watch.Close()
-	var known []catalog.Replica
+	var known knownMembers
 	var conditions *catalog.Conditions
 	tick := wait.NextPoll(ctx, time.Second)
 	members := true // may have changed; flips and sets are most of what comes, and change none
@@ -77,15 +77,22 @@ func (f *follower) run(ctx context.Context) error {
 	}
 }
 
+// knownMembers is what the importer was last told about.
+type knownMembers struct {
+	// regions may have no known replica. A region that takes over after this replica has forgotten it is then imported through a relay.
+	regions  []string
+	replicas []catalog.Replica
+}
+
 // followMembers handles changes of members and their addresses. known is the result of the previous call.
-func (f *follower) followMembers(known []catalog.Replica) []catalog.Replica {
+func (f *follower) followMembers(known knownMembers) knownMembers {
 	f.forgetRemoved()
 	f.region.NoteAddresses()
-	all := f.members.All()
-	if !slices.EqualFunc(all, known, membership.SameAddress) {
+	now := knownMembers{regions: f.members.Others(), replicas: f.members.All()}
+	if !slices.Equal(now.regions, known.regions) || !slices.EqualFunc(now.replicas, known.replicas, membership.SameAddress) {
 		wait.Wake(f.changed)
 	}
-	return all
+	return now
 }
 
 // forgetRemoved drops the state of removed regions.

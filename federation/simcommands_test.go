@@ -307,6 +307,27 @@ func (f *simFederation) deleteEmptyRegions() {
 	}
 }
 
+// deleteUnregisteredRegions does what check advises for a region whose admission a takeover could not repeat.
+func (f *simFederation) deleteUnregisteredRegions() {
+	authority, err := f.authority()
+	if err != nil || !f.ledger.mayOverrule {
+		return
+	}
+	for _, region := range f.regions {
+		if authority.region.Record(region.name) != nil {
+			continue
+		}
+		for _, member := range f.members(authority) {
+			if n := member.nodes[0]; (simReports{member: f.problems(n)}).has(member, "region-unregistered", region.name) {
+				for _, orphan := range region.nodes {
+					f.discard(orphan)
+				}
+				_ = f.deleteRegion(n, region)
+			}
+		}
+	}
+}
+
 // canBeRestored is false while keys change that a backup must have. The manual says to take a new backup after that.
 func (f *simFederation) canBeRestored(n *simNode) bool {
 	plan := n.certs.Plan()

@@ -61,6 +61,9 @@ func (f *simFederation) awaitAgreement() {
 		f.wait(2 * time.Second)
 		f.finishRevocations()
 		f.deleteEmptyRegions()
+		if time.Since(healed) > time.Minute {
+			f.deleteUnregisteredRegions()
+		}
 		if err = f.disagreement(); err == nil {
 			err = f.unkeptPromise()
 		}

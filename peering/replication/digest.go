@@ -29,7 +29,7 @@ type digests struct {
 	version catalog.Version
 	// sums has the digests of the latest versions, up to version.
 	sums []uint64
-	// first is the version at which the state was read.
+	// first is the first version that this process had. It never changes.
 	first catalog.Version
 }
 
@@ -60,7 +60,8 @@ func (d *digests) read(s catalog.Snapshot, local bool) {
 		d.hashes[s.Records[i].Key()] = hash
 		sum += hash
 	}
-	d.version, d.first, d.sums = s.Version, s.Version, []uint64{sum}
+	d.version = s.Version
+	d.sums = []uint64{sum}
 }
 
 func (d *digests) apply(delta catalog.Delta, local bool) {
@@ -136,10 +137,9 @@ func (f *Feed) forkedAt(region string, v catalog.Version, theirs *pb.Digest) boo
 	if theirs == nil {
 		return false
 	}
-	d := f.digestsOf(region)
+	d := f.updateDigests(region)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	f.catchUp(region, d)
 	return v.Compare(d.first) > 0 && differ(d.at(v), theirs)
 }
 
@@ -151,6 +151,14 @@ func (f *Feed) Differs(s catalog.Snapshot) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return differ(d.at(s.Version), theirs.at(s.Version))
+}
+
+// awaitDigest is like digest, but hashes the region if that is necessary.
+func (f *Feed) awaitDigest(region string, v catalog.Version) *pb.Digest {
+	d := f.updateDigests(region)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.at(v)
 }
 
 func (f *Feed) updateDigests(region string) *digests {

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -116,7 +117,8 @@ func (f *Feed) Replaced(region string, v catalog.Version) {
 	defer f.mu.Unlock()
 	if h := f.history(region); v.Compare(h.version) > 0 {
 		f.drop(h, len(h.deltas))
-		h.version, h.digests = v, new(digests)
+		h.version = v
+		h.digests = &digests{first: cmp.Or(h.digests.first, v)}
 		h.wake()
 	}
 }
@@ -127,7 +129,7 @@ func (f *Feed) rewritten(region string) {
 	defer f.mu.Unlock()
 	h := f.history(region)
 	f.drop(h, len(h.deltas))
-	h.digests = new(digests)
+	h.digests = &digests{first: h.digests.first}
 }
 
 // Forget drops what is remembered of a region.
@@ -167,7 +169,8 @@ func (f *Feed) Changed(region string) <-chan struct{} {
 func (f *Feed) history(region string) *history {
 	h, ok := f.regions[region]
 	if !ok {
-		h = &history{version: f.State.Version(region), changed: make(chan struct{}), digests: new(digests)}
+		version := f.State.Version(region)
+		h = &history{version: version, changed: make(chan struct{}), digests: &digests{first: version}}
 		f.regions[region] = h
 	}
 	return h

@@ -70,7 +70,11 @@ func (l *link) claimedDigest(held catalog.Version) (digest *pb.Digest, repair bo
 	if d.open {
 		return nil, d.due
 	}
-	return l.digest(held), false
+	// Only this request can show a region that was put back from a copy what it has published before, so it waits for the digest.
+	if tee, ok := l.im.cfg.Sink.(*Tee); ok && tee.Feed != nil {
+		digest = tee.Feed.awaitDigest(l.region, held)
+	}
+	return digest, false
 }
 
 func (l *link) repaired() {

@@ -6,8 +6,8 @@ import (
 	"github.com/federator/federator/internal/feature"
 )
 
-// Problem region-unregistered (error): The authority region was [restored](operations.md#restore-a-region) from a backup that is older
-// than this region.
+// Problem region-unregistered (warning, error): The authority region was [restored](operations.md#restore-a-region) from a backup that
+// is older than this region, or [has taken over](ca.md#a-takeover-during-a-partition) without learning of it.
 
 // checkUnregistered reports the regions that a restored authority region does not know. The authority region
 // learns of them from their reports, and the other regions from the trust list.
@@ -20,6 +20,20 @@ func (v *View) checkUnregistered() (out []feature.Problem) {
 		registered := func(r *RegionView) bool { return r.Name == listed.Region && r.Record != nil }
 		if current && !slices.ContainsFunc(v.Regions, registered) {
 			regions = append(regions, listed.Region)
+		}
+	}
+	for _, r := range v.Regions {
+		if current && r.Record == nil && r.Name != v.Self.Region && !slices.Contains(regions, r.Name) {
+			out = append(out, feature.Problem{
+				Severity: warning,
+				Code:     "region-unregistered",
+				Subject:  "region " + r.Name,
+				Affects:  feature.OfRegion(r.Name),
+				Expected: "the authority region has it in its registry",
+				Found:    "it joined through a former authority region, and the current one has not repeated that",
+				Action: "wait for a minute after a partition has ended, and run the check again. Only if this persists, stop its agents, " +
+					"run federator region delete " + r.Name + " here, and join it again with empty data directories",
+			})
 		}
 	}
 	slices.Sort(regions)

@@ -133,11 +133,19 @@ func (t *Tracker) judge(ctx context.Context) error {
 		return nil
 	}
 	batch := replaced[:min(len(replaced), maxVersions)]
+	known := t.Members.Regions()
+	for _, record := range t.Members.Registry() { // it also has the removed regions
+		known = append(known, record.Name)
+	}
 	answers := t.askRegions(ctx, batch)
 	var errs []error
 	for _, r := range batch {
 		switch {
 		case answers.edited[r.id()], answers.outdated && !r.isSurelyLost():
+		case !slices.Contains(known, r.winner.Version.Region) && !r.isSurelyLost() && now.Sub(r.At) < waitForRegions:
+			// Its writer has joined while this region was cut off from the authority region, and so was not asked.
+			errs = []error{fmt.Errorf("region %s is not known yet", r.winner.Version.Region)}
+			continue
 		case answers.err != nil && !r.isSurelyLost() && now.Sub(r.At) < waitForRegions:
 			errs = []error{answers.err}
 			continue

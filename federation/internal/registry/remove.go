@@ -85,15 +85,20 @@ func (a *Registry) removeHere(ctx context.Context, region string, meta state.Met
 	if err := a.Region.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	switch record := a.Region.Record(region); {
-	case record == nil:
-		return nil, state.FromCode(state.ErrNotFound.Code, fmt.Sprintf("region %.64q is not registered", region))
-	case !record.Removed && !record.Authority: // else Raft changes nothing, or refuses
-		if err := a.collectVotes(ctx, record); err != nil {
+	var removal state.Command = &state.RemoveRegion{Region: region}
+	going := a.Region.Record(region)
+	if going == nil {
+		if going = a.unregisteredRecord(region); going == nil {
+			return nil, state.FromCode(state.ErrNotFound.Code, fmt.Sprintf("region %.64q is not registered", region))
+		}
+		removal = &state.RegisterRegion{Region: region, Founder: going.Founder, Epoch: going.Epoch, Removed: true}
+	}
+	if !going.Removed && !going.Authority { // else Raft changes nothing, or refuses
+		if err := a.collectVotes(ctx, going); err != nil {
 			return nil, err
 		}
 	}
-	if _, err := a.Region.Propose(ctx, meta, &state.RemoveRegion{Region: region}); err != nil {
+	if _, err := a.Region.Propose(ctx, meta, removal); err != nil {
 		return nil, err
 	}
 	record := a.Region.Record(region)
@@ -101,6 +106,21 @@ func (a *Registry) removeHere(ctx context.Context, region string, meta state.Met
 		return record, a.publishTrustNow(ctx)
 	}
 	return record, nil
+}
+
+// unregisteredRecord describes a region whose admission was lost in a takeover or a restore, from the signatures that the other
+// regions still forward. It returns nil if there are none. Those regions keep its data until the registry says that it was removed.
+func (a *Registry) unregisteredRecord(region string) (record *catalog.Region) {
+	for _, o := range a.Members.ForeignObjects() {
+		var signature catalog.Signature
+		if o.Kind != catalog.KindSignature || o.Version.Region != region || json.Unmarshal(o.Spec, &signature) != nil {
+			continue
+		}
+		if signature.Epoch > 0 && signature.Epoch < state.MaxEpoch && (record == nil || signature.Epoch > record.Epoch) {
+			record = &catalog.Region{Name: region, Epoch: signature.Epoch, Founder: identity.SPKIKeyID(signature.Key).String()}
+		}
+	}
+	return record
 }
 
 // collectVotes asks the other regions, and returns as soon as most of them agree.
@@ -139,7 +159,7 @@ func (a *Registry) collectVotes(ctx context.Context, going *catalog.Region) erro
 func (a *Registry) voteOf(ctx context.Context, region string, going *catalog.Region) vote {
 	of := map[bool]vote{true: agrees, false: declines}
 	if region == a.Members.Self.Region {
-		return of[a.Agrees(ctx, going.Name, going.Epoch)]
+		return of[!slices.Contains(a.Members.Regions(), going.Name) || a.Agrees(ctx, going.Name, going.Epoch)]
 	}
 	known := a.Members.Of(region)
 	able := slices.DeleteFunc(slices.Clone(known), func(r catalog.Replica) bool { return r.MaxProtocol < state.TrustProtocol })
@@ -178,6 +198,7 @@ func (a *Registry) confirmed(region string, epoch uint64) bool {
 // within a minute writes nothing.
 func (a *Registry) confirm(ctx context.Context, meta state.Meta, region string) error {
 	next, last := catalog.Removal{Region: region, Until: time.Now().Add(confirmedFor)}, a.Members.Catalog.Removal()
+	next.Epoch = a.Members.Catalog.Version(region).Epoch
 	for _, entry := range a.Members.Registry() {
 		if entry.Name == region {
 			next.Epoch = entry.Epoch
