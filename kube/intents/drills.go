@@ -151,6 +151,9 @@ func (in *Drills) drill(o *v1alpha1.Drill) (catalog.Drill, error) {
 			Service: catalog.ServiceName{Namespace: o.Namespace, Name: string(o.Spec.Service)},
 		},
 	}
+	if err := checkReadable(o.Spec.Unreadable); err != nil {
+		return d, err
+	}
 	for _, part := range []struct {
 		field string
 		from  *v1alpha1.Duration

@@ -76,6 +76,9 @@ func (in *Policies) Plan() PolicyPlan {
 		}
 		origin := in.origin(p)
 		policy, conditions := in.validate(p, beyond[p])
+		if p.Spec.Unreadable != "" && !beyond[p] {
+			wanted[origin] = true // the stored version stays, because it may keep traffic out of some regions
+		}
 		if conditions == nil {
 			wanted[origin] = true
 			o := written[origin]
@@ -115,10 +118,18 @@ func (in *Policies) validate(p *v1alpha1.ResolutionPolicy, beyond bool) (catalog
 			"only the oldest %d ResolutionPolicies of a namespace and %d of a cluster take effect; delete unused ones", MaxPoliciesPerNamespace, MaxPolicies))}
 	}
 	policy, err := translate(p)
-	if err = cmp.Or(err, checkSize(in.origin(p), &policy)); err != nil {
+	if err = cmp.Or(checkReadable(p.Spec.Unreadable), err, checkSize(in.origin(p), &policy)); err != nil {
 		return policy, []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonInvalid, err.Error())}
 	}
 	return policy, nil
+}
+
+// checkReadable returns an error if an object has fields of a newer CRD.
+func checkReadable(unreadable string) error {
+	if unreadable == "" {
+		return nil
+	}
+	return fmt.Errorf("this release of federator cannot read the object: %.500s; remove the field, or upgrade federator", unreadable)
 }
 
 // checkSize returns an error if a policy or its name is too large for the federation.

@@ -338,3 +338,19 @@ func TestTheOrderInWhichTheAPIServerListsDoesNotMatter(t *testing.T) {
 		}
 	})
 }
+
+func TestResolutionPolicyWithAnUnknownFieldKeepsItsStoredVersion(t *testing.T) {
+	w := newWorld(t, resolution("nearest", "checkout", 1, "west", "east"))
+	w.settle()
+	if err := json.Unmarshal([]byte(`{"regionOrder": ["south"], "residency": "eu"}`), &w.in.Objects[0].Spec); err != nil {
+		t.Fatal(err)
+	}
+	w.settle()
+	ready := w.in.Objects[0].Status.Conditions[0]
+	if ready.Status != metav1.ConditionFalse || !strings.Contains(ready.Message, `"residency"`) {
+		t.Errorf("the condition is %+v, want one that is false and names the field", ready)
+	}
+	if len(w.in.Standings) != 1 || !slices.Equal(w.in.Standings[0].Policy.RegionOrder, []string{"west", "east"}) {
+		t.Errorf("the federation has %+v, want the earlier version", w.in.Standings)
+	}
+}

@@ -27,7 +27,9 @@ type resolvedTLS struct {
 
 func (r reader) resolveBackendTLS(policy *object) (resolved resolvedTLS) {
 	v := &valueOf[gateway.BackendTLSPolicySpec](policy).Validation
-	if errs := gatewayapi.ValidateBackendTLS(v); len(errs) > 0 {
+	if len(policy.unknown) > 0 {
+		resolved.refusal = unsupported(policy.unknown)
+	} else if errs := gatewayapi.ValidateBackendTLS(v); len(errs) > 0 {
 		resolved.refusal = problemf(gateway.PolicyReasonInvalid, "%s", brief.OneLine(errs...))
 	} else {
 		var refs []gateway.ObjectReference
@@ -143,6 +145,7 @@ func (r reader) ancestors(policy *object) (all []gateway.PolicyAncestorStatus) {
 		c := conditions{generation: policy.generation}
 		c.healthy(accepted, cmp.Or(refusals[name], resolved.refusal))
 		c.healthy(resolvedRefs, resolved.unresolved)
+		c.ignored(gatewayapi.Ignored(policy.value))
 		ref := gateway.ParentReference{
 			Group:     new(gateway.Group(gateway.GroupName)),
 			Kind:      new(gateway.Kind(Gateway)),

@@ -5,6 +5,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -18,6 +20,8 @@ const (
 	PolicyFailed = "federator.dev/PolicyFailed"
 	// MatchesDropped is true on a listener that has reached [MaxInheritedMatches].
 	MatchesDropped = "federator.dev/MatchesDropped"
+	// FullyApplied is false on an object that has invalid rules, or settings without an effect. Other objects lack it.
+	FullyApplied = "federator.dev/FullyApplied"
 )
 
 // The reasons that the Gateway API does not define.
@@ -66,4 +70,19 @@ func (c *conditions) warning(kind string, p problem) {
 	if !p.ok() {
 		c.add(kind, metav1.ConditionTrue, p)
 	}
+}
+
+// ignored adds the condition [FullyApplied] if some settings have no effect.
+func (c *conditions) ignored(warnings []error) {
+	if len(warnings) > 0 {
+		c.healthy(FullyApplied, problemf(traffic.UnsupportedValue, "%s", brief.OneLine(warnings...)))
+	}
+}
+
+// unsupported returns the problem of a part that has unknown fields, or no problem.
+func unsupported(unknown gatewayapi.UnknownFields) problem {
+	if err := unknown.Err(); err != nil {
+		return problemf(traffic.UnsupportedValue, "%v", err)
+	}
+	return problem{}
 }

@@ -50,7 +50,7 @@ func sameForRoutes(a, b *parent) bool {
 }
 
 func (p *parent) serves() bool {
-	return slices.ContainsFunc(p.listeners, func(l *listener) bool { return l.unserved.ok() })
+	return slices.ContainsFunc(p.listeners, func(l *listener) bool { return l.whyNotServed().ok() })
 }
 
 // judgeListeners builds the frame of a Gateway.
@@ -97,6 +97,7 @@ func (r reader) newFrame(key Key) *frame {
 	if !r.judgeClassOf(f) {
 		return nil
 	}
+	f.refusal.or(unsupported(o.unknown.Outside("listeners")))
 	f.refusal.or(r.judgeInfrastructure(f.spec))
 	f.parents = []*parent{r.newParent(f, key.Name, o, f.spec.Listeners)}
 	for _, set := range r.attachedTo(key, ListenerSet) {
@@ -131,18 +132,22 @@ func (r reader) judgeClassOf(f *frame) bool {
 	if r.onMachines() {
 		return name == ingress.ClassName
 	}
-	class := read[gateway.GatewayClassSpec](r, keyOf(GatewayClass, "", name))
+	key := keyOf(GatewayClass, "", name)
+	class := read[gateway.GatewayClassSpec](r, key)
 	if class == nil || class.ControllerName != ingress.ControllerName {
 		return false
 	}
-	if p := judgeClass(class); !p.ok() {
+	if p := judgeClass(r.objects[key]); !p.ok() {
 		f.refusal = problemf(p.reason, "GatewayClass %s is not accepted: %s", name, p.message)
 	}
 	return true
 }
 
-func judgeClass(class *gateway.GatewayClassSpec) problem {
-	if ref := class.ParametersRef; ref != nil {
+func judgeClass(class *object) problem {
+	if p := unsupported(class.unknown); !p.ok() {
+		return p
+	}
+	if ref := valueOf[gateway.GatewayClassSpec](class).ParametersRef; ref != nil {
 		return judgeParameters(ref.Group, ref.Kind)
 	}
 	return problem{}
@@ -198,7 +203,9 @@ func (r reader) newParent(f *frame, name traffic.Name, o *object, specs []gatewa
 	for i := range specs {
 		if !names.has(specs[i].Name) { // validation refuses a repeated name
 			names.add(specs[i].Name)
-			p.listeners = append(p.listeners, r.newListener(o.key, &specs[i]))
+			l := r.newListener(o.key, &specs[i])
+			l.closed = unsupported(append(o.unknown.Outside("listeners"), o.unknown.In("listeners", i)...))
+			p.listeners = append(p.listeners, l)
 		}
 	}
 	f.claim(p.listeners)
@@ -314,7 +321,9 @@ func (r reader) assembleListener(l *listener, p *port, old *ingress.Listener) *i
 		if wasComplete != (len(t.truncated) == 0) {
 			r.mark(writeStatus, l.id.owner)
 		}
-		next.Hosts, next.Streams = t.hosts, t.streams
+		if l.closed.ok() {
+			next.Hosts, next.Streams = t.hosts, t.streams
+		}
 	}
 	same := old != nil && old.Protocol == next.Protocol && old.Hostname == next.Hostname && slices.Equal(old.Certificates, next.Certificates)
 	if same && slices.Equal(old.Hosts, next.Hosts) && slices.Equal(old.Streams, next.Streams) {

@@ -35,8 +35,20 @@ type listener struct {
 	socket
 	protocol     ingress.Protocol
 	certificates []ingress.Certificate
-	// unserved is the problem of the condition Programmed. A listener with a refusal or a conflict has one.
+	// unserved says why Envoy does not get the listener. A listener with a refusal or a conflict has one.
 	refusal, conflict, unresolved, unserved, overlap problem
+	// closed is set if the listener has an unknown field, such as a filter that authorizes requests. Its status is then that of
+	// a refused listener. But it keeps its host name and serves no route, because a refused listener would leave its requests
+	// to one with a wider host name, to which the same routes may be attached.
+	closed problem
+}
+
+// whyNotServed returns the problem of the condition Programmed.
+func (l *listener) whyNotServed() problem {
+	if l.unserved.ok() && !l.closed.ok() {
+		return problemf(gateway.ListenerReasonInvalid, "%s", l.closed.message)
+	}
+	return l.unserved
 }
 
 func (l *listener) refuse(p problem) {
@@ -224,6 +236,9 @@ func (r reader) validateClients(owner Key, p *port, frontend *gateway.FrontendTL
 		}
 		l.asksClients = true
 		l.unresolved.or(found.problem)
+		if mode := validation.Mode; mode != "" && mode != gateway.AllowValidOnly && mode != gateway.AllowInsecureFallback {
+			l.refuse(problemf(gateway.ListenerReasonUnsupportedValue, "the validation mode %.100q is not supported", mode))
+		}
 		if !found.found() {
 			l.refuse(problemf(gateway.ListenerReasonNoValidCACertificate, "no CA can validate client certificates: %s", found.problem.message))
 		}

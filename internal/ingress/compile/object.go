@@ -37,6 +37,13 @@ type object struct {
 	value any
 	// targets are the objects to which it is attached.
 	targets []Key
+	unknown gatewayapi.UnknownFields
+}
+
+// PartlyRead is an object of the Gateway API that has unknown fields. [Source.Set] accepts it in place of the object.
+type PartlyRead struct {
+	metav1.Object
+	Unknown gatewayapi.UnknownFields
 }
 
 // valueOf returns the value of an object, or nil for nil.
@@ -57,6 +64,14 @@ func isRoute(kind traffic.Kind) bool {
 }
 
 func (s *Source) newObject(from metav1.Object) *object {
+	if partly, ok := from.(PartlyRead); ok {
+		o := s.newObject(partly.Object)
+		o.unknown = partly.Unknown
+		if o.key.Kind == traffic.ReferenceGrant { // the field may narrow the grant
+			o.value = &traffic.Grant{}
+		}
+		return o
+	}
 	o := &object{
 		key:        keyOf("", from.GetNamespace(), from.GetName()),
 		uid:        from.GetUID(),

@@ -284,8 +284,8 @@ func (r reporter) reportGateway(report *Report, key Key, conditions []metav1.Con
 func (r reporter) reportListeners(report *Report, key Key) {
 	for _, l := range valueOr(r.parents[key], parent{}).listeners {
 		switch t := r.tables[l.id]; {
-		case !l.unserved.ok():
-			report.add(ListenerDown, "listener %s is not served: %s", l.id.name, l.unserved.message)
+		case !l.whyNotServed().ok():
+			report.add(ListenerDown, "listener %s is not served: %s", l.id.name, l.whyNotServed().message)
 		case !l.unresolved.ok():
 			report.add(ListenerDown, "listener %s: %s", l.id.name, l.unresolved.message)
 		case t != nil && len(t.truncated) > 0:

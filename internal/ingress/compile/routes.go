@@ -160,6 +160,7 @@ func (r reader) attachRoute(p *plan, written gateway.ParentReference) {
 	}
 	if p.converted == nil {
 		p.converted = new(convert(p.object))
+		p.converted.RefuseUnknown(p.unknown)
 	}
 	written.Group, written.Kind = new(gateway.Group(gateway.GroupName)), new(gateway.Kind(ref.Kind))
 	judged := reference{written: written}

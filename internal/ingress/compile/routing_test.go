@@ -76,7 +76,7 @@ func TestABadObjectAffectsOnlyItself(t *testing.T) {
 		return httpRoute("web/r", toGateway, "rules: [{name: admin, matches: [{path: {value: /admin}}], backendRefs: [{name: a, port: 80}]"+more+"}, "+
 			pathTo("/fine", "name: a, port: 80")+"]")
 	}
-	const dropped = "gw PartiallyInvalid=True/UnsupportedValue"
+	const dropped = "gw PartiallyInvalid=True/UnsupportedValue federator.dev/FullyApplied=False/UnsupportedValue"
 	const failed = "gw " + PolicyFailed + "=True/InvalidPolicy"
 	protect := func(section, spec string) string {
 		return "EdgePolicy web/p: targetRefs: [{kind: HTTPRoute, name: r, sectionName: " + section + "}], " + spec

@@ -10,6 +10,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -62,7 +63,7 @@ func classStatus(o *object) *gateway.GatewayClassStatus {
 		return nil
 	}
 	c := conditions{generation: o.generation}
-	c.healthy(accepted, judgeClass(spec))
+	c.healthy(accepted, judgeClass(o))
 	return &gateway.GatewayClassStatus{Conditions: c.list}
 }
 
@@ -88,6 +89,7 @@ func (r reader) gatewayStatus(o *object) *gateway.GatewayStatus {
 	c.healthy(resolvedRefs, unresolved)
 	c.warning(string(gateway.GatewayConditionInsecureFrontendValidationMode), insecureValidation(f.spec))
 	c.warning(PolicyFailed, policyFailure(f.edge.Default))
+	c.ignored(gatewayapi.Ignored(o.value))
 	status.Conditions = c.list
 	if f.refusal.ok() {
 		status.Addresses = statusAddresses(r.addresses(o.key.Name, f))
@@ -97,7 +99,7 @@ func (r reader) gatewayStatus(o *object) *gateway.GatewayStatus {
 
 // acceptance adds the condition Accepted of a Gateway or a ListenerSet, which names its invalid listeners.
 func (c *conditions) acceptance(refusal problem, p *parent) {
-	names := p.listenerNames(func(l *listener) problem { return l.unserved })
+	names := p.listenerNames((*listener).whyNotServed)
 	if !refusal.ok() || names == "" {
 		c.healthy(accepted, refusal)
 		return
@@ -175,6 +177,7 @@ func (r reader) listenerSetStatus(o *object) *gateway.ListenerSetStatus {
 	c := conditions{generation: o.generation}
 	c.acceptance(refusal, p)
 	c.healthy(programmed, refusal)
+	c.ignored(gatewayapi.Ignored(o.value))
 	status := &gateway.ListenerSetStatus{Conditions: c.list}
 	for _, l := range r.listenerStatuses(p) {
 		status.Listeners = append(status.Listeners, gateway.ListenerEntryStatus(l))
@@ -189,12 +192,12 @@ func (s *Source) listenerStatuses(p *parent) (all []gateway.ListenerStatus) {
 			supported := gateway.RouteGroupKind{Group: new(gateway.Group(gateway.GroupName)), Kind: gateway.Kind(kind)}
 			status.SupportedKinds = append(status.SupportedKinds, supported)
 		}
-		unserved := l.unserved
+		unserved := l.whyNotServed()
 		if !s.frames[p.gateway].refusal.ok() {
 			unserved.or(problemf(gateway.ListenerReasonInvalid, "the Gateway is not accepted"))
 		}
 		c := conditions{generation: p.generation}
-		c.healthy(accepted, l.refusal)
+		c.healthy(accepted, cmp.Or(l.refusal, l.closed))
 		c.healthy(resolvedRefs, l.unresolved)
 		c.healthy(programmed, unserved)
 		c.warning(string(gateway.ListenerConditionConflicted), l.conflict)
@@ -235,6 +238,7 @@ func (s *Source) routeStatus(o *object) (all []gateway.RouteParentStatus) {
 		if refusal.ok() {
 			c.warning(string(gateway.RouteConditionPartiallyInvalid), p.dropped)
 			c.warning(PolicyFailed, p.failures[ref.gateway])
+			c.ignored(append(p.converted.AllErrors(), p.converted.Warnings...))
 		}
 		all = append(all, gateway.RouteParentStatus{ParentRef: ref.written, ControllerName: ingress.ControllerName, Conditions: c.list})
 	}

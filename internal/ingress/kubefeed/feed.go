@@ -6,15 +6,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"reflect"
 	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
@@ -228,15 +225,16 @@ func (f *Feed) set(k Kind, old, object *unstructured.Unstructured) {
 		f.apply(key, generationOf(object), secrets, func() { f.Source.SetPolicy(policy) })
 		return
 	}
-	typed := reflect.New(k.object).Interface().(metav1.Object)
-	withoutStatus := maps.Clone(object.Object)
-	delete(withoutStatus, "status")
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(withoutStatus, typed); err != nil {
-		f.Log.Warn("an object does not match the Gateway API's schema, and is ignored", "kind", k.Name, "object", key.Name, "error", err)
-		f.remove(key)
-		return
+	typed, unknown := k.read(object)
+	secrets := namedSecrets(typed)
+	if len(unknown) > 0 {
+		if k.Name == traffic.ReferenceGrant { // it has no status
+			f.Log.Warn("a ReferenceGrant permits nothing", "object", key.Name, "error", unknown.Err())
+		}
+		typed = compile.PartlyRead{Object: typed, Unknown: unknown}
+		secrets = nil // its earlier version must not go on serving while it waits
 	}
-	f.apply(key, generationOf(object), namedSecrets(typed), func() { f.Source.Set(typed) })
+	f.apply(key, generationOf(object), secrets, func() { f.Source.Set(typed) })
 }
 
 func (f *Feed) remove(key compile.Key) {

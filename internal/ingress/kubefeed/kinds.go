@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/builtin"
+	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -46,6 +47,18 @@ func kindsOf(use kinds.IngressUse) []Kind {
 		}
 	}
 	return append(targets, policies...)
+}
+
+// read converts an object of the Gateway API, with as much of its spec as this release knows.
+func (k Kind) read(object *unstructured.Unstructured) (metav1.Object, gatewayapi.UnknownFields) {
+	value := reflect.New(k.object)
+	typed := value.Interface().(metav1.Object)
+	typed.SetNamespace(object.GetNamespace())
+	typed.SetName(object.GetName())
+	typed.SetUID(object.GetUID())
+	typed.SetGeneration(object.GetGeneration())
+	typed.SetCreationTimestamp(object.GetCreationTimestamp())
+	return typed, gatewayapi.Decode(object.Object["spec"], value.Elem().FieldByName("Spec").Addr().Interface())
 }
 
 // readPolicy also returns the Secrets that the policy names.

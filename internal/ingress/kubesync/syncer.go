@@ -41,6 +41,8 @@ const (
 // Config holds the dependencies of a [Syncer].
 type Config struct {
 	API kubefeed.API
+	// CRD is [objectsync.ClusterAPI.CRD].
+	CRD func(ctx context.Context, name string) (*metav1.ObjectMeta, error)
 	// Statuses is run by the caller.
 	Statuses *objectsync.StatusWriter
 	// Core is run by the caller.
@@ -63,6 +65,8 @@ type Syncer struct {
 	statuses objectsync.StatusSource
 
 	hasPolicies, ready atomic.Bool
+	// versions is the condition SupportedVersion, or nil before the CRDs have been read.
+	versions atomic.Pointer[metav1.Condition]
 
 	mu     sync.Mutex
 	report secretreport.Report
@@ -116,6 +120,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { s.feed.Run(ctx) })
+	running.Go(func() { s.followVersions(ctx) })
 	if !s.feed.Await(ctx) {
 		return nil
 	}
@@ -162,7 +167,11 @@ func (s *Syncer) nextStatus(kind traffic.Kind, name traffic.Name) *objectsync.St
 	if object == nil || !s.ready.Load() || !s.Leading() || !s.feed.InEffect(key, object) {
 		return nil
 	}
-	status := merge(kind, object, s.source.Status(key), s.invalidParameters(key), time.Now())
+	compiled := s.source.Status(key)
+	if versions := s.versions.Load(); versions != nil && compiled != nil && compiled.Class != nil {
+		compiled = &compile.Status{Class: &gateway.GatewayClassStatus{Conditions: append(slices.Clip(compiled.Class.Conditions), *versions)}}
+	}
+	status := merge(kind, object, compiled, s.invalidParameters(key), time.Now())
 	if status == nil || reflect.DeepEqual(status, object.Object["status"]) {
 		return nil
 	}

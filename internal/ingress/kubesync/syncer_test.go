@@ -40,6 +40,16 @@ type harness struct {
 	report   secretreport.Report
 
 	following, controllerDown atomic.Bool
+	// bundleVersion replaces the supported version of the CRD of Gateways.
+	bundleVersion atomic.Pointer[string]
+}
+
+func (h *harness) crd(_ context.Context, name string) (*metav1.ObjectMeta, error) {
+	version := "v1.5.1"
+	if other := h.bundleVersion.Load(); other != nil && name == "gateways.gateway.networking.k8s.io" {
+		version = *other
+	}
+	return &metav1.ObjectMeta{Annotations: map[string]string{"gateway.networking.k8s.io/bundle-version": version}}, nil
 }
 
 const routeToWeb = `{parentRefs: [{name: web}], rules: [{backendRefs: [{name: web, port: 80}]}]}`
@@ -60,6 +70,7 @@ func starting(t *testing.T, missing []string, test func(*harness)) {
 		h.Start(statuses.Run)
 		var err error
 		h.syncer, err = New(Config{
+			CRD: h.crd,
 			API: h, Statuses: statuses, Core: core, Cluster: "west", Store: compile.New(compile.Config{Cluster: "west"}),
 			Leading: func() bool { return !h.following.Load() }, ControllerFault: h.fault, Log: slog.New(slog.DiscardHandler),
 		})
@@ -337,6 +348,34 @@ func TestATrafficPolicyReachesTheRouteOfAGateway(t *testing.T) {
 		h.policies.SetObjects(localcatalog.Objects{})
 		if h.rule().Policy.Retry != nil {
 			h.Error("the deleted policy still applies")
+		}
+	})
+}
+
+func TestSupportedVersion(t *testing.T) {
+	scenario(t, func(h *harness) {
+		h.expect("GatewayClass", "federator", "1 SupportedVersion=True")
+		for version, want := range map[string]string{"v1.7.1": "False", "v1.6.9": "True", "": "False", "v2.0.0": "False"} {
+			h.bundleVersion.Store(&version)
+			h.Pass(2 * versionsEvery)
+			h.expect("GatewayClass", "federator", "1 Accepted=True", "1 SupportedVersion="+want)
+		}
+	})
+}
+
+func TestListenerWithAnUnknownFieldServesNoRoute(t *testing.T) {
+	scenario(t, func(h *harness) {
+		h.Apply("Gateway", "web", `{gatewayClassName: federator, listeners: [
+			{name: all, protocol: HTTP, port: 80},
+			{name: admin, protocol: HTTP, port: 80, hostname: admin.example.com, filters: {requests: [{type: ExternalAuth}]}}]}`)
+		h.expect("Gateway", "web", "2 Accepted=False UnsupportedValue: this release of federator does not support the field listeners[1].filters")
+		routed := map[string]bool{}
+		for _, l := range h.syncer.Store.Gateway(web).Ports[0].Listeners {
+			routed[l.Hostname] = len(l.Hosts) > 0
+		}
+		// Without a listener of its own, the host would get the route of the other listener.
+		if want := map[string]bool{"": true, "admin.example.com": false}; !maps.Equal(routed, want) {
+			h.Errorf("the host names with routes are %v, want %v", routed, want)
 		}
 	})
 }

@@ -174,14 +174,16 @@ func (c *converter) validated(it *item) {
 }
 
 func (c *converter) httpRoute(it *item) {
-	spec, err := readSpec[gateway.HTTPRouteSpec](it.object)
+	var spec gateway.HTTPRouteSpec
+	err := gatewayapi.Decode(it.object.Object["spec"], &spec).Err()
 	if gatewayapi.HasServiceParent(spec.ParentRefs) {
 		c.route(it, spec.ParentRefs, gatewayapi.HTTPRoute(it.origin.Namespace, &spec), err)
 	}
 }
 
 func (c *converter) grpcRoute(it *item) {
-	spec, err := readSpec[gateway.GRPCRouteSpec](it.object)
+	var spec gateway.GRPCRouteSpec
+	err := gatewayapi.Decode(it.object.Object["spec"], &spec).Err()
 	if gatewayapi.HasServiceParent(spec.ParentRefs) {
 		c.route(it, spec.ParentRefs, gatewayapi.GRPCRoute(it.origin.Namespace, &spec), err)
 	}
@@ -220,10 +222,10 @@ func (c *converter) route(it *item, refs []gateway.ParentReference, result gatew
 	}
 	var mistake *problem
 	switch {
+	case unreadable != nil: // a field of a newer Gateway API, which may narrow a match
+		mistake = invalid(unreadable)
 	case len(result.Errors) > 0:
 		mistake = invalid(result.Errors...)
-	case unreadable != nil: // a field of a newer Gateway API, which may narrow a match
-		mistake = invalid(fmt.Errorf("this release of federator cannot read the route: %w", unreadable))
 	}
 	if len(local.Parents) > 0 {
 		it.local = localRoute(it, local, result.Warnings, mistake)

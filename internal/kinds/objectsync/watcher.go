@@ -92,6 +92,20 @@ func (c *ClusterAPI) Served(ctx context.Context, version schema.GroupVersion) (r
 	return resources, err
 }
 
+// CRD returns the metadata of a CustomResourceDefinition, or nil if it is not installed.
+func (c *ClusterAPI) CRD(ctx context.Context, name string) (*metav1.ObjectMeta, error) {
+	body, err := c.Core.Discovery().RESTClient().Get().AbsPath("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", name).
+		SetHeader("Accept", "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1").Do(ctx).Raw()
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var crd metav1.PartialObjectMetadata
+	return &crd.ObjectMeta, json.Unmarshal(body, &crd)
+}
+
 // MayList implements [API].
 func (c *ClusterAPI) MayList(ctx context.Context, r schema.GroupVersionResource) (bool, error) {
 	review, err := c.Core.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, &authorizationv1.SelfSubjectAccessReview{

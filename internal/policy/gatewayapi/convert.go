@@ -129,6 +129,10 @@ func (c *converter) parents(spec *gateway.CommonRouteSpec, hostnames []gateway.H
 	} else if len(hostnames) > 0 {
 		c.warn("hostnames", "ignored for a service; the route governs all requests to its parent")
 	}
+	c.defaultGateways(spec)
+}
+
+func (c *converter) defaultGateways(spec *gateway.CommonRouteSpec) {
 	if spec.UseDefaultGateways != "" && spec.UseDefaultGateways != gateway.GatewayDefaultScopeNone {
 		c.warn("useDefaultGateways", "ignored, because federator has no default Gateways; name one in parentRefs")
 	}

@@ -36,7 +36,7 @@ type GatewayRule struct {
 	Errors []error
 	// LacksMatches is true if some of its matches are invalid. Their requests go to other rules.
 	LacksMatches bool
-	// Authorizes is true if it was written with an ExternalAuth filter, also if it is invalid.
+	// Authorizes is true if it was written with an ExternalAuth filter or an unknown field, also if it is invalid.
 	Authorizes bool
 	// BytesPerMatch is about what a proxy needs for each match, which repeats the rule's filters and backends.
 	BytesPerMatch int
@@ -146,7 +146,8 @@ func newGatewayRoute(spec *gateway.CommonRouteSpec, hostnames []gateway.Hostname
 		}
 	}
 	c.count("rules", rules, 1, mostRules)
-	r := &GatewayRoute{Hostnames: texts(hostnames)}
+	c.defaultGateways(spec)
+	r := &GatewayRoute{Hostnames: texts(hostnames), Warnings: c.Warnings}
 	r.Errors = append(c.Errors, traffic.ValidateHostnames(r.Hostnames, mostHostnames)...)
 	return r
 }

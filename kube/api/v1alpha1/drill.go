@@ -75,6 +75,9 @@ type DrillSpec struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	Reason string `json:"reason,omitempty"`
+
+	// Unreadable names the fields of a newer CRD that the decoded object had. It is not part of the API.
+	Unreadable string `json:"-"`
 }
 
 // DrillCalls is the budget for the calls of applications during a drill.

@@ -129,6 +129,9 @@ type ResolutionPolicySpec struct {
 	// Failback delays the return of traffic to a locality that has failed. By default, traffic returns as soon as it recovers.
 	// +optional
 	Failback *Failback `json:"failback,omitempty"`
+
+	// Unreadable names the fields of a newer CRD that the decoded object had. It is not part of the API.
+	Unreadable string `json:"-"`
 }
 
 // Capacity declares how many requests the endpoints of a service can serve.

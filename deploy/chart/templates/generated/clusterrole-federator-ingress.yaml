@@ -47,6 +47,22 @@ rules:
   verbs:
   - update
 - apiGroups:
+  - apiextensions.k8s.io
+  resourceNames:
+  - gatewayclasses.gateway.networking.k8s.io
+  - gateways.gateway.networking.k8s.io
+  - listenersets.gateway.networking.k8s.io
+  - httproutes.gateway.networking.k8s.io
+  - grpcroutes.gateway.networking.k8s.io
+  - tlsroutes.gateway.networking.k8s.io
+  - tcproutes.gateway.networking.k8s.io
+  - referencegrants.gateway.networking.k8s.io
+  - backendtlspolicies.gateway.networking.k8s.io
+  resources:
+  - customresourcedefinitions
+  verbs:
+  - get
+- apiGroups:
   - ""
   resources:
   - configmaps

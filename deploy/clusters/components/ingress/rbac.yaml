@@ -18,6 +18,20 @@ rules:
   - apiGroups: [federator.dev]
     resources: [edgepolicies/status]
     verbs: [update]
+  # The condition SupportedVersion of a GatewayClass.
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    resourceNames:
+      - gatewayclasses.gateway.networking.k8s.io
+      - gateways.gateway.networking.k8s.io
+      - listenersets.gateway.networking.k8s.io
+      - httproutes.gateway.networking.k8s.io
+      - grpcroutes.gateway.networking.k8s.io
+      - tlsroutes.gateway.networking.k8s.io
+      - tcproutes.gateway.networking.k8s.io
+      - referencegrants.gateway.networking.k8s.io
+      - backendtlspolicies.gateway.networking.k8s.io
+    verbs: [get]
   # CA certificates. A replica keeps only the key ca.crt.
   - apiGroups: [""]
     resources: [configmaps]
