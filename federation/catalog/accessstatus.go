@@ -56,6 +56,13 @@ func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDo
 		}
 	}
 	status.Warnings = append(status.Warnings, o.UnusedEntries(allPorts, trustDomain)...)
+	if len(o.Policy.Allow) > 0 && c.Defaults != nil {
+		regions := []string{c.ClusterRegion[o.Cluster]}
+		if o.Cluster == "" {
+			regions = c.Regions()
+		}
+		status.Warnings = append(status.Warnings, c.Access.Overruled(o, regions, trustDomain)...)
+	}
 	status.Acceptance = acceptance(o, len(status.Services) > 0)
 	return status
 }

@@ -30,6 +30,9 @@ func NewObject(name string, p Policy, unreadable error) *Object {
 	return &Object{name: name, denies: p.DefaultDeny || p.Allow != nil, dryRun: p.DryRun, allow: allow, services: p.services()}
 }
 
+// Name returns that of the policy.
+func (o *Object) Name() string { return o.name }
+
 // Combine returns the effect of a namespace's policies, and a verdict on each. Their allow rules add up. The
 // policies come oldest first, so that a new one cannot push an older one over the limit.
 func Combine(objects []*Object) (effect sidecar.Egress, verdicts []traffic.Condition) {

@@ -3,7 +3,6 @@ package preview
 import (
 	"context"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -15,12 +14,12 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/machine/machinecatalog"
-	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
@@ -34,34 +33,75 @@ const (
 	window = strictmtls.DefaultWindow
 	// siblingTimeout lets a replica answer in time although another one of its region is down.
 	siblingTimeout = 1500 * time.Millisecond
+	maxClusters    = 1000
 )
 
-// Judge implements [kindspb.PreviewsServer]. The answer names callers, which only a trusted region may learn.
+// Judge implements [kindspb.PreviewsServer].
 func (p *Previewer) Judge(ctx context.Context, r *kindspb.JudgeRequest) (*kindspb.Preview, error) {
-	if peer, _ := rpc.PeerID(ctx); !p.Surveyor.Catalog.Trusts(peer.Region) {
-		return nil, status.Errorf(codes.PermissionDenied, "its region does not trust region %s", peer.Region)
-	}
-	if len(r.GetWrites()) > kinds.MaxObjects {
-		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d objects, found %d", kinds.MaxObjects, len(r.GetWrites()))
+	if err := p.admit(ctx, r); err != nil {
+		return nil, err
 	}
 	return p.judge(ctx, r)
 }
 
-func (p *Previewer) judge(ctx context.Context, r *kindspb.JudgeRequest) (*kindspb.Preview, error) {
-	s := p.Surveyor
-	if s.Cluster != nil && !s.Cluster.Directory.Ready() {
+// admit checks the caller and the size of a request. The answer names callers, which only a trusted region may learn.
+func (p *Previewer) admit(ctx context.Context, r *kindspb.JudgeRequest) error {
+	if peer, _ := rpc.PeerID(ctx); !p.Surveyor.Catalog.Trusts(peer.Region) {
+		return status.Errorf(codes.PermissionDenied, "its region does not trust region %s", peer.Region)
+	}
+	if len(r.GetWrites()) > kinds.MaxObjects || len(r.GetClusters()) > maxClusters {
+		return status.Errorf(codes.InvalidArgument, "expected at most %d objects and %d clusters", kinds.MaxObjects, maxClusters)
+	}
+	return nil
+}
+
+// localPolicies is the part of [localcatalog.Catalog] that previews the policies of a cluster's sidecars.
+type localPolicies interface {
+	Policies() localcatalog.Objects
+	ConditionsWith(federated *catalog.Conditions, own localcatalog.Objects) *catalog.Conditions
+}
+
+// edit is a change of policies.
+type edit struct {
+	subject
+	writes []*kindspb.Write
+	// local is nil unless the replica serves pods. own has the cluster's policies after the change.
+	local localPolicies
+	own   localcatalog.Objects
+}
+
+func (p *Previewer) newEdit() (*edit, error) {
+	directory := p.Surveyor.Directory()
+	if directory == nil {
+		return &edit{}, nil
+	}
+	local, ok := directory.(localPolicies)
+	if !ok || !directory.Ready() {
 		return nil, strictmtls.ErrPodsNotListed
 	}
-	var all subject
-	for _, w := range r.GetWrites() {
-		one := subjectOf(w, s.Catalog)
+	return &edit{local: local, own: local.Policies()}, nil
+}
+
+func (p *Previewer) judge(ctx context.Context, r *kindspb.JudgeRequest) (*kindspb.Preview, error) {
+	e, err := p.newEdit()
+	if err != nil {
+		return nil, err
+	}
+	e.writes = r.GetWrites()
+	for _, w := range e.writes {
+		one := subjectOf(w, p.Surveyor.Catalog)
 		if one == (subject{}) || len(w.GetSpec()) > catalog.MaxSpec {
 			return nil, status.Errorf(codes.InvalidArgument, "expected an mTLS, access or egress policy, found a %.80q", w.GetKind())
 		}
-		all = subject{mtls: all.mtls || one.mtls, access: all.access || one.access, egress: all.egress || one.egress}
+		e.subject = subject{mtls: e.mtls || one.mtls, access: e.access || one.access, egress: e.egress || one.egress}
 	}
+	return p.judgeEdit(ctx, e)
+}
+
+func (p *Previewer) judgeEdit(ctx context.Context, e *edit) (*kindspb.Preview, error) {
+	s, all := p.Surveyor, e.subject
 	store := objectapi.Store{Self: s.Members.Self, Catalog: s.Catalog, Now: time.Now}
-	next, err := store.CatalogWith(r.GetWrites())
+	next, err := store.CatalogWith(e.writes)
 	if err != nil {
 		return nil, err
 	}
@@ -75,8 +115,15 @@ func (p *Previewer) judge(ctx context.Context, r *kindspb.JudgeRequest) (*kindsp
 	j.after = p.newState(next, running)
 	if j.directory != nil {
 		j.before.local = j.directory.Conditions()
-		j.after.local = localAfter(j.before.local, j.after.Conditions, j.self.Cluster)
+		j.after.local = e.local.ConditionsWith(j.after.Conditions, e.own)
+		j.egressPolicies = e.own.EgressPolicies
 	}
+	// No policy of these kinds applies to an egress gateway. The calls to the external services behind it are judged by themselves.
+	tunnels := map[catalog.ServiceName]bool{}
+	for _, g := range gateway.InEffect(s.Catalog.Objects(), j.before.Conditions.ClusterRegion) {
+		tunnels[g.Service] = true
+	}
+	j.before.Services = slices.DeleteFunc(slices.Clone(j.before.Services), func(s *catalog.Service) bool { return tunnels[s.Name] })
 	calls, covered, dropped := s.Load.Calls(window)
 	for _, c := range calls {
 		switch {
@@ -84,7 +131,7 @@ func (p *Previewer) judge(ctx context.Context, r *kindspb.JudgeRequest) (*kindsp
 			return nil, status.FromContextError(ctx.Err()).Err()
 		case c.Kind == loadreport.External && all.egress:
 			j.judgeExternal(c)
-		case c.Kind != loadreport.External && (all.mtls || all.access):
+		case c.Kind != loadreport.External && !tunnels[c.Service] && (all.mtls || all.access):
 			j.judgeCall(c)
 		}
 	}
@@ -103,7 +150,9 @@ type judge struct {
 	// directory is nil unless the replica serves pods.
 	directory     sidecar.Directory
 	before, after *state
-	out           *kindspb.Preview
+	// egressPolicies are those of the cluster after the change.
+	egressPolicies map[string][]*egress.Object
+	out            *kindspb.Preview
 }
 
 // state has the policies before or after the writes.
@@ -132,31 +181,6 @@ func (p *Previewer) newState(c *catalog.Catalog, running func() serverport.Runni
 		egress:   egress.NewDefaults(cond.Defaults),
 		ports:    map[portKey]*compiledPort{},
 	}
-}
-
-// localAfter returns the conditions of a cluster's pods with the policies of the federation replaced. The cluster's own stay.
-func localAfter(local, federation *catalog.Conditions, cluster string) *catalog.Conditions {
-	next := *local
-	next.Defaults = federation.Defaults
-	next.MTLS = map[string]*catalog.MTLS{}
-	maps.Copy(next.MTLS, federation.MTLS)
-	objects := federation.Defaults.Access()
-	for _, o := range federation.Access.All() {
-		if o.Cluster == "" {
-			objects = append(objects, o)
-		}
-	}
-	for _, o := range local.Access.All() {
-		if o.Cluster != cluster {
-			continue
-		}
-		objects = append(objects, o)
-		if o.MTLS != nil && o.MTLS.Required {
-			next.MTLS[o.Path()] = localcatalog.AlsoRequiring(next.MTLS[o.Path()], o.MTLS.Ports)
-		}
-	}
-	next.Access = access.NewSet(objects)
-	return &next
 }
 
 // refuse lists a call. condition is empty if the call is certainly refused.
@@ -206,12 +230,8 @@ func (j *judge) judgeExternal(c loadreport.Call) {
 		compare(onMachine(j.before), onMachine(j.after), "")
 		return
 	}
-	now := j.directory.Egress(namespace)
-	own := now
-	if now.WithoutDefaults != nil {
-		own = *now.WithoutDefaults
-	}
-	compare(now.Enforced, j.after.egress.Apply(own, j.self.Region, namespace).Enforced, "")
+	own, _ := egress.Combine(j.egressPolicies[namespace])
+	compare(j.directory.Egress(namespace).Enforced, j.after.egress.Apply(own, j.self.Region, namespace).Enforced, "")
 	compare(onMachine(j.before), onMachine(j.after), "if the caller runs on a machine")
 }
 

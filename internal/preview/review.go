@@ -45,29 +45,83 @@ func (p *Previewer) Objects() objectapi.Feature {
 // Review returns the preview of a dry run. Otherwise it refuses a policy for a namespace or the federation that would refuse
 // recent calls, unless the request is forced.
 func (p *Previewer) Review(ctx context.Context, plan objectapi.Plan) (*kindspb.Preview, error) {
-	question := &kindspb.JudgeRequest{}
+	dryRun := plan.Request.GetDryRun()
+	written, inClusters := &kindspb.JudgeRequest{}, &kindspb.JudgeRequest{Clusters: plan.Clusters}
 	wide := false
 	onlyDeletes := true
 	for _, w := range plan.Writes {
 		s := subjectOf(w, p.Surveyor.Catalog)
 		if s.mtls || s.access || s.egress {
-			question.Writes = append(question.Writes, w)
+			written.Writes = append(written.Writes, w)
 			wide = wide || s.wide
 			onlyDeletes = onlyDeletes && len(w.GetSpec()) == 0
 		}
 	}
-	dryRun := plan.Request.GetDryRun()
-	if len(question.Writes) == 0 || !dryRun && (!wide || plan.Request.GetForce()) {
+	for _, o := range plan.Objects {
+		if _, refuses := clusterKinds[o.GetKind()]; refuses {
+			inClusters.Writes = append(inClusters.Writes, o)
+		}
+	}
+	switch {
+	case len(inClusters.Writes) == 0 || !dryRun && plan.Request.GetForce():
+		return nil, nil
+	case plan.Clusters != nil:
+		// Only the real deletion of a copy can be refused. kubectl makes no check.
+		preview := p.ask(ctx, inClusters, p.judgeInClusters, kindspb.PreviewsClient.JudgeInClusters, dryRun)
+		return verdictOf(preview, dryRun, !dryRun)
+	case !dryRun && !wide:
 		return nil, nil
 	}
+	var preview *kindspb.Preview
+	if len(written.Writes) > 0 {
+		// An outage must not keep anyone from deleting the policy that has caused it.
+		preview = p.ask(ctx, written, p.judge, kindspb.PreviewsClient.Judge, !onlyDeletes)
+	}
+	if dryRun {
+		preview = withKubectl(preview, p.ask(ctx, inClusters, p.judgeInClusters, kindspb.PreviewsClient.JudgeInClusters, false))
+	}
+	return verdictOf(preview, dryRun, wide)
+}
+
+// ask puts a question to every replica. With silenceBlocks, a cluster that does not answer is an obstacle.
+func (p *Previewer) ask(
+	ctx context.Context,
+	question *kindspb.JudgeRequest,
+	here func(context.Context, *kindspb.JudgeRequest) (*kindspb.Preview, error),
+	there func(kindspb.PreviewsClient, context.Context, *kindspb.JudgeRequest, ...grpc.CallOption) (*kindspb.Preview, error),
+	silenceBlocks bool,
+) *kindspb.Preview {
 	replies := strictmtls.AskAll(ctx, p.Surveyor,
-		func(ctx context.Context) (*kindspb.Preview, error) { return p.judge(ctx, question) },
+		func(ctx context.Context) (*kindspb.Preview, error) { return here(ctx, question) },
 		func(ctx context.Context, conn *grpc.ClientConn) (*kindspb.Preview, error) {
-			return kindspb.NewPreviewsClient(conn).Judge(ctx, question)
+			return there(kindspb.NewPreviewsClient(conn), ctx, question)
 		})
-	// An outage must not keep anyone from deleting the policy that has caused it.
-	merged := merge(replies, p.Surveyor.Members.Regions(), !onlyDeletes)
-	merged.NeedsForce = wide && len(merged.Obstacles()) > 0
+	return merge(replies, p.Surveyor.Members.Regions(), silenceBlocks)
+}
+
+// withKubectl adds the calls that would be refused if the files replaced the Kubernetes objects of the same names. People preview
+// such files here, and then apply them with kubectl. preview may be nil.
+func withKubectl(preview, kubectl *kindspb.Preview) *kindspb.Preview {
+	if len(kubectl.GetCalls()) == 0 {
+		return preview
+	}
+	if preview == nil {
+		preview = &kindspb.Preview{}
+	}
+	for _, c := range kubectl.GetCalls() {
+		c.Condition = strings.TrimSuffix("if kubectl makes the change in the clusters that have the object; "+c.GetCondition(), "; ")
+	}
+	preview.Calls = append(preview.Calls, kubectl.GetCalls()...)
+	condense(preview)
+	return preview
+}
+
+// verdictOf returns the preview of a dry run, which may be nil. Otherwise it refuses a guarded change that has obstacles.
+func verdictOf(merged *kindspb.Preview, dryRun, guarded bool) (*kindspb.Preview, error) {
+	if merged == nil {
+		return nil, nil
+	}
+	merged.NeedsForce = guarded && len(merged.Obstacles()) > 0
 	switch {
 	case dryRun:
 		return merged, nil

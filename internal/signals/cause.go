@@ -99,7 +99,7 @@ var meanings = map[Cause]string{
 	EdgeDenied:          "denied by the gateway for the visitor's address or claims",
 	EdgeAuthDenied:      "denied, or sent to a login, by the gateway's authorization server",
 	EdgeRateLimited:     "over a rate limit of the gateway",
-	PlaintextRefused:    "refused because the port requires mTLS and the caller uses plaintext",
+	PlaintextRefused:    "refused because the port requires mTLS and the caller uses plaintext, or its own TLS",
 
 	CallerLeft: "the caller left before the answer",
 	NoRoute:    "no route matches the request",

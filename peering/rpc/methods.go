@@ -153,7 +153,8 @@ var methods = map[string]need{
 	supportpb.Support_GetMetrics_FullMethodName: viewer,
 	supportpb.Support_GetProfile_FullMethodName: operator,
 
-	kindspb.Previews_Judge_FullMethodName: replica,
+	kindspb.Previews_Judge_FullMethodName:           replica,
+	kindspb.Previews_JudgeInClusters_FullMethodName: replica,
 
 	whatifpb.WhatIf_Analyze_FullMethodName:      viewer,
 	whatifpb.CallGraph_ListCalls_FullMethodName: replica,
@@ -161,6 +162,9 @@ var methods = map[string]need{
 	kindspb.Objects_List_FullMethodName:   viewer,
 	kindspb.Objects_Apply_FullMethodName:  operator,
 	kindspb.Objects_Delete_FullMethodName: operator,
+
+	kindspb.Objects_ApplyInClusters_FullMethodName:  operator,
+	kindspb.Objects_DeleteInClusters_FullMethodName: operator,
 
 	pb.Operator_Version_FullMethodName:           viewer,
 	pb.Operator_Status_FullMethodName:            viewer,

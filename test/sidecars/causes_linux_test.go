@@ -3,6 +3,8 @@
 package sidecars
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
@@ -25,7 +27,7 @@ func TestSidecarsSayWhyCallsFailOrAreRefused(t *testing.T) {
 	w.Must(err)
 	defer l.Close()
 	go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
-	for _, port := range []uint16{81, 82, 84} {
+	for _, port := range []uint16{81, 82, 84, 85} {
 		server.serveHTTP(port)
 	}
 	server.serveLines(":25")
@@ -34,6 +36,7 @@ func TestSidecarsSayWhyCallsFailOrAreRefused(t *testing.T) {
 	byPath, byCaller := w.service("shop/path", "http", 80, server), w.service("shop/caller", "http", 81, server)
 	limited := w.service("shop/limited", "http", 82, server)
 	w.service("shop/strict", "http", 84, server)
+	w.service("shop/webhook", "https", 85, server)
 	mail, closing := w.service("shop/mail", "tcp", 25, server), w.service("shop/closing", "tcp", 26, server)
 	sink := w.service("shop/sink", "tcp", 27, server)
 
@@ -45,6 +48,7 @@ func TestSidecarsSayWhyCallsFailOrAreRefused(t *testing.T) {
 	allow("caller", access.Rule{Callers: []access.Caller{"team/other"}})
 	allow("mail", access.Rule{Callers: []access.Caller{"team/other"}})
 	w.Object(catalog.KindMTLS, "shop/strict", catalog.MTLS{})
+	w.Object(catalog.KindMTLS, "shop/webhook", catalog.MTLS{})
 	limits := traffic.Policy{TargetRefs: []traffic.TargetRef{{Kind: "Service", Name: "limited"}}}
 	limits.RateLimits = []traffic.RateLimit{{Requests: 1, Unit: "Hour", Caller: "*"}}
 	w.Object(catalog.ObjectKind(traffic.TrafficPolicy.StoredAs()), "shop/limited", limits)
@@ -64,6 +68,14 @@ func TestSidecarsSayWhyCallsFailOrAreRefused(t *testing.T) {
 	w.is("the first request", client.get(limited, "/"), "200")
 	w.is("the second request", client.get(limited, "/"), "429")
 	w.is("plaintext", plain.get(server.port(84), "/"), "failed")
+	// An API server calls a webhook with TLS, and does not trust the certificates of the mesh.
+	raw, err := plain.DialContext(t.Context(), "tcp", server.port(85).String())
+	w.Must(err)
+	webhook := tls.Client(raw, &tls.Config{ServerName: "webhook.shop.svc", RootCAs: x509.NewCertPool()})
+	if webhook.HandshakeContext(t.Context()) == nil {
+		t.Error("the handshake with a strict port has succeeded")
+	}
+	_ = webhook.Close()
 	// Egress to an address within the ranges of the pods takes another way.
 	node := netip.AddrPortFrom(w.Machine(region, "node").IP(), 443)
 	for _, at := range []netip.AddrPort{mail, closing, node, netip.MustParseAddrPort("192.0.2.1:443")} {
@@ -97,6 +109,7 @@ func TestSidecarsSayWhyCallsFailOrAreRefused(t *testing.T) {
 		w.Received.Await(t, "shop/"+service, want...)
 	}
 	w.Received.Await(t, "shop/strict", "shop/server in west: local shop/strict [plaintext-refused mtlspolicy/shop/strict]: connections=1")
+	w.Received.Await(t, "shop/webhook", "shop/server in west: local shop/webhook [plaintext-refused mtlspolicy/shop/webhook]: connections=1")
 	w.Received.Await(t, "team/outside-addresses",
 		"team/client in west: external team/outside-addresses in external [egress-denied no exception in egresspolicy/team/closed]: connections=2")
 }

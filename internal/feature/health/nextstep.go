@@ -54,7 +54,7 @@ var nextSteps = map[signals.Cause]string{
 	signals.RateLimited: "raise the limit, or make the caller send less; see its rate: federator top NAMESPACE/NAME --by caller,cause,rule",
 	signals.EgressDenied: "if the caller needs the destination, allow it in the EgressPolicy; the caller's Envoy logs each address as " +
 		`"egress denied"`,
-	signals.PlaintextRefused: "give the caller a sidecar or a certificate, or make the port permissive again; see its address: " +
+	signals.PlaintextRefused: "give the caller a sidecar or a certificate, or exempt the port, as that of an admission webhook must be; see its address: " +
 		"federator tap NAMESPACE/NAME --failed",
 }
 

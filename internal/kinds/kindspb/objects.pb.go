@@ -23,8 +23,10 @@ const (
 )
 
 type JudgeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Writes        []*Write               `protobuf:"bytes,1,rep,name=writes,proto3" json:"writes,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Writes []*Write               `protobuf:"bytes,1,rep,name=writes,proto3" json:"writes,omitempty"`
+	// For JudgeInClusters. Without them, each object changes in the clusters that have it.
+	Clusters      []string `protobuf:"bytes,2,rep,name=clusters,proto3" json:"clusters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -62,6 +64,13 @@ func (*JudgeRequest) Descriptor() ([]byte, []int) {
 func (x *JudgeRequest) GetWrites() []*Write {
 	if x != nil {
 		return x.Writes
+	}
+	return nil
+}
+
+func (x *JudgeRequest) GetClusters() []string {
+	if x != nil {
+		return x.Clusters
 	}
 	return nil
 }
@@ -558,8 +567,10 @@ type ChangeRequest struct {
 	Loosen bool `protobuf:"varint,4,opt,name=loosen,proto3" json:"loosen,omitempty"`
 	// For Delete: skip objects that do not exist.
 	IgnoreNotFound bool `protobuf:"varint,5,opt,name=ignore_not_found,json=ignoreNotFound,proto3" json:"ignore_not_found,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For ApplyInClusters and DeleteInClusters.
+	Clusters      []string `protobuf:"bytes,6,rep,name=clusters,proto3" json:"clusters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangeRequest) Reset() {
@@ -625,6 +636,13 @@ func (x *ChangeRequest) GetIgnoreNotFound() bool {
 		return x.IgnoreNotFound
 	}
 	return false
+}
+
+func (x *ChangeRequest) GetClusters() []string {
+	if x != nil {
+		return x.Clusters
+	}
+	return nil
 }
 
 type ChangeResponse struct {
@@ -921,9 +939,10 @@ var File_federator_objects_v1_objects_proto protoreflect.FileDescriptor
 
 const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\n" +
-	"\"federator/objects/v1/objects.proto\x12\x14federator.objects.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"C\n" +
+	"\"federator/objects/v1/objects.proto\x12\x14federator.objects.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"_\n" +
 	"\fJudgeRequest\x123\n" +
-	"\x06writes\x18\x01 \x03(\v2\x1b.federator.objects.v1.WriteR\x06writes\"C\n" +
+	"\x06writes\x18\x01 \x03(\v2\x1b.federator.objects.v1.WriteR\x06writes\x12\x1a\n" +
+	"\bclusters\x18\x02 \x03(\tR\bclusters\"C\n" +
 	"\x05Write\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -964,13 +983,14 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"generation\x124\n" +
 	"\awritten\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\awritten\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x14\n" +
-	"\x05actor\x18\x04 \x01(\tR\x05actor\"\xb8\x01\n" +
+	"\x05actor\x18\x04 \x01(\tR\x05actor\"\xd4\x01\n" +
 	"\rChangeRequest\x126\n" +
 	"\aobjects\x18\x01 \x03(\v2\x1c.federator.objects.v1.ObjectR\aobjects\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x16\n" +
 	"\x06loosen\x18\x04 \x01(\bR\x06loosen\x12(\n" +
-	"\x10ignore_not_found\x18\x05 \x01(\bR\x0eignoreNotFound\"\x81\x01\n" +
+	"\x10ignore_not_found\x18\x05 \x01(\bR\x0eignoreNotFound\x12\x1a\n" +
+	"\bclusters\x18\x06 \x03(\tR\bclusters\"\x81\x01\n" +
 	"\x0eChangeResponse\x126\n" +
 	"\achanges\x18\x01 \x03(\v2\x1c.federator.objects.v1.ChangeR\achanges\x127\n" +
 	"\apreview\x18\x02 \x01(\v2\x1d.federator.objects.v1.PreviewR\apreview\"\xac\x01\n" +
@@ -993,13 +1013,16 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\rfrom_clusters\x18\x06 \x01(\bR\ffromClusters\"c\n" +
 	"\fListResponse\x126\n" +
 	"\aobjects\x18\x01 \x03(\v2\x1c.federator.objects.v1.ObjectR\aobjects\x12\x1b\n" +
-	"\tnext_page\x18\x02 \x01(\tR\bnextPage2\x81\x02\n" +
+	"\tnext_page\x18\x02 \x01(\tR\bnextPage2\xbe\x03\n" +
 	"\aObjects\x12R\n" +
 	"\x05Apply\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12S\n" +
-	"\x06Delete\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12M\n" +
-	"\x04List\x12!.federator.objects.v1.ListRequest\x1a\".federator.objects.v1.ListResponse2V\n" +
+	"\x06Delete\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12\\\n" +
+	"\x0fApplyInClusters\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12]\n" +
+	"\x10DeleteInClusters\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12M\n" +
+	"\x04List\x12!.federator.objects.v1.ListRequest\x1a\".federator.objects.v1.ListResponse2\xac\x01\n" +
 	"\bPreviews\x12J\n" +
-	"\x05Judge\x12\".federator.objects.v1.JudgeRequest\x1a\x1d.federator.objects.v1.PreviewB7Z5github.com/federator/federator/internal/kinds/kindspbb\x06proto3"
+	"\x05Judge\x12\".federator.objects.v1.JudgeRequest\x1a\x1d.federator.objects.v1.Preview\x12T\n" +
+	"\x0fJudgeInClusters\x12\".federator.objects.v1.JudgeRequest\x1a\x1d.federator.objects.v1.PreviewB7Z5github.com/federator/federator/internal/kinds/kindspbb\x06proto3"
 
 var (
 	file_federator_objects_v1_objects_proto_rawDescOnce sync.Once
@@ -1041,14 +1064,20 @@ var file_federator_objects_v1_objects_proto_depIdxs = []int32{
 	4,  // 8: federator.objects.v1.ListResponse.objects:type_name -> federator.objects.v1.Object
 	7,  // 9: federator.objects.v1.Objects.Apply:input_type -> federator.objects.v1.ChangeRequest
 	7,  // 10: federator.objects.v1.Objects.Delete:input_type -> federator.objects.v1.ChangeRequest
-	10, // 11: federator.objects.v1.Objects.List:input_type -> federator.objects.v1.ListRequest
-	0,  // 12: federator.objects.v1.Previews.Judge:input_type -> federator.objects.v1.JudgeRequest
-	8,  // 13: federator.objects.v1.Objects.Apply:output_type -> federator.objects.v1.ChangeResponse
-	8,  // 14: federator.objects.v1.Objects.Delete:output_type -> federator.objects.v1.ChangeResponse
-	11, // 15: federator.objects.v1.Objects.List:output_type -> federator.objects.v1.ListResponse
-	2,  // 16: federator.objects.v1.Previews.Judge:output_type -> federator.objects.v1.Preview
-	13, // [13:17] is the sub-list for method output_type
-	9,  // [9:13] is the sub-list for method input_type
+	7,  // 11: federator.objects.v1.Objects.ApplyInClusters:input_type -> federator.objects.v1.ChangeRequest
+	7,  // 12: federator.objects.v1.Objects.DeleteInClusters:input_type -> federator.objects.v1.ChangeRequest
+	10, // 13: federator.objects.v1.Objects.List:input_type -> federator.objects.v1.ListRequest
+	0,  // 14: federator.objects.v1.Previews.Judge:input_type -> federator.objects.v1.JudgeRequest
+	0,  // 15: federator.objects.v1.Previews.JudgeInClusters:input_type -> federator.objects.v1.JudgeRequest
+	8,  // 16: federator.objects.v1.Objects.Apply:output_type -> federator.objects.v1.ChangeResponse
+	8,  // 17: federator.objects.v1.Objects.Delete:output_type -> federator.objects.v1.ChangeResponse
+	8,  // 18: federator.objects.v1.Objects.ApplyInClusters:output_type -> federator.objects.v1.ChangeResponse
+	8,  // 19: federator.objects.v1.Objects.DeleteInClusters:output_type -> federator.objects.v1.ChangeResponse
+	11, // 20: federator.objects.v1.Objects.List:output_type -> federator.objects.v1.ListResponse
+	2,  // 21: federator.objects.v1.Previews.Judge:output_type -> federator.objects.v1.Preview
+	2,  // 22: federator.objects.v1.Previews.JudgeInClusters:output_type -> federator.objects.v1.Preview
+	16, // [16:23] is the sub-list for method output_type
+	9,  // [9:16] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
 	9,  // [9:9] is the sub-list for extension extendee
 	0,  // [0:9] is the sub-list for field type_name

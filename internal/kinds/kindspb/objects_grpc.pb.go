@@ -19,9 +19,11 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Objects_Apply_FullMethodName  = "/federator.objects.v1.Objects/Apply"
-	Objects_Delete_FullMethodName = "/federator.objects.v1.Objects/Delete"
-	Objects_List_FullMethodName   = "/federator.objects.v1.Objects/List"
+	Objects_Apply_FullMethodName            = "/federator.objects.v1.Objects/Apply"
+	Objects_Delete_FullMethodName           = "/federator.objects.v1.Objects/Delete"
+	Objects_ApplyInClusters_FullMethodName  = "/federator.objects.v1.Objects/ApplyInClusters"
+	Objects_DeleteInClusters_FullMethodName = "/federator.objects.v1.Objects/DeleteInClusters"
+	Objects_List_FullMethodName             = "/federator.objects.v1.Objects/List"
 )
 
 // ObjectsClient is the client API for Objects service.
@@ -35,6 +37,10 @@ type ObjectsClient interface {
 	Apply(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 	// Delete deletes objects, and ignores their specs. It checks all of them first.
 	Delete(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
+	// ApplyInClusters previews what kubectl apply would do in the request's clusters. It requires a dry run.
+	ApplyInClusters(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
+	// DeleteInClusters deletes the federation's copies of objects of the request's clusters. Its dry run previews kubectl delete.
+	DeleteInClusters(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 	// List returns one page of the objects of a kind.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
 }
@@ -67,6 +73,26 @@ func (c *objectsClient) Delete(ctx context.Context, in *ChangeRequest, opts ...g
 	return out, nil
 }
 
+func (c *objectsClient) ApplyInClusters(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeResponse)
+	err := c.cc.Invoke(ctx, Objects_ApplyInClusters_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *objectsClient) DeleteInClusters(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeResponse)
+	err := c.cc.Invoke(ctx, Objects_DeleteInClusters_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *objectsClient) List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListResponse)
@@ -88,6 +114,10 @@ type ObjectsServer interface {
 	Apply(context.Context, *ChangeRequest) (*ChangeResponse, error)
 	// Delete deletes objects, and ignores their specs. It checks all of them first.
 	Delete(context.Context, *ChangeRequest) (*ChangeResponse, error)
+	// ApplyInClusters previews what kubectl apply would do in the request's clusters. It requires a dry run.
+	ApplyInClusters(context.Context, *ChangeRequest) (*ChangeResponse, error)
+	// DeleteInClusters deletes the federation's copies of objects of the request's clusters. Its dry run previews kubectl delete.
+	DeleteInClusters(context.Context, *ChangeRequest) (*ChangeResponse, error)
 	// List returns one page of the objects of a kind.
 	List(context.Context, *ListRequest) (*ListResponse, error)
 	mustEmbedUnimplementedObjectsServer()
@@ -105,6 +135,12 @@ func (UnimplementedObjectsServer) Apply(context.Context, *ChangeRequest) (*Chang
 }
 func (UnimplementedObjectsServer) Delete(context.Context, *ChangeRequest) (*ChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Delete not implemented")
+}
+func (UnimplementedObjectsServer) ApplyInClusters(context.Context, *ChangeRequest) (*ChangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ApplyInClusters not implemented")
+}
+func (UnimplementedObjectsServer) DeleteInClusters(context.Context, *ChangeRequest) (*ChangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteInClusters not implemented")
 }
 func (UnimplementedObjectsServer) List(context.Context, *ListRequest) (*ListResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method List not implemented")
@@ -166,6 +202,42 @@ func _Objects_Delete_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Objects_ApplyInClusters_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ObjectsServer).ApplyInClusters(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Objects_ApplyInClusters_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ObjectsServer).ApplyInClusters(ctx, req.(*ChangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Objects_DeleteInClusters_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ObjectsServer).DeleteInClusters(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Objects_DeleteInClusters_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ObjectsServer).DeleteInClusters(ctx, req.(*ChangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Objects_List_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListRequest)
 	if err := dec(in); err != nil {
@@ -200,6 +272,14 @@ var Objects_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Objects_Delete_Handler,
 		},
 		{
+			MethodName: "ApplyInClusters",
+			Handler:    _Objects_ApplyInClusters_Handler,
+		},
+		{
+			MethodName: "DeleteInClusters",
+			Handler:    _Objects_DeleteInClusters_Handler,
+		},
+		{
 			MethodName: "List",
 			Handler:    _Objects_List_Handler,
 		},
@@ -209,7 +289,8 @@ var Objects_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Previews_Judge_FullMethodName = "/federator.objects.v1.Previews/Judge"
+	Previews_Judge_FullMethodName           = "/federator.objects.v1.Previews/Judge"
+	Previews_JudgeInClusters_FullMethodName = "/federator.objects.v1.Previews/JudgeInClusters"
 )
 
 // PreviewsClient is the client API for Previews service.
@@ -220,6 +301,8 @@ const (
 type PreviewsClient interface {
 	// Judge says which of the calls that the replica has seen recently would be refused after some writes.
 	Judge(ctx context.Context, in *JudgeRequest, opts ...grpc.CallOption) (*Preview, error)
+	// JudgeInClusters does the same for changes of Kubernetes objects. The writes have the specs of those objects.
+	JudgeInClusters(ctx context.Context, in *JudgeRequest, opts ...grpc.CallOption) (*Preview, error)
 }
 
 type previewsClient struct {
@@ -240,6 +323,16 @@ func (c *previewsClient) Judge(ctx context.Context, in *JudgeRequest, opts ...gr
 	return out, nil
 }
 
+func (c *previewsClient) JudgeInClusters(ctx context.Context, in *JudgeRequest, opts ...grpc.CallOption) (*Preview, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Preview)
+	err := c.cc.Invoke(ctx, Previews_JudgeInClusters_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PreviewsServer is the server API for Previews service.
 // All implementations must embed UnimplementedPreviewsServer
 // for forward compatibility.
@@ -248,6 +341,8 @@ func (c *previewsClient) Judge(ctx context.Context, in *JudgeRequest, opts ...gr
 type PreviewsServer interface {
 	// Judge says which of the calls that the replica has seen recently would be refused after some writes.
 	Judge(context.Context, *JudgeRequest) (*Preview, error)
+	// JudgeInClusters does the same for changes of Kubernetes objects. The writes have the specs of those objects.
+	JudgeInClusters(context.Context, *JudgeRequest) (*Preview, error)
 	mustEmbedUnimplementedPreviewsServer()
 }
 
@@ -260,6 +355,9 @@ type UnimplementedPreviewsServer struct{}
 
 func (UnimplementedPreviewsServer) Judge(context.Context, *JudgeRequest) (*Preview, error) {
 	return nil, status.Error(codes.Unimplemented, "method Judge not implemented")
+}
+func (UnimplementedPreviewsServer) JudgeInClusters(context.Context, *JudgeRequest) (*Preview, error) {
+	return nil, status.Error(codes.Unimplemented, "method JudgeInClusters not implemented")
 }
 func (UnimplementedPreviewsServer) mustEmbedUnimplementedPreviewsServer() {}
 func (UnimplementedPreviewsServer) testEmbeddedByValue()                  {}
@@ -300,6 +398,24 @@ func _Previews_Judge_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Previews_JudgeInClusters_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(JudgeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PreviewsServer).JudgeInClusters(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Previews_JudgeInClusters_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PreviewsServer).JudgeInClusters(ctx, req.(*JudgeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Previews_ServiceDesc is the grpc.ServiceDesc for Previews service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -310,6 +426,10 @@ var Previews_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Judge",
 			Handler:    _Previews_Judge_Handler,
+		},
+		{
+			MethodName: "JudgeInClusters",
+			Handler:    _Previews_JudgeInClusters_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

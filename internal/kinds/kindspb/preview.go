@@ -1,10 +1,18 @@
 package kindspb
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Describe returns the call as one line.
 func (c *RefusedCall) Describe() string {
 	service := c.GetService()
+	for suffix, noun := range map[string]string{"(local)": "the local Service ", "(external)": "the external service "} {
+		if strings.Contains(service, suffix) {
+			service = noun + strings.Replace(service, suffix, "", 1)
+		}
+	}
 	if c.GetCluster() != "" {
 		service += " in cluster " + c.GetCluster()
 	}

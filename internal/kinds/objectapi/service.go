@@ -2,6 +2,7 @@ package objectapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -75,6 +76,7 @@ func (o *Service) Apply(ctx context.Context, r *kindspb.ChangeRequest) (*kindspb
 			f.Applied(ctx, outcome)
 		}
 	}
+	o.Store().warnOfClusterCopies(outcome.Changes)
 	return reportOf(batches, preview, r.GetDryRun()), nil
 }
 
@@ -103,6 +105,7 @@ func (o *Service) Delete(ctx context.Context, r *kindspb.ChangeRequest) (*kindsp
 	if err := o.commit(ctx, batches, r); err != nil {
 		return nil, err
 	}
+	o.Store().warnOfClusterCopies(changesOf(batches))
 	return reportOf(batches, preview, r.GetDryRun()), nil
 }
 
@@ -273,7 +276,7 @@ func (o *Service) planDelete(
 			c.before = old.Spec
 			existing = append(existing, c)
 		} else if !r.GetIgnoreNotFound() {
-			return objectNotFound(b.kind, c.id(), all)
+			return cmp.Or(o.Store().onlyInClusters(c), objectNotFound(b.kind, c.id(), all))
 		}
 	}
 	b.changes = existing

@@ -126,7 +126,8 @@ func (s *Syncer) applyLocally(in *input) {
 			}
 		}
 	}
-	objects.Egress, in.local.egress = combineEgress(egressItems)
+	objects.Egress, objects.EgressPolicies, in.local.egress = combineEgress(egressItems)
+	in.local.overruled = s.overruledEgress(egressItems)
 	s.applyExternal(externals, objects.Egress, in.local.egress) // first, because the other objects make the sidecars ready
 	s.Local.SetObjects(objects)
 }
@@ -153,9 +154,12 @@ func (u localUsage) admit(namespace string, size int) bool {
 	return true
 }
 
-func combineEgress(byNamespace map[string][]*item) (map[string]sidecar.Egress, map[traffic.Origin]traffic.Condition) {
-	effects := map[string]sidecar.Egress{}
-	verdicts := map[traffic.Origin]traffic.Condition{}
+func combineEgress(byNamespace map[string][]*item) (
+	effects map[string]sidecar.Egress, policies map[string][]*egress.Object, verdicts map[traffic.Origin]traffic.Condition,
+) {
+	effects = map[string]sidecar.Egress{}
+	policies = map[string][]*egress.Object{}
+	verdicts = map[traffic.Origin]traffic.Condition{}
 	for namespace, items := range byNamespace {
 		var objects []*egress.Object
 		for _, it := range items {
@@ -163,11 +167,24 @@ func combineEgress(byNamespace map[string][]*item) (map[string]sidecar.Egress, m
 		}
 		effect, conditions := egress.Combine(objects)
 		effects[namespace] = effect
+		policies[namespace] = objects
 		for i, it := range items {
 			verdicts[it.origin] = conditions[i]
 		}
 	}
-	return effects, verdicts
+	return effects, policies, verdicts
+}
+
+// overruledEgress returns the warnings for the EgressPolicies that allow something which a final default does not.
+func (s *Syncer) overruledEgress(byNamespace map[string][]*item) map[traffic.Origin][]traffic.Condition {
+	defaults := egress.NewDefaults(s.Catalog.Conditions().Defaults)
+	warnings := map[traffic.Origin][]traffic.Condition{}
+	for namespace, items := range byNamespace {
+		for _, it := range items {
+			warnings[it.origin] = defaults.Overruled(it.local.egress, namespace, []string{s.Region})
+		}
+	}
+	return warnings
 }
 
 // withhold keeps the policies that concern no published service out of the federation. A policy that is stored

@@ -18,6 +18,8 @@ type localVerdicts struct {
 	// egress has the verdicts on EgressPolicies and ExternalServices.
 	egress    map[traffic.Origin]traffic.Condition
 	overLimit map[traffic.Origin]*problem
+	// overruled has the warnings of EgressPolicies.
+	overruled map[traffic.Origin][]traffic.Condition
 }
 
 func (s *Syncer) readLocalVerdicts(into *localVerdicts) {
@@ -65,7 +67,7 @@ func (in *input) policyVerdicts(d decision) []traffic.Status {
 // accessVerdict returns the verdict on an AccessPolicy, an MTLSPolicy, an EgressPolicy or an ExternalService.
 func (in *input) accessVerdict(d decision) (access.Status, bool) {
 	if acceptance, ok := in.local.egress[d.origin]; ok {
-		return access.Status{Origin: d.origin, Acceptance: acceptance}, true
+		return access.Status{Origin: d.origin, Acceptance: acceptance, Warnings: in.local.overruled[d.origin]}, true
 	}
 	v, federated := in.accessVerdicts[d.origin]
 	local, ok := in.local.access[d.origin]

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -267,7 +268,7 @@ func (s *Syncer) readVerdicts(in *input) {
 		}
 	}
 	cond := s.Catalog.Conditions()
-	for _, v := range append(s.Catalog.AccessStatuses(s.TrustDomain), cond.Defaults.Statuses(cond.Regions(), cond.ClusterRegion)...) {
+	for _, v := range append(s.Catalog.AccessStatuses(s.TrustDomain), egress.DefaultStatuses(cond.Defaults, cond.Regions(), cond.ClusterRegion)...) {
 		in.accessVerdicts[v.Origin] = v
 	}
 	s.readGatewayVerdicts(in, cond)

@@ -27,6 +27,9 @@ type Object struct {
 	Egress json.RawMessage
 	// Invalid says what is wrong with the policy. Its sections then refuse everything that they could refuse.
 	Invalid string
+
+	// spec is the policy's own JSON, without what a cluster stores beside it.
+	spec json.RawMessage
 }
 
 // StoredKinds returns the kinds of replicated objects that [Decode] reads.
@@ -135,5 +138,6 @@ func unmarshal[T any](o *Object, data []byte) (T, error) {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	err := decoder.Decode(into)
+	o.spec, _ = json.Marshal(stored.Spec) // it was decoded from JSON
 	return stored.Spec, err
 }

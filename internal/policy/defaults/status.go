@@ -1,17 +1,20 @@
 package defaults
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
 // Statuses says what became of each policy, in the order of [Set.All]. clusters has the region of each cluster.
 func (s *Set) Statuses(regions []string, clusters map[string]string) (all []access.Status) {
+	sections := access.NewSet(s.Access())
 	for _, o := range s.All() {
 		status := access.Status{Origin: o.Origin, Acceptance: traffic.Condition{Reason: traffic.Accepted, Message: "the policy is in effect"}}
 		if o.Invalid != "" {
@@ -24,18 +27,43 @@ func (s *Set) Statuses(regions []string, clusters map[string]string) (all []acce
 				status.Warnings = append(status.Warnings, traffic.Condition{Reason: traffic.TargetNotFound, Message: message})
 			}
 		}
-		if o.Kind == NamespacePolicy {
-			status.Warnings = s.overruled(o, clusters)
+		if others := s.differing(o); len(others) > 0 {
+			message := fmt.Sprintf("it differs from %s, and both apply until they are equal: a call that either allows is allowed, "+
+				"and an exemption from mTLS must be in both", brief.List(others, maxNamed))
+			status.Warnings = append(status.Warnings, traffic.Condition{Reason: traffic.Conflicted, Message: message})
+		}
+		status.Warnings = append(status.Warnings, s.overruled(o, clusters)...)
+		if o.Access != nil {
+			status.Warnings = append(status.Warnings, sections.Overruled(o.Access, regions, "")...)
+		}
+		if o.Invalid == "" && slices.ContainsFunc(status.Warnings, func(w traffic.Condition) bool { return w.Reason == traffic.Conflicted }) {
+			status.Acceptance.Message = "the policy applies, but other policies change its effect; see the warning"
 		}
 		all = append(all, status)
 	}
 	return all
 }
 
-// overruled returns the exemptions of a NamespacePolicy that have no effect in some cluster.
+// maxNamed limits the policies that a warning names.
+const maxNamed = 3
+
+// differing names the other versions of a FederationPolicy. They exist while a change reaches the clusters one by one.
+func (s *Set) differing(o *Object) (others []string) {
+	for _, other := range s.Federation() {
+		if o.Kind == FederationPolicy && other.Name == o.Name && !bytes.Equal(other.spec, o.spec) {
+			others = append(others, other.Origin.String())
+		}
+	}
+	return others
+}
+
+// overruled returns the exemptions of a policy that have no effect in some cluster.
 func (s *Set) overruled(o *Object, clusters map[string]string) (warnings []traffic.Condition) {
-	places := slices.Sorted(maps.Keys(clusters))
-	if o.Cluster != "" {
+	if o.MTLS == nil {
+		return nil
+	}
+	places := slices.DeleteFunc(slices.Sorted(maps.Keys(clusters)), func(cluster string) bool { return !o.Covers(clusters[cluster], "") })
+	if o.Kind == NamespacePolicy && o.Cluster != "" {
 		places = []string{o.Cluster}
 	}
 	examine := func(field string, e Exemption) {
@@ -43,9 +71,12 @@ func (s *Set) overruled(o *Object, clusters map[string]string) (warnings []traff
 		if ports == nil {
 			ports = []uint32{0}
 		}
+		service := traffic.Name{Namespace: o.Namespace, Name: e.Service}
+		if o.Kind == FederationPolicy {
+			service.Namespace, service.Name, _ = strings.Cut(e.Service, "/")
+		}
 		for _, cluster := range places {
 			for _, number := range ports {
-				service := traffic.Name{Namespace: o.Namespace, Name: e.Service}
 				if d := s.MTLS(Port{clusters[cluster], cluster, service, uint16(number)}); d.Strict {
 					message := fmt.Sprintf("%s has no effect in cluster %s, because %s takes precedence", field, cluster, d.By)
 					warnings = append(warnings, traffic.Condition{Reason: traffic.Conflicted, Message: message})

@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/egress"
+	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds"
@@ -19,7 +22,7 @@ import (
 )
 
 // Problems default-invalid, default-ineffective (error, warning): A [FederationPolicy or NamespacePolicy](access.md#defaults) is invalid,
-// names a region that does not exist, or has an exemption that another policy overrules.
+// names a region that does not exist, differs between clusters, or has an exemption or a rule that another policy overrules.
 //
 // Problem mtls-not-enforced (warning): A [default](access.md#defaults) requires mTLS, and an exported service has healthy endpoints
 // in this region that have no sidecar and do not use xDS. They accept plaintext.
@@ -28,12 +31,33 @@ import (
 // use plaintext and are refused.
 
 func defaultStatuses(cond *catalog.Conditions) []access.Status {
-	return cond.Defaults.Statuses(cond.Regions(), cond.ClusterRegion)
+	return egress.DefaultStatuses(cond.Defaults, cond.Regions(), cond.ClusterRegion)
+}
+
+// egressStatuses says which rules of the operators' EgressPolicies a final default overrules.
+func egressStatuses(cond *catalog.Conditions, objects []*catalog.Object) (all []access.Status) {
+	sections := egress.NewDefaults(cond.Defaults)
+	for _, o := range objectapi.Living(objects, catalog.ObjectKind(egress.Kind.StoredAs())) {
+		namespace, name, _ := strings.Cut(o.Name, "/")
+		all = append(all, access.Status{
+			Origin:     traffic.Origin{Kind: egress.Kind, Namespace: namespace, Name: name},
+			Acceptance: traffic.Condition{Reason: traffic.Accepted},
+			Warnings:   sections.Overruled(egress.Decode(name, o.Spec), namespace, cond.Regions()),
+		})
+	}
+	return all
+}
+
+// applyEgressPolicy writes a policy, and warns of the rules that have no effect.
+func applyEgressPolicy(ctx context.Context, s *objectapi.Store, c *objectapi.Change, _ *kindspb.ChangeRequest) error {
+	c.Warnings = problemsOf(egressStatuses(s.Catalog.Conditions(), []*catalog.Object{{ObjectKey: c.Key(), Spec: c.Spec}})[0])
+	_, err := s.Write(ctx, c.Key(), c.Spec)
+	return err
 }
 
 // checkDefaults reports the defaults that do not take effect as they were written.
 func checkDefaults(facts *feature.Facts) (out []feature.Problem) {
-	for _, s := range defaultStatuses(facts.Conditions) {
+	for _, s := range append(defaultStatuses(facts.Conditions), egressStatuses(facts.Conditions, facts.Objects)...) {
 		if s.Acceptance.Reason != traffic.Accepted {
 			out = append(out, feature.Problem{
 				Severity: feature.Error, Code: "default-invalid", Subject: s.Origin.String(),
@@ -47,7 +71,7 @@ func checkDefaults(facts *feature.Facts) (out []feature.Problem) {
 				Severity: feature.Warning, Code: "default-ineffective", Subject: s.Origin.String(),
 				Expected: "all of it takes effect",
 				Found:    w.Message,
-				Action:   "correct or remove that part of the policy",
+				Action:   "make the policies agree, or remove that part",
 				Affects:  feature.OfRegion(facts.Region)})
 		}
 	}
@@ -58,6 +82,9 @@ func checkDefaults(facts *feature.Facts) (out []feature.Problem) {
 func checkStrictByDefault(servers *serverport.Federation, s *catalog.Service) (out []feature.Problem) {
 	cond := servers.Conditions
 	if !cond.Defaults.AnyStrict() || servers.Running() == nil { // the xDS servers are not all known
+		return nil
+	}
+	if s.Name.Name == gateway.Account { // an egress gateway requires mTLS by itself
 		return nil
 	}
 	var by traffic.Origin
@@ -124,7 +151,7 @@ func applyDefault(ctx context.Context, s *objectapi.Store, c *objectapi.Change, 
 		}
 	}
 	others := slices.DeleteFunc(slices.Clone(cond.Defaults.All()), func(o *defaults.Object) bool { return o.Origin == policy.Origin })
-	for _, status := range defaults.NewSet(append(others, policy)).Statuses(cond.Regions(), cond.ClusterRegion) {
+	for _, status := range egress.DefaultStatuses(defaults.NewSet(append(others, policy)), cond.Regions(), cond.ClusterRegion) {
 		if status.Origin == policy.Origin {
 			c.Warnings = problemsOf(status)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/explain"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/objectapi"
@@ -32,6 +33,7 @@ func (o Objects) Feature() objectapi.Feature {
 	handlers := map[string]objectapi.Handler{string(access.AccessPolicy): {Apply: o.applyAccessPolicies, Statuses: o.accessStatuses}}
 	handlers[string(defaults.FederationPolicy)] = defaultsHandler()
 	handlers[string(defaults.NamespacePolicy)] = defaultsHandler()
+	handlers[string(egress.Kind)] = objectapi.Handler{Apply: objectapi.OneByOne(applyEgressPolicy)}
 	for _, d := range traffic.Decoders {
 		if d.Category != traffic.CategoryGrant {
 			handlers[string(d.Kind)] = objectapi.Handler{Statuses: o.trafficStatuses}

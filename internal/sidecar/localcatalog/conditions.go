@@ -23,10 +23,13 @@ type policies struct {
 	resolved   map[catalog.ServiceName]*access.Object
 	conditions *catalog.Conditions
 	egress     egress.Defaults
+	// egressPolicies are kept only for [Catalog.Policies].
+	egressPolicies map[string][]*egress.Object
 }
 
 func (c *Catalog) setPolicies(o Objects) {
 	p := &c.policies
+	p.egressPolicies = o.EgressPolicies
 	next := slices.SortedFunc(slices.Values(o.Access), func(a, b *access.Object) int { return a.Compare(b.Origin) })
 	if !slices.Equal(p.access, next) || !reflect.DeepEqual(p.mtls, o.MTLS) {
 		p.access = next
@@ -35,8 +38,25 @@ func (c *Catalog) setPolicies(o Objects) {
 	}
 }
 
-func (c *Catalog) rebuildConditions() {
-	p := &c.policies
+// Policies returns the cluster's access, mTLS and egress policies. The caller may change the maps and the slice of access policies.
+func (c *Catalog) Policies() Objects {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	o := Objects{Access: slices.Clone(c.policies.access), MTLS: map[catalog.ServiceName]access.MTLS{}, EgressPolicies: map[string][]*egress.Object{}}
+	maps.Copy(o.MTLS, c.policies.mtls)
+	maps.Copy(o.EgressPolicies, c.policies.egressPolicies)
+	return o
+}
+
+// ConditionsWith returns what [Catalog.Conditions] would be with other policies of the federation and of the cluster.
+func (c *Catalog) ConditionsWith(federated *catalog.Conditions, own Objects) *catalog.Conditions {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return new(c.mergeConditions(&policies{federated: federated, access: own.Access, mtls: own.MTLS}))
+}
+
+// mergeConditions returns the conditions for some policies, and sets their field resolved.
+func (c *Catalog) mergeConditions(p *policies) catalog.Conditions {
 	next := catalog.Conditions{
 		Region:        c.config.Region,
 		Reach:         map[string]catalog.Reach{c.config.Region: catalog.Reachable},
@@ -71,10 +91,16 @@ func (c *Catalog) rebuildConditions() {
 		o := c.resolveMTLS(name, spec)
 		objects[o.Origin], p.resolved[name] = o, o
 		if o.MTLS.Required {
-			next.MTLS[name.String()] = AlsoRequiring(next.MTLS[name.String()], o.MTLS.Ports)
+			next.MTLS[name.String()] = alsoRequiring(next.MTLS[name.String()], o.MTLS.Ports)
 		}
 	}
 	next.Access = access.NewSet(slices.AppendSeq(next.Defaults.Access(), maps.Values(objects)))
+	return next
+}
+
+func (c *Catalog) rebuildConditions() {
+	p := &c.policies
+	next := c.mergeConditions(p)
 	if reflect.DeepEqual(next.Access, p.conditions.Access) {
 		next.Access = p.conditions.Access
 	}
@@ -140,8 +166,8 @@ func (s *service) portNumber(written string) uint16 {
 	return 0
 }
 
-// AlsoRequiring returns a policy that covers some more ports. No ports mean all. policy may be nil.
-func AlsoRequiring(policy *catalog.MTLS, ports []uint16) *catalog.MTLS {
+// alsoRequiring returns a policy that covers some more ports. No ports mean all. policy may be nil.
+func alsoRequiring(policy *catalog.MTLS, ports []uint16) *catalog.MTLS {
 	if policy == nil {
 		return &catalog.MTLS{Ports: ports}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar"
@@ -112,4 +113,6 @@ type Objects struct {
 	MTLS map[catalog.ServiceName]access.MTLS
 	// Egress has the effect of the egress policies by namespace.
 	Egress map[string]sidecar.Egress
+	// EgressPolicies has those policies themselves, the oldest first.
+	EgressPolicies map[string][]*egress.Object
 }

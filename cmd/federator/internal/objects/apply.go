@@ -25,7 +25,8 @@ func (c commands) applyCmd() *cobra.Command {
 then written as one change. With --context, the objects are written to federator, not to Kubernetes.
 
 A dry run of an mTLS, access or egress policy lists the recent calls of all regions that it would
-refuse. A policy for a namespace or the federation that would refuse any requires --force.
+refuse. A policy for a namespace or the federation that would refuse any requires --force. For
+policies that you apply with kubectl, add --kubernetes to the dry run.
 
 ` + c.kindsHelp(),
 		Example: `  federator apply --dry-run -f config/
@@ -41,6 +42,9 @@ refuse. A policy for a namespace or the federation that would refuse any require
 			if err != nil {
 				return err
 			}
+			if len(request.GetClusters()) > 0 {
+				return c.change(cmd.Context(), kindspb.ObjectsClient.ApplyInClusters, request, objects)
+			}
 			return c.change(cmd.Context(), kindspb.ObjectsClient.Apply, request, objects)
 		},
 	}
@@ -48,6 +52,7 @@ refuse. A policy for a namespace or the federation that would refuse any require
 	flags := cmd.Flags()
 	flags.BoolVar(&request.DryRun, "dry-run", false, "run the checks, show a diff and the calls that would be refused, but change nothing")
 	flags.BoolVar(&request.Force, "force", false, "override safety checks, such as those for policies that refuse calls or remove exports")
+	flags.StringSliceVar(&request.Clusters, "kubernetes", nil, "with --dry-run, preview kubectl apply in these `clusters`, or in all")
 	flags.BoolVar(&request.Loosen, "loosen", false, "allow an mTLS policy to drop a port, a redirect or the list of callers")
 	return cmd
 }

@@ -17,12 +17,18 @@ func (c commands) deleteCmd() *cobra.Command {
 		Long: `Delete objects by kind and name, or the objects that files describe. Nothing is deleted
 if one of the objects does not exist or fails a safety check.
 
+Delete an object that kubectl has written with kubectl. --dry-run --kubernetes previews that. If its
+cluster is down, --kubernetes without --dry-run deletes the federation's copy of the object.
+
 ` + c.kindsHelp(),
 		Example: "  federator delete policy shop/checkout\n  federator delete -f config/ --ignore-not-found",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			objects, err := c.toDelete(files, args)
 			if err != nil {
 				return withOwnCommand(cmd, args, err)
+			}
+			if len(request.GetClusters()) > 0 {
+				return c.change(cmd.Context(), kindspb.ObjectsClient.DeleteInClusters, request, objects)
 			}
 			return c.change(cmd.Context(), kindspb.ObjectsClient.Delete, request, objects)
 		},
@@ -31,6 +37,7 @@ if one of the objects does not exist or fails a safety check.
 	flags := cmd.Flags()
 	flags.BoolVar(&request.DryRun, "dry-run", false, "run the checks and show a diff, but delete nothing")
 	flags.BoolVar(&request.Force, "force", false, "delete an export rule or a policy even if that removes exports or refuses calls")
+	flags.StringSliceVar(&request.Clusters, "kubernetes", nil, "select the objects that kubectl has written in these `clusters`, or in all")
 	flags.BoolVar(&request.IgnoreNotFound, "ignore-not-found", false, "skip objects that do not exist")
 	return cmd
 }

@@ -60,7 +60,12 @@ func (a Observer) ExternalHTTPManager(routes string) *hcmv3.HttpConnectionManage
 }
 
 func routeNamed(part string) *accesslogv3.AccessLogFilter {
-	expression := &celv3.ExpressionFilter{Expression: "xds.route_name.contains('" + part + "')"}
+	return matching("xds.route_name.contains('" + part + "')")
+}
+
+// matching returns a filter with an expression in CEL.
+func matching(cel string) *accesslogv3.AccessLogFilter {
+	expression := &celv3.ExpressionFilter{Expression: cel}
 	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_ExtensionFilter{ExtensionFilter: &accesslogv3.ExtensionFilter{
 		Name:       "envoy.access_loggers.extension_filters.cel",
 		ConfigType: &accesslogv3.ExtensionFilter_TypedConfig{TypedConfig: translate.Pack(expression)},
