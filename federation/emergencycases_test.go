@@ -58,6 +58,15 @@ func TestEmergencyCases(t *testing.T) {
 				f.t.Errorf("check does not name the disk of %s", hung)
 			}
 		}},
+		{"endpoints fail while a former health owner still probes", []int{3}, func(f *simFederation) {
+			f.hangDisk(f.regions[0].leader())
+			for range 3 { // at different phases of the two replicas' probes
+				f.failEndpoint(f.regions[0])
+				for range 43 {
+					f.wait(100 * time.Millisecond)
+				}
+			}
+		}},
 		{"a region is removed while another takes over", []int{1, 1, 1}, func(f *simFederation) {
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)

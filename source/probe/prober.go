@@ -178,6 +178,14 @@ func (p *Prober) Health(key Key) (catalog.Health, bool) {
 	return t.Health, true
 }
 
+// IsChanging reports whether the latest probe of an endpoint contradicts its health, which has not reached its threshold yet.
+func (p *Prober) IsChanging(key Key) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t := p.targets[key]
+	return t != nil && t.Against > 0
+}
+
 // Run probes until ctx ends, and then waits for the probes in flight, which ctx
 // cuts short. It returns nil.
 func (p *Prober) Run(ctx context.Context) error {

@@ -119,8 +119,16 @@ func (p *Publisher) assert(in scope) {
 		}
 		for i := range b.Set.Endpoints {
 			id := b.Set.Endpoints[i].ID
-			h, probed := p.prober.Health(probe.Key{Set: b.Set.SetKey, Endpoint: id})
-			if probed && h != catalog.Unknown && h != b.Health[i] && b.Health[i] != catalog.Draining {
+			key := probe.Key{Set: b.Set.SetKey, Endpoint: id}
+			switch h, probed := p.prober.Health(key); {
+			case !probed || h == catalog.Unknown || h == b.Health[i] || b.Health[i] == catalog.Draining:
+			case p.prober.IsChanging(key):
+				// A former owner has reached its threshold first, and this replica's latest probe agrees with it. To assert the
+				// older health would bring a failed endpoint back. If the probes turn again, verify corrects the catalog.
+				p.mu.Lock()
+				p.unproven.include(b.Set.Service)
+				p.mu.Unlock()
+			default:
 				changes = append(changes, catalog.HealthChange{Service: b.Set.Service, Endpoint: id, Health: h})
 			}
 		}
