@@ -140,6 +140,7 @@ func (c *client) readNode(node *corev3.Node) error {
 	c.declaredLocality = catalog.Locality{Region: brief.Clip(node.GetLocality().GetRegion(), 64, ""), Zone: brief.Clip(node.GetLocality().GetZone(), 64, "")}
 	c.Signals = node.GetMetadata().GetFields()[ir.SignalsMetadataKey].GetBoolValue()
 	c.Saturation = ir.BootstrapVersionOf(node) >= ir.SaturationBootstrap
+	c.CountsOwnTLS = ir.BootstrapVersionOf(node) >= ir.OwnTLSBootstrap
 	role, translator, err := c.chooseRole(node)
 	if err != nil {
 		return err

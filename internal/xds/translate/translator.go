@@ -36,6 +36,8 @@ type Client struct {
 	Signals bool
 	// Saturation is true if the bootstrap also sends retries, ejections and the gauges of circuit breakers.
 	Saturation bool
+	// CountsOwnTLS is true if a strict port also counts the callers that it refuses for their own TLS.
+	CountsOwnTLS bool
 }
 
 // AsServer returns the client as a server.

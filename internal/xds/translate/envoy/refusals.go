@@ -22,12 +22,13 @@ func (a Observer) CountEgressDenials(proxy *tcpv3.TcpProxy, policies []string) {
 
 // CountPlaintext makes the chains of a listener that require TLS count and tap the callers that send something else. The
 // listener must have the TLS inspector. address is the format string of the port. A probe that sends nothing does not count.
-func CountPlaintext(l *listenerv3.Listener, address string) {
+func CountPlaintext(l *listenerv3.Listener, address string, ownTLS bool) {
 	refused := hasMetadata("envoy.filters.listener.tls_inspector", "failure_reason", "ClientHelloNotDetected")
-	// A program with its own TLS, such as an API server that calls a webhook, rejects the mesh's certificate, or has none to show.
-	// It names its server, which no Envoy of the mesh does.
-	ownTLS := matching("connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')")
-	refused = either(refused, ownTLS)
+	if ownTLS {
+		// A program with its own TLS, such as an API server that calls a webhook, rejects the mesh's certificate, or has none to
+		// show. It names its server, which no Envoy of the mesh does.
+		refused = either(refused, matching("connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')"))
+	}
 	fields := []string{ir.RefusedPrefix + address, "", "", ir.PlaintextField}
 	tap := tapLog(ir.ServedTapKey, [ir.TapLines]string{
 		ir.TapServer:  address,

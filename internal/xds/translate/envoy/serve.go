@@ -131,7 +131,7 @@ func (s ServedPort) tlsListener(secrets, trustDomain string, policy ServedPolicy
 		inspector := &listenerv3.ListenerFilter_TypedConfig{TypedConfig: translate.Pack(&inspectorv3.TlsInspector{})}
 		l.ListenerFilters = []*listenerv3.ListenerFilter{{Name: "tls_inspector", ConfigType: inspector}}
 		l.ListenerFiltersTimeout = durationpb.New(HandshakeTimeout)
-		CountPlaintext(l, formatLiteral(policy.tappedAs.String()))
+		CountPlaintext(l, formatLiteral(policy.tappedAs.String()), false)
 	}
 	return translate.Encode(s.tlsName(), l)
 }

@@ -69,13 +69,13 @@ func Forbidding(message string) []*listenerv3.Filter {
 // Observer is the Envoy that records telemetry.
 type Observer struct {
 	Identity, Region string
-	// Signals and Saturation are those of [translate.Client].
-	Signals, Saturation bool
+	// These are those of [translate.Client].
+	Signals, Saturation, CountsOwnTLS bool
 }
 
 // ObserverOf returns a client as an observer.
 func ObserverOf(c translate.Client) Observer {
-	return Observer{Identity: c.Identity, Region: c.Place.Region, Signals: c.Signals, Saturation: c.Saturation}
+	return Observer{Identity: c.Identity, Region: c.Place.Region, Signals: c.Signals, Saturation: c.Saturation, CountsOwnTLS: c.CountsOwnTLS}
 }
 
 // DialedFilters returns the filters for the connections to a port of a service, or nil if they need none besides a

@@ -1071,12 +1071,19 @@ listeners:
               access_log:
                 - name: signals
                   filter:
-                    metadata_filter:
-                      matcher:
-                        filter: envoy.filters.listener.tls_inspector
-                        path: [{key: failure_reason}]
-                        value: {string_match: {exact: ClientHelloNotDetected}}
-                      match_if_key_not_found: false
+                    or_filter:
+                      filters:
+                        - metadata_filter:
+                            matcher:
+                              filter: envoy.filters.listener.tls_inspector
+                              path: [{key: failure_reason}]
+                              value: {string_match: {exact: ClientHelloNotDetected}}
+                            match_if_key_not_found: false
+                        - extension_filter:
+                            name: envoy.access_loggers.extension_filters.cel
+                            typed_config:
+                              '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                              expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1095,12 +1102,19 @@ listeners:
                   filter:
                     and_filter:
                       filters:
-                        - metadata_filter:
-                            matcher:
-                              filter: envoy.filters.listener.tls_inspector
-                              path: [{key: failure_reason}]
-                              value: {string_match: {exact: ClientHelloNotDetected}}
-                            match_if_key_not_found: false
+                        - or_filter:
+                            filters:
+                              - metadata_filter:
+                                  matcher:
+                                    filter: envoy.filters.listener.tls_inspector
+                                    path: [{key: failure_reason}]
+                                    value: {string_match: {exact: ClientHelloNotDetected}}
+                                  match_if_key_not_found: false
+                              - extension_filter:
+                                  name: envoy.access_loggers.extension_filters.cel
+                                  typed_config:
+                                    '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                    expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                         - runtime_filter:
                             runtime_key: federator.tap.served
                             percent_sampled: {denominator: MILLION}
@@ -1201,12 +1215,19 @@ listeners:
               access_log:
                 - name: signals
                   filter:
-                    metadata_filter:
-                      matcher:
-                        filter: envoy.filters.listener.tls_inspector
-                        path: [{key: failure_reason}]
-                        value: {string_match: {exact: ClientHelloNotDetected}}
-                      match_if_key_not_found: false
+                    or_filter:
+                      filters:
+                        - metadata_filter:
+                            matcher:
+                              filter: envoy.filters.listener.tls_inspector
+                              path: [{key: failure_reason}]
+                              value: {string_match: {exact: ClientHelloNotDetected}}
+                            match_if_key_not_found: false
+                        - extension_filter:
+                            name: envoy.access_loggers.extension_filters.cel
+                            typed_config:
+                              '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                              expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1225,12 +1246,19 @@ listeners:
                   filter:
                     and_filter:
                       filters:
-                        - metadata_filter:
-                            matcher:
-                              filter: envoy.filters.listener.tls_inspector
-                              path: [{key: failure_reason}]
-                              value: {string_match: {exact: ClientHelloNotDetected}}
-                            match_if_key_not_found: false
+                        - or_filter:
+                            filters:
+                              - metadata_filter:
+                                  matcher:
+                                    filter: envoy.filters.listener.tls_inspector
+                                    path: [{key: failure_reason}]
+                                    value: {string_match: {exact: ClientHelloNotDetected}}
+                                  match_if_key_not_found: false
+                              - extension_filter:
+                                  name: envoy.access_loggers.extension_filters.cel
+                                  typed_config:
+                                    '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                    expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                         - runtime_filter:
                             runtime_key: federator.tap.served
                             percent_sampled: {denominator: MILLION}
@@ -1312,12 +1340,19 @@ listeners:
               access_log:
                 - name: signals
                   filter:
-                    metadata_filter:
-                      matcher:
-                        filter: envoy.filters.listener.tls_inspector
-                        path: [{key: failure_reason}]
-                        value: {string_match: {exact: ClientHelloNotDetected}}
-                      match_if_key_not_found: false
+                    or_filter:
+                      filters:
+                        - metadata_filter:
+                            matcher:
+                              filter: envoy.filters.listener.tls_inspector
+                              path: [{key: failure_reason}]
+                              value: {string_match: {exact: ClientHelloNotDetected}}
+                            match_if_key_not_found: false
+                        - extension_filter:
+                            name: envoy.access_loggers.extension_filters.cel
+                            typed_config:
+                              '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                              expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1336,12 +1371,19 @@ listeners:
                   filter:
                     and_filter:
                       filters:
-                        - metadata_filter:
-                            matcher:
-                              filter: envoy.filters.listener.tls_inspector
-                              path: [{key: failure_reason}]
-                              value: {string_match: {exact: ClientHelloNotDetected}}
-                            match_if_key_not_found: false
+                        - or_filter:
+                            filters:
+                              - metadata_filter:
+                                  matcher:
+                                    filter: envoy.filters.listener.tls_inspector
+                                    path: [{key: failure_reason}]
+                                    value: {string_match: {exact: ClientHelloNotDetected}}
+                                  match_if_key_not_found: false
+                              - extension_filter:
+                                  name: envoy.access_loggers.extension_filters.cel
+                                  typed_config:
+                                    '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                    expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                         - runtime_filter:
                             runtime_key: federator.tap.served
                             percent_sampled: {denominator: MILLION}

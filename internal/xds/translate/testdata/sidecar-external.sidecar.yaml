@@ -5884,12 +5884,19 @@ listeners:
               access_log:
                 - name: signals
                   filter:
-                    metadata_filter:
-                      matcher:
-                        filter: envoy.filters.listener.tls_inspector
-                        path: [{key: failure_reason}]
-                        value: {string_match: {exact: ClientHelloNotDetected}}
-                      match_if_key_not_found: false
+                    or_filter:
+                      filters:
+                        - metadata_filter:
+                            matcher:
+                              filter: envoy.filters.listener.tls_inspector
+                              path: [{key: failure_reason}]
+                              value: {string_match: {exact: ClientHelloNotDetected}}
+                            match_if_key_not_found: false
+                        - extension_filter:
+                            name: envoy.access_loggers.extension_filters.cel
+                            typed_config:
+                              '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                              expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -5908,12 +5915,19 @@ listeners:
                   filter:
                     and_filter:
                       filters:
-                        - metadata_filter:
-                            matcher:
-                              filter: envoy.filters.listener.tls_inspector
-                              path: [{key: failure_reason}]
-                              value: {string_match: {exact: ClientHelloNotDetected}}
-                            match_if_key_not_found: false
+                        - or_filter:
+                            filters:
+                              - metadata_filter:
+                                  matcher:
+                                    filter: envoy.filters.listener.tls_inspector
+                                    path: [{key: failure_reason}]
+                                    value: {string_match: {exact: ClientHelloNotDetected}}
+                                  match_if_key_not_found: false
+                              - extension_filter:
+                                  name: envoy.access_loggers.extension_filters.cel
+                                  typed_config:
+                                    '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                    expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                         - runtime_filter:
                             runtime_key: federator.tap.served
                             percent_sampled: {denominator: MILLION}
@@ -6014,12 +6028,19 @@ listeners:
               access_log:
                 - name: signals
                   filter:
-                    metadata_filter:
-                      matcher:
-                        filter: envoy.filters.listener.tls_inspector
-                        path: [{key: failure_reason}]
-                        value: {string_match: {exact: ClientHelloNotDetected}}
-                      match_if_key_not_found: false
+                    or_filter:
+                      filters:
+                        - metadata_filter:
+                            matcher:
+                              filter: envoy.filters.listener.tls_inspector
+                              path: [{key: failure_reason}]
+                              value: {string_match: {exact: ClientHelloNotDetected}}
+                            match_if_key_not_found: false
+                        - extension_filter:
+                            name: envoy.access_loggers.extension_filters.cel
+                            typed_config:
+                              '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                              expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -6038,12 +6059,19 @@ listeners:
                   filter:
                     and_filter:
                       filters:
-                        - metadata_filter:
-                            matcher:
-                              filter: envoy.filters.listener.tls_inspector
-                              path: [{key: failure_reason}]
-                              value: {string_match: {exact: ClientHelloNotDetected}}
-                            match_if_key_not_found: false
+                        - or_filter:
+                            filters:
+                              - metadata_filter:
+                                  matcher:
+                                    filter: envoy.filters.listener.tls_inspector
+                                    path: [{key: failure_reason}]
+                                    value: {string_match: {exact: ClientHelloNotDetected}}
+                                  match_if_key_not_found: false
+                              - extension_filter:
+                                  name: envoy.access_loggers.extension_filters.cel
+                                  typed_config:
+                                    '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                    expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                         - runtime_filter:
                             runtime_key: federator.tap.served
                             percent_sampled: {denominator: MILLION}
@@ -6125,12 +6153,19 @@ listeners:
               access_log:
                 - name: signals
                   filter:
-                    metadata_filter:
-                      matcher:
-                        filter: envoy.filters.listener.tls_inspector
-                        path: [{key: failure_reason}]
-                        value: {string_match: {exact: ClientHelloNotDetected}}
-                      match_if_key_not_found: false
+                    or_filter:
+                      filters:
+                        - metadata_filter:
+                            matcher:
+                              filter: envoy.filters.listener.tls_inspector
+                              path: [{key: failure_reason}]
+                              value: {string_match: {exact: ClientHelloNotDetected}}
+                            match_if_key_not_found: false
+                        - extension_filter:
+                            name: envoy.access_loggers.extension_filters.cel
+                            typed_config:
+                              '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                              expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -6149,12 +6184,19 @@ listeners:
                   filter:
                     and_filter:
                       filters:
-                        - metadata_filter:
-                            matcher:
-                              filter: envoy.filters.listener.tls_inspector
-                              path: [{key: failure_reason}]
-                              value: {string_match: {exact: ClientHelloNotDetected}}
-                            match_if_key_not_found: false
+                        - or_filter:
+                            filters:
+                              - metadata_filter:
+                                  matcher:
+                                    filter: envoy.filters.listener.tls_inspector
+                                    path: [{key: failure_reason}]
+                                    value: {string_match: {exact: ClientHelloNotDetected}}
+                                  match_if_key_not_found: false
+                              - extension_filter:
+                                  name: envoy.access_loggers.extension_filters.cel
+                                  typed_config:
+                                    '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                    expression: connection.requested_server_name != '' && connection.transport_failure_reason.contains('SSL routines')
                         - runtime_filter:
                             runtime_key: federator.tap.served
                             percent_sampled: {denominator: MILLION}
