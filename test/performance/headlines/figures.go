@@ -13,14 +13,16 @@ import (
 // lossColumn is the column of the results of "make verdicts" that the README quotes.
 const lossColumn = "20 % loss"
 
-// headlines returns the README's figures as Markdown, given the text of the two pages.
-func headlines(performanceText, labText string) (string, error) {
+// headlines returns the README's figures as Markdown, given the text of the three pages.
+func headlines(performanceText, failoverText, labText string) (string, error) {
 	performance := &page{path: performancePath, text: performanceText}
+	failover := &page{path: failoverPath, text: failoverText}
 	lab := &page{path: labPath, text: labText}
 	cores := performance.parts(performance.text, `Measured on \S+ with (\d+ cores) `)[0]
 	table := result.Table{
 		Header: []string{"question, on " + cores, "answer", "compared with"},
 		Rows: [][]string{
+			overload(failover),
 			regionLoss(performance),
 			falseAlarms(performance),
 			lostWrites(lab),
@@ -30,7 +32,19 @@ func headlines(performanceText, labText string) (string, error) {
 		},
 	}
 	text := table.Markdown() + "\n" + sidecarCost(performance)
-	return text, errors.Join(performance.err, lab.err)
+	return text, errors.Join(performance.err, failover.err, lab.err)
+}
+
+// overload quotes the DNS clients that keep their answers, which is what most programs do, and the worse result.
+func overload(p *page) []string {
+	clients := func(column string) string {
+		return fmt.Sprintf("Envoy %s, gRPC %s, DNS %s", p.cell("^Envoy$", column), p.cell("^gRPC$", column), p.cell("^DNS, keeping", column))
+	}
+	return []string{
+		"[How many requests fail](docs/failover.md#losing-a-region-at-70--load) from 5 s after the largest of five regions is lost at 70 % load?",
+		clients("with it") + ", in one run",
+		"the same failover without a capacity: " + clients("without a capacity"),
+	}
 }
 
 func regionLoss(p *page) []string {

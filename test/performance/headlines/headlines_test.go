@@ -57,6 +57,14 @@ gave between 1.30 and 1.60. The ratio of the CPU time with 30 routes was between
 | time until all other members detect a region failure | 3.0 s / 4.0 s | 30.0 s / 40.0 s |
 `
 
+const failoverExample = `| clients | without a capacity | with it |
+|---|---|---|
+| Envoy | 11 % | 1 of 100 |
+| gRPC | 12 % | 2 of 100 |
+| DNS, with a query for each request | 13 % | 3 % |
+| DNS, keeping one address | 14 % | 4 % |
+`
+
 const labExample = `| scenario | writes acknowledged, lost | other |
 |---|---|---|
 | first | 10, 1 |  |
@@ -64,12 +72,13 @@ const labExample = `| scenario | writes acknowledged, lost | other |
 `
 
 func TestEachFigureComesFromItsRowAndColumn(t *testing.T) {
-	text, err := headlines(performanceExample, labExample)
+	text, err := headlines(performanceExample, failoverExample, labExample)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
 		"on 8 cores",
+		"| Envoy 1 of 100, gRPC 2 of 100, DNS 4 %, in one run | the same failover without a capacity: Envoy 11 %, gRPC 12 %, DNS 14 % |",
 		"| 1.5 s median, 2.5 s worst of 7 failures | memberlist: 10.0 s with LAN defaults, 30.0 s with WAN defaults |",
 		"in 12 minutes of that loss? | 4, not counting 6 alarms ",
 		"declared dead: 11 with LAN defaults, 13 with WAN defaults |",
@@ -94,7 +103,7 @@ func TestAFigureThatCannotBeReadIsAnError(t *testing.T) {
 		"a ratio that is no number":    strings.NewReplacer("0.90", "inconclusive"),
 		"a failure that was not found": strings.NewReplacer("2.5 s", "2.5 s, 1 of 7 not in time"),
 	} {
-		if text, err := headlines(change.Replace(performanceExample), change.Replace(labExample)); err == nil {
+		if text, err := headlines(change.Replace(performanceExample), failoverExample, change.Replace(labExample)); err == nil {
 			t.Errorf("%s: no error, and the figures:\n%s", name, text)
 		}
 	}
