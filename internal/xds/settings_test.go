@@ -126,7 +126,10 @@ func settingPlaces() []settingPlace {
 		{name: "an exemption", kind: "FederationPolicy", object: "/all", fields: final, spec: strict, others: exemption},
 		{name: "an exemption", kind: "NamespacePolicy", fields: final, spec: strict, others: exemption},
 		{name: "a service", kind: "MTLSPolicy", fields: reflect.TypeFor[policies.MTLS](), spec: `{}`},
-		{name: "a service", kind: "ResolutionPolicy", fields: reflect.TypeFor[catalog.Policy](), spec: `{regionOrder: [east]}`, prepare: withThreeRegions},
+		{
+			name: "a service", kind: "ResolutionPolicy", fields: reflect.TypeFor[catalog.Policy](), spec: `{regionOrder: [east]}`,
+			refuses: `^failback.manual$`, prepare: withThreeRegions,
+		},
 	}
 }
 
@@ -293,6 +296,7 @@ func withThreeRegions(r *replica) {
 			r.t.Fatal(err)
 		}
 	}
+	r.Catalog.SetReachability(catalog.Reachability{RTT: map[string]time.Duration{"east": 10 * time.Millisecond, "west": 50 * time.Millisecond}}, time.Now())
 	r.put(catalog.Record{Set: r.endpointsElsewhere("c", 0)})
 }
 
@@ -330,7 +334,7 @@ func (r *replica) configurations() map[string]string {
 func (r *replica) decisions() string {
 	in := r.service0().Input
 	policy, _ := in.Conditions.Policy(in.Service.Name)
-	decisions := ir.AsJSON([]any{policy.Ramp, policy.Safety, in.Service.Traffic.ServiceObjective()})
+	decisions := ir.AsJSON([]any{policy.Ramp, policy.Safety, policy.Failback, in.Service.Traffic.ServiceObjective()})
 	if failover := in.Service.Traffic.ServicePolicy().ErrorFailover; failover != nil {
 		decisions += fmt.Sprint(failover.Rule())
 	}

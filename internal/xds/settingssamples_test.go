@@ -74,7 +74,10 @@ var samples = map[string]string{
 	"Policy.fixedOrder":              `[false, true]`,
 	"Policy.failoverRegions":         `[[r, east], [r, west]]`,
 	"Policy.overprovisioningPercent": `[100, 200]`, "Policy.panicThresholdPercent": `[0, 100]`, "Policy.ramp": `[0s, 10m]`,
-	"Safety.minRegions": `[1, 3]`, "Safety.minEndpointsPercent": `[1, 99]`, "Safety.gates": `[[a], [b]]`,
+	"Policy.regionGroups": `[[[east, west]], [[east, other]]]`, "Policy.spreadWithin": `[1ms, 100ms]`,
+	"Capacity.requestsPerEndpoint": `[10, 1000]`, "Failback.after": `[1m, 2m]`,
+	"Capacity.unreportedDemand": `[[{from: r, requestsPerSecond: 1}], [{from: r, requestsPerSecond: 1000}]]`,
+	"Safety.minRegions":         `[1, 3]`, "Safety.minEndpointsPercent": `[1, 99]`, "Safety.gates": `[[a], [b]]`,
 }
 
 // shapes has the fields that a struct requires.
@@ -90,6 +93,7 @@ var shapes = map[string]string{
 	"FaultDelay": `{fixedDelay: 1s, percentage: 1}`, "FaultAbort": `{httpStatus: 500, percentage: 1}`,
 	"FixedResponse": `{status: 503}`, "FixedHeader": `{name: a, value: a}`,
 	"RateLimit": `{requests: 1, unit: Second}`, "RateLimitHeader": `{name: a}`,
+	"Capacity": `{requestsPerEndpoint: 10, unreportedDemand: [{from: r, requestsPerSecond: 100}]}`, "Failback": `{after: 1m}`,
 	"ServiceRef": `{kind: Service, name: s00000}`, "Tracing": `{collector: {address: "a.org:1"}}`,
 	"TargetRef": `{kind: Service, name: s00000}`, "Rule": `{callers: [a/*]}`,
 }
@@ -109,4 +113,5 @@ var neighbors = map[string]string{
 	"RateLimit.failClosed":  `{scope: Region}`,
 	"FaultAbort.grpcStatus": `{httpStatus: null}`, "Collector.service": `{address: null}`, "MTLS.redirect": `{ports: ["443"]}`,
 	"Policy.panicThresholdPercent": `{overprovisioningPercent: 100}`, "Policy.weights": `{panicThresholdPercent: 0}`,
+	"Policy.regionGroups": `{regionOrder: null}`, "Policy.spreadWithin": `{regionOrder: null}`,
 }

@@ -37,6 +37,14 @@ func TestClientsAreSentWhereTheResolutionSays(t *testing.T) {
 			backends: []string{"west-1@us-west/a hhhhhhhhh", "east-1@us-east/a hhhhhhhhh"}, condition: weights(map[string]uint32{"us-west": 75, "us-east": 25}),
 			want: map[string]int{"west-1": 9, "east-1": 3},
 		},
+		"what exceeds the capacity goes to the next region": {
+			backends: []string{"west-1@us-west/a hhhhhh", "east-1@us-east/a hhhhhh"},
+			condition: func(c *catalog.Conditions) {
+				capacity := &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west": 800}}
+				c.Policies = map[string]catalog.Policy{"shop/checkout": {Capacity: capacity}}
+			},
+			want: map[string]int{"west-1": 6, "east-1": 2},
+		},
 		"nobody is well: everybody serves": {
 			backends: []string{"west-1@us-west/a uu", "east-1@us-east/a uu"}, want: map[string]int{"west-1": 2, "east-1": 2},
 		},

@@ -13,7 +13,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 	{"the Kubernetes clientset", "k8s.io/client-go/kubernetes/scheme", `
 		cmd/federator cmd/federator/internal/cluster cmd/federator/internal/replica cmd/federator/internal/service deploy docs
 		federation federation/inpod federation/internal/admission federation/internal/kubecluster internal/sidecar/cni
-		internal/ingress/kubesync internal/ingress/provisioner internal/sidecar/localsource internal/xds/podpatch
+		internal/ingress/kubefeed internal/ingress/kubesync internal/ingress/provisioner internal/sidecar/localsource internal/xds/podpatch
 		internal/kinds/objectsync internal/kube/podsigner kube kube/attest kube/exports kube/imports kube/intents kube/laptop
 		internal/kube/podzones
 		internal/kube/probe kube/link kube/pod

@@ -55,6 +55,16 @@ func TestCapacityFollowsMeasuredDemand(t *testing.T) {
 	}
 }
 
+func TestCapacityFollowsTheDemandOfAGateway(t *testing.T) {
+	s := newScenario(t)
+	s.export("west", "shop", s.server("west"))
+	s.export("east", "shop", s.server("east"), s.server("east"), s.server("east"))
+	s.apply("west", resolutionPolicyYAML("shop", "capacity: {requestsPerEndpoint: 1}"))
+	c := s.ingress()
+	c.load(request{}, 50*time.Millisecond)
+	c.awaitShares(request{}, map[string]float64{"west": 0.25, "east": 0.75})
+}
+
 // The regions of TestCapacityInTheLossOfARegion are in failover order. The first is the largest.
 var (
 	fiveRegions = []string{"r1", "r2", "r3", "r4", "r5"}

@@ -61,7 +61,7 @@ func (v *View) checkRevokedReplicas() []feature.Problem {
 			Subject:  "replica " + m.Replica.Name,
 			Expected: "a member with a trusted key",
 			Found:    "its key is revoked, so the other replicas reject it, but it is still listed as a member",
-			Action: "check with federator members on another replica whether it has been removed. Only if it is still listed there, " +
+			Action: "check whether it has been removed, with federator members on another replica. Only if it is still listed there, " +
 				"run federator leave " + m.Replica.Name + " --compromised again, which also replaces the keys that it knew",
 			Since: v.Trust.Revoked[i].At,
 		})

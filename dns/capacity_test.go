@@ -1,0 +1,52 @@
+package dns
+
+import (
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/federation/catalog"
+)
+
+// shareOfAnswers returns the share of a client's answers whose first address begins with prefix.
+func shareOfAnswers(t *testing.T, s *Server, name, client, prefix string) (share float64) {
+	const queries = 2000
+	for range queries {
+		s.turn()
+		if got := addresses(t, s, name, client); len(got) > 0 && strings.HasPrefix(got[0], prefix) {
+			share += 1.0 / queries
+		}
+	}
+	return share
+}
+
+func TestAnswersFollowMeasuredDemand(t *testing.T) {
+	f := newFixture(t)
+	s := f.server()
+	apply := f.follow(s)
+	f.upsert("us-west", object(catalog.KindPolicy, "shop/checkout", `{"capacity":{"requestsPerEndpoint":100}}`))
+	// The one endpoint in asia-east can take 100 requests a second.
+	for _, tt := range []struct {
+		demand    uint32
+		wantLocal float64
+	}{{80, 1}, {400, 0.25}, {200, 0.5}, {100, 1}} {
+		f.cat.SetDemand(map[catalog.ServiceName][]catalog.Demand{
+			shop: {{Client: catalog.Locality{Region: "asia-east"}, RequestsPerSecond: tt.demand}},
+		})
+		apply(0)
+		if got := shareOfAnswers(t, s, svc, "10.3.0.9", "10.3."); math.Abs(got-tt.wantLocal) > 0.05 {
+			t.Errorf("with a demand of %d, %.2f of the answers stay in the region, want %.2f", tt.demand, got, tt.wantLocal)
+		}
+	}
+}
+
+func TestPublicAnswersFollowACapacity(t *testing.T) {
+	f, s := newPublicFixture(t)
+	// The one gateway in eu-central can take half of that region's demand.
+	f.upsert("us-west", object(catalog.KindPolicy, publicName("www").String(),
+		`{"capacity":{"requestsPerEndpoint":100,"unreportedDemand":{"eu-central":200}}}`))
+	s.apply(catalog.Changes{All: true}, epoch)
+	if got := shareOfAnswers(t, s, "www.app.example.com.", "198.18.0.9", "203.0.113.101"); math.Abs(got-0.5) > 0.05 {
+		t.Errorf("%.2f of the answers stay in the region, want half", got)
+	}
+}
