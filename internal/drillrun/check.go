@@ -12,19 +12,21 @@ import (
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem drill-running (info): A [drill](drills.md) is running.
-//
-// Problem drill-aborted (warning): A drill failed or was aborted in the last hour.
-//
-// Problem drill-set-aside (warning): Some services ignore a running drill because of a safety rule.
-//
-// Problem gate-missing (warning): A policy requires a [gate](drills.md#gates) that does not exist, so drills of its services cannot
-// start.
-//
-// Problem schedule-cannot-run (warning): A [scheduled drill](drills.md#schedule-drills) could not start if it were due now.
+var (
+	codeDrillRunning = problem.Declare("drill-running", problem.Info, "Drill is running", "A [drill](drills.md) is running.")
+	codeDrillAborted = problem.Declare("drill-aborted", problem.Warning, "Drill failed or was aborted",
+		"A drill failed or was aborted in the last hour.")
+	codeDrillSetAside = problem.Declare("drill-set-aside", problem.Warning, "Services ignore a drill",
+		"Some services ignore a running drill because of a safety rule.")
+	codeGateMissing = problem.Declare("gate-missing", problem.Warning, "Drill gate does not exist",
+		"A policy requires a [gate](drills.md#gates) that does not exist, so drills of its services cannot start.")
+	codeScheduleCannotRun = problem.Declare("schedule-cannot-run", problem.Warning, "Scheduled drill cannot start",
+		"A [scheduled drill](drills.md#schedule-drills) could not start if it were due now.")
+)
 
 // Snapshot has the drills and gates of one moment. Schedules are among the objects of the facts.
 type Snapshot struct {
@@ -60,7 +62,7 @@ func (s *Snapshot) checkDrills(facts *feature.Facts) []feature.Problem {
 		d := &s.Drills[i]
 		subject := "drill " + d.ID
 		if !isOver(d) {
-			out = append(out, feature.Problem{Severity: feature.Info, Code: "drill-running", Subject: subject,
+			out = append(out, feature.Problem{Severity: feature.Info, Code: codeDrillRunning, Subject: subject,
 				Expected: "no drill is moving traffic",
 				Found: fmt.Sprintf("%s of %s by %s, in phase %s for another %s",
 					d.Kind, d.Scope, d.Actor, d.Phase, brief.About(max(0, d.Shape.Length()-d.Elapsed))),
@@ -75,7 +77,7 @@ func (s *Snapshot) checkDrills(facts *feature.Facts) []feature.Problem {
 		}
 		outcome := outcomeOf(d)
 		if (outcome == catalog.OutcomeAborted || outcome == catalog.OutcomeFailed) && facts.Now.Sub(ended) < reportAbortsFor {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: "drill-aborted", Subject: subject,
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeDrillAborted, Subject: subject,
 				Expected: "a drill that completes",
 				Found:    fmt.Sprintf("%s: %s", outcome, outcomeDetail(d)),
 				Action:   "read the report: federator drill report " + d.ID,
@@ -90,7 +92,7 @@ func checkIgnoredServices(facts *feature.Facts, d *catalog.DrillView) []feature.
 	var out []feature.Problem
 	spared := ignoredServices(facts, d.ID)
 	for _, why := range slices.Sorted(maps.Keys(spared)) {
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: "drill-set-aside", Subject: "drill " + d.ID,
+		out = append(out, feature.Problem{Severity: feature.Warning, Code: codeDrillSetAside, Subject: "drill " + d.ID,
 			Expected: "the drill moves the traffic of every service",
 			Found: fmt.Sprintf("the drill is ignored for %d service(s), because it %s: %s",
 				len(spared[why]), why, strings.Join(brief.Most(spared[why], 5), ", ")),
@@ -107,7 +109,7 @@ func (s *Snapshot) checkGates(facts *feature.Facts) []feature.Problem {
 	}
 	var out []feature.Problem
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: "gate-missing", Subject: "gate " + name,
+		out = append(out, feature.Problem{Severity: feature.Warning, Code: codeGateMissing, Subject: "gate " + name,
 			Expected: "the gate exists",
 			Found: "it does not exist, but is required by policy " + strings.Join(brief.Most(wanted[name], 5), ", ") +
 				" (drills of these services cannot start)",
@@ -122,7 +124,7 @@ func (s *Snapshot) checkSchedules(facts *feature.Facts) []feature.Problem {
 	w := drill.World{Services: facts.Services, Conditions: facts.Conditions, Gates: s.Gates, Drills: s.Drills, Now: facts.Now}
 	for _, o := range facts.Living(catalog.KindSchedule) {
 		var sc catalog.Schedule
-		p := feature.Problem{Severity: feature.Warning, Code: "schedule-cannot-run", Subject: "schedule " + o.Name,
+		p := feature.Problem{Severity: feature.Warning, Code: codeScheduleCannotRun, Subject: "schedule " + o.Name,
 			Expected: "the drill can start when it is due"}
 		if err := json.Unmarshal(o.Spec, &sc); err != nil {
 			p.Found = err.Error()

@@ -11,22 +11,25 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem network-without-gateway (error): There are several [networks](networks.md), and one has no gateway. No call enters or leaves
-// it.
-//
-// Problem gateway-unadvertised (warning, error): A gateway has no address for other networks, usually because its load balancer is
-// pending. It is an error if no gateway of the region has one.
-//
-// Problem gateway-unreachable (warning, info for 15 s): A gateway that this region uses does not answer probes. It gets no traffic.
-//
-// Problem no-ready-gateway (error): All gateways that this region uses are unreachable or draining.
-//
-// Problem single-gateway (info): This region has one gateway, so calls between networks fail whenever it stops.
-//
-// Problem path-down (error): No local gateway [reaches the gateways of a region](networks.md#failures). Check those gateways, their load
-// balancer, and the [firewalls](networks.md#firewall-rules).
+var (
+	codeNetworkWithoutGateway = problem.Declare("network-without-gateway", problem.Error, "Network has no gateway",
+		"There are several [networks](networks.md), and one has no gateway. No call enters or leaves it.")
+	codeGatewayUnadvertised = problem.Declare("gateway-unadvertised", problem.Error|problem.Warning, "Gateway has no address",
+		"A gateway has no address for other networks, usually because its load balancer is pending. It is an error if no gateway "+
+			"of the region has one.")
+	codeGatewayUnreachable = problem.Declare("gateway-unreachable", problem.Warning|problem.Info, "Gateway is unreachable",
+		"A gateway that this region uses does not answer probes. It gets no traffic. It is information for the first 15 s.")
+	codeNoReadyGateway = problem.Declare("no-ready-gateway", problem.Error, "No gateway is ready",
+		"All gateways that this region uses are unreachable or draining.")
+	codeSingleGateway = problem.Declare("single-gateway", problem.Info, "Region has only one gateway",
+		"This region has one gateway, so calls between networks fail whenever it stops.")
+	codePathDown = problem.Declare("path-down", problem.Error, "Path to a region is down",
+		"No local gateway [reaches the gateways of a region](networks.md#failures). Check those gateways, their load balancer, and "+
+			"the [firewalls](networks.md#firewall-rules).")
+)
 
 const (
 	// restartGrace is how long an unreachable gateway is only information. One that has drained and
@@ -53,7 +56,7 @@ func (s *Snapshot) checkGateways(f *feature.Facts) (out []feature.Problem) {
 	}
 	for network, regions := range regionsByNetwork(t) {
 		if t.Separate() && t.PoolOf(regions[0]) == nil {
-			p := feature.Problem{Severity: feature.Error, Code: "network-without-gateway", Subject: "network " + network,
+			p := feature.Problem{Severity: feature.Error, Code: codeNetworkWithoutGateway, Subject: "network " + network,
 				Affects:  feature.OfRegion(regions...),
 				Expected: "a gateway in every network",
 				Found:    "no gateway is registered in " + brief.List(regions, feature.MaxListed) + ", so no call enters or leaves this network",
@@ -85,7 +88,7 @@ func unadvertisedGateways(f *feature.Facts, pool *catalog.GatewayPool) []feature
 	if len(names) == 0 {
 		return nil
 	}
-	p := feature.Problem{Severity: feature.Warning, Code: "gateway-unadvertised", Subject: "gateways of region " + pool.Region,
+	p := feature.Problem{Severity: feature.Warning, Code: codeGatewayUnadvertised, Subject: "gateways of region " + pool.Region,
 		Affects:  feature.OfRegion(pool.Region),
 		Expected: "an address at which other networks reach each gateway",
 		Found:    "no advertised address for " + brief.List(names, feature.MaxListed),
@@ -114,7 +117,7 @@ func (s *Snapshot) checkOwnGateways(f *feature.Facts, pool *catalog.GatewayPool)
 	switch {
 	case !t.Separate():
 	case states[catalog.GatewayReady] == 0 && states[""] == 0:
-		p := feature.Problem{Severity: feature.Error, Code: "no-ready-gateway", Subject: subject,
+		p := feature.Problem{Severity: feature.Error, Code: codeNoReadyGateway, Subject: subject,
 			Affects:  feature.OfRegion(t.Region),
 			Expected: "at least one ready gateway",
 			Found: fmt.Sprintf("%d unreachable and %d draining, so the clients of region %s cannot call other networks",
@@ -122,7 +125,7 @@ func (s *Snapshot) checkOwnGateways(f *feature.Facts, pool *catalog.GatewayPool)
 			Action: "if they are restarting, wait. Otherwise start them, or add one. " + howToAddGateway(t.Network())}
 		out = append(out, withStranded(p, f, cutOffBy(t, t.Network())))
 	case len(pool.Gateways) == 1:
-		out = append(out, feature.Problem{Severity: feature.Info, Code: "single-gateway", Subject: subject, Expected: "at least two gateways",
+		out = append(out, feature.Problem{Severity: feature.Info, Code: codeSingleGateway, Subject: subject, Expected: "at least two gateways",
 			Found:  "only " + pool.Gateways[0].Name + ", so calls between networks fail whenever it stops",
 			Action: "run a second gateway, on another node or machine"})
 	}
@@ -131,7 +134,7 @@ func (s *Snapshot) checkOwnGateways(f *feature.Facts, pool *catalog.GatewayPool)
 
 func (s *Snapshot) unreachableGateway(f *feature.Facts, region string, g catalog.Gateway) feature.Problem {
 	probe := s.Gateways[g.Name]
-	p := feature.Problem{Severity: feature.Warning, Code: "gateway-unreachable", Subject: "gateway " + region + "/" + g.Name, Since: probe.Since,
+	p := feature.Problem{Severity: feature.Warning, Code: codeGatewayUnreachable, Subject: "gateway " + region + "/" + g.Name, Since: probe.Since,
 		Affects:  feature.OfRegion(region),
 		Expected: fmt.Sprintf("it answers probes at %s, TCP port %d", g.Address, catalog.GatewayProbePort),
 		Found:    cmp.Or(probe.Error, "no answer"),
@@ -159,7 +162,7 @@ func (s *Snapshot) checkPaths(f *feature.Facts) (out []feature.Problem) {
 		if remote != nil && !slices.ContainsFunc(remote.Gateways, func(g catalog.Gateway) bool { return !g.Withdrawn }) {
 			found = "network " + t.NetworkOf(region) + " has no ready gateway, as region " + remote.Region + " reports"
 		}
-		p := feature.Problem{Severity: feature.Error, Code: "path-down", Subject: "path to region " + region, Since: probe.Since,
+		p := feature.Problem{Severity: feature.Error, Code: codePathDown, Subject: "path to region " + region, Since: probe.Since,
 			Affects:  feature.OfRegion(region),
 			Expected: "a tunnel to the gateways of network " + t.NetworkOf(region) + " at " + brief.List(remote.Advertised(), feature.MaxListed),
 			Found:    strings.TrimSuffix(found+", so clients here use other regions where they can: "+probe.Error, ": "),

@@ -7,16 +7,18 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem evacuated (info): A region, a zone, a cluster or a service is [evacuated](evacuation.md).
-//
-// Problem evacuation-ignored (warning): Some services still use what is evacuated, because they have no other endpoints or a safety
-// rule requires it.
-//
-// Problem evacuation-not-followed (warning): Replicas of release 0.5 or older ignore an evacuation, because it is not that of
-// a whole region at once.
+var (
+	codeEvacuated = problem.Declare("evacuated", problem.Info, "Evacuation is in effect",
+		"A region, a zone, a cluster or a service is [evacuated](evacuation.md).")
+	codeEvacuationIgnored = problem.Declare("evacuation-ignored", problem.Warning, "Services ignore an evacuation",
+		"Some services still use what is evacuated, because they have no other endpoints or a safety rule requires it.")
+	codeEvacuationNotFollowed = problem.Declare("evacuation-not-followed", problem.Warning, "Old replicas ignore an evacuation",
+		"Replicas of release 0.5 or older ignore an evacuation, because it is not that of a whole region at once.")
+)
 
 // Snapshot has the scoped evacuations of one moment. Those of whole regions are among the facts.
 type Snapshot struct{ Scoped []*catalog.ActiveEvacuation }
@@ -47,7 +49,7 @@ func examine(facts *feature.Facts, e *pb.EvacuationInfo) []feature.Problem {
 	}
 	active := feature.Problem{
 		Severity: feature.Info,
-		Code:     "evacuated",
+		Code:     codeEvacuated,
 		Expected: "it receives traffic",
 		Found:    fmt.Sprintf("evacuated for another %s by %s", brief.About(e.GetRemaining().AsDuration()), e.GetMeta().GetActor()),
 		Action:   "the evacuation ends automatically; to stop it now, run federator evacuate " + Arguments(scope) + " --stop",
@@ -65,7 +67,7 @@ func examine(facts *feature.Facts, e *pb.EvacuationInfo) []feature.Problem {
 	if e.GetIgnored() != "" {
 		problems = append(problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "evacuation-ignored",
+			Code:     codeEvacuationIgnored,
 			Expected: "the evacuation applies to all services",
 			Found:    "the evacuation is ignored " + e.GetIgnored(),
 			Action: "make sure that these services have healthy endpoints elsewhere; " +
@@ -75,7 +77,7 @@ func examine(facts *feature.Facts, e *pb.EvacuationInfo) []feature.Problem {
 	if older := olderRegions(facts); e.GetScope() != nil && len(older) > 0 {
 		problems = append(problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "evacuation-not-followed",
+			Code:     codeEvacuationNotFollowed,
 			Expected: "the clients of all regions follow the evacuation",
 			Found:    "it is ignored in " + brief.List(older, feature.MaxListed),
 			Action:   "upgrade these replicas; until then, they follow only the evacuation of a whole region at once",

@@ -10,16 +10,19 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem failback-delayed (info): A locality has recovered, and a policy [delays the return](evacuation.md#control-the-failback) of its traffic.
-//
-// Problem failback-waiting (warning): A locality has recovered, and its traffic returns only when an operator
-// [releases it](evacuation.md#control-the-failback).
-//
-// Problem failback-incomplete (warning): A region has seen more failures than it can record, so some traffic returns without its delay.
-//
-// Problem region-flapping (warning): This replica has lost a region, or the path to it, three times within ten minutes.
+var (
+	codeFailbackDelayed = problem.Declare("failback-delayed", problem.Info, "Failback is delayed",
+		"A locality has recovered, and a policy [delays the return](evacuation.md#control-the-failback) of its traffic.")
+	codeFailbackWaiting = problem.Declare("failback-waiting", problem.Warning, "Failback is waiting for an operator",
+		"A locality has recovered, and its traffic returns only when an operator [releases it](evacuation.md#control-the-failback).")
+	codeFailbackIncomplete = problem.Declare("failback-incomplete", problem.Warning, "Some traffic returns without its delay",
+		"A region has seen more failures than it can record, so some traffic returns without its delay.")
+	codeRegionFlapping = problem.Declare("region-flapping", problem.Warning, "Region is flapping",
+		"This replica has lost a region, or the path to it, three times within ten minutes.")
+)
 
 // Snapshot has the times at which this replica has recently lost each region. The services carry their holds.
 type Snapshot struct{ Outages map[string][]time.Time }
@@ -42,7 +45,7 @@ func (s *Snapshot) checkFlaps(facts *feature.Facts) (out []feature.Problem) {
 		}
 		out = append(out, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "region-flapping",
+			Code:     codeRegionFlapping,
 			Subject:  "region " + region,
 			Expected: "a stable connection",
 			Found:    fmt.Sprintf("%s %d times in the last %d minutes", found, len(recent), int(flapWindow.Minutes())),
@@ -73,11 +76,11 @@ func checkHolds(facts *feature.Facts) (out []feature.Problem) {
 		}
 		switch h.GetState() {
 		case stateDelayed:
-			p.Severity, p.Code = feature.Info, "failback-delayed"
+			p.Severity, p.Code = feature.Info, codeFailbackDelayed
 			p.Action = fmt.Sprintf("the traffic returns in %s; to return it now, run: federator failback %s",
 				brief.About(max(0, h.GetUntil().AsTime().Sub(facts.Now))), h.GetLocality())
 		case stateManual:
-			p.Severity, p.Code = feature.Warning, "failback-waiting"
+			p.Severity, p.Code = feature.Warning, codeFailbackWaiting
 			p.Action = "when it is ready for traffic, run: federator failback " + h.GetLocality()
 		default:
 			continue
@@ -92,7 +95,7 @@ func checkRecords(facts *feature.Facts) (out []feature.Problem) {
 		if record := catalog.ReadFailures(o); record.Incomplete && slices.Contains(facts.Members, o.Name) {
 			out = append(out, feature.Problem{
 				Severity: feature.Warning,
-				Code:     "failback-incomplete",
+				Code:     codeFailbackIncomplete,
 				Subject:  "region " + o.Name,
 				Expected: "every failure delays its failback",
 				Found:    fmt.Sprintf("it has recorded only %d failures, so the traffic of its clients returns at once after the others", len(record.Failures)),

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -67,7 +68,7 @@ type Examination struct {
 }
 
 // Note adds a problem that has neither a subject nor a scope of its own.
-func (e *Examination) Note(severity, code, expected, found, action string) {
+func (e *Examination) Note(severity string, code problem.Code, expected, found, action string) {
 	e.Problems = append(e.Problems, Problem{Severity: severity, Code: code, Expected: expected, Found: found, Action: action})
 }
 
@@ -100,10 +101,10 @@ const MaxListed = 5
 // Problem is one finding of check; see [pb.Problem]. The severity, code and subject identify it across
 // replicas. The action says what to do, with harmless causes before advice that loses data.
 //
-// Each code needs a comment "Problem CODE (SEVERITY): TEXT", from which the manual is generated,
-// and a case in the tests of package diagnose.
+// The code comes from [problem.Declare], and needs a case in the tests of package diagnose.
 type Problem struct {
-	Severity, Code, Subject string
+	Code                    problem.Code
+	Severity, Subject       string
 	Expected, Found, Action string
 	Since                   time.Time
 	Affects                 Scope
@@ -117,7 +118,7 @@ func (p Problem) SameAs(o Problem) bool {
 // Proto converts a problem that the named examination found.
 func (p Problem) Proto(check string) *pb.Problem {
 	out := &pb.Problem{
-		Severity: p.Severity, Code: p.Code, Subject: p.Subject,
+		Severity: p.Severity, Code: p.Code.String(), Subject: p.Subject,
 		Expected: p.Expected, Found: p.Found, Action: p.Action, Since: Timestamp(p.Since), Check: check,
 		Regions: p.Affects.Regions, Clusters: p.Affects.Clusters, Objects: p.Affects.Objects,
 	}

@@ -9,10 +9,12 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem workload-certificate-expiring (warning): A server that requires mTLS, or an xDS client, presents a certificate in the last
-// quarter of its lifetime. It [should have been renewed](operations.md#a-certificate-has-expired-or-expires-soon) at the half.
+var codeWorkloadCertificateExpiring = problem.Declare("workload-certificate-expiring", problem.Warning, "Workload's certificate was not renewed",
+	"A server that requires mTLS, or an xDS client, presents a certificate in the last quarter of its lifetime. It [should "+
+		"have been renewed](operations.md#a-certificate-has-expired-or-expires-soon) at the half.")
 
 // HowToRenew is the advice for a workload that needs another certificate.
 const HowToRenew = "give it a new certificate: restart its pod, or on a machine the command that writes its certificate, with --renew; " +
@@ -27,7 +29,7 @@ func RenewalOverdueAt(leaf *x509.Certificate) time.Time {
 func OverdueCertificate(holder string, expires time.Time) Problem {
 	return Problem{
 		Severity: Warning,
-		Code:     "workload-certificate-expiring",
+		Code:     codeWorkloadCertificateExpiring,
 		Expected: "a certificate is renewed after half of its lifetime",
 		Found:    fmt.Sprintf("the certificate of %s has not been renewed, and expires at %s", holder, expires.UTC().Format(time.RFC3339)),
 		Action:   HowToRenew,
@@ -70,13 +72,14 @@ func (w *Workloads) Scope(spiffeID string, address netip.Addr) (s Scope) {
 	return s
 }
 
-// Problem sidecar-out-of-memory (warning): The kernel has killed the sidecar of a pod or of a machine for lack of memory in the last hour.
+var codeSidecarOutOfMemory = problem.Declare("sidecar-out-of-memory", problem.Warning, "Sidecar ran out of memory",
+	"The kernel has killed the sidecar of a pod or of a machine for lack of memory in the last hour.")
 
 // OutOfMemory returns the problem of a sidecar that was killed at a time, without a subject, an action and a scope.
 func OutOfMemory(killed, now time.Time) (p Problem, isRecent bool) {
 	return Problem{
 		Severity: Warning,
-		Code:     "sidecar-out-of-memory",
+		Code:     codeSidecarOutOfMemory,
 		Expected: "a sidecar has enough memory",
 		Found:    "it was killed for lack of memory, which closed all connections of its program; this report ends after an hour",
 		Since:    killed,

@@ -9,10 +9,12 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem cannot-survive-loss (warning): A service that declares a capacity would be overloaded, or would have no endpoint left,
-// after [the loss of one region or zone](what-if.md).
+var codeCannotSurviveLoss = problem.Declare("cannot-survive-loss", problem.Warning, "Service lacks capacity for a failover",
+	"A service that declares a capacity would be overloaded, or would have no endpoint left, after [the loss of one region or "+
+		"zone](what-if.md).")
 
 // maxProblems is how many services get a problem of their own.
 const maxProblems = 20
@@ -38,7 +40,7 @@ func (Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		}
 		p := feature.Problem{
 			Severity: feature.Warning,
-			Code:     "cannot-survive-loss",
+			Code:     codeCannotSurviveLoss,
 			Subject:  "service " + s.Name.String(),
 			Expected: "a service that declares a capacity survives the loss of any one region or zone",
 			Found:    found,

@@ -11,13 +11,19 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 )
 
-// Problems no-balancer, balancer-pending: A LoadBalancer Service is missing, has no port for a pod, or has no address.
-//
-// Problem balancer-unused: No replica or gateway uses a LoadBalancer Service.
+var (
+	codeNoBalancer = problem.DeclareForCluster("no-balancer", problem.Error, "Load balancer is missing",
+		"A LoadBalancer Service is missing, or has no port for a pod.")
+	codeBalancerPending = problem.DeclareForCluster("balancer-pending", problem.Error|problem.Warning, "Load balancer has no address",
+		"A LoadBalancer Service has no address.")
+	codeBalancerUnused = problem.DeclareForCluster("balancer-unused", problem.Warning, "Load balancer is unused",
+		"No replica or gateway uses a LoadBalancer Service.")
+)
 
 // balancerFacts compare the load balancers of the replicas with those that the installation needs. Released fields
 // of [Facts] hold and describe the values.
@@ -141,7 +147,7 @@ func (b *balancerFacts) examine(l *problemList) {
 	switch {
 	case !b.expose.UsesLoadBalancer():
 	case b.sharedGap() != "":
-		l.noteIn(checksAddresses, severe, "no-balancer",
+		l.noteIn(checksAddresses, severe, codeNoBalancer,
 			fmt.Sprintf("the Service %s of type LoadBalancer, with a port for each of %d pods", pod.SharedService, b.replicas),
 			b.sharedGap(), b.at.Reinstall())
 	case b.expose == pod.ByLoadBalancer && (len(b.addresses) < b.replicas || len(b.missing) > 0):
@@ -149,7 +155,7 @@ func (b *balancerFacts) examine(l *problemList) {
 		if len(b.missing) > 0 {
 			found = "no Service named " + strings.Join(b.missing, ", ")
 		}
-		l.noteIn(checksAddresses, severe, "no-balancer", fmt.Sprintf("Services of type LoadBalancer for each of %d pods", b.replicas),
+		l.noteIn(checksAddresses, severe, codeNoBalancer, fmt.Sprintf("Services of type LoadBalancer for each of %d pods", b.replicas),
 			found, b.at.Reinstall())
 	default:
 		for _, name := range sorted(b.addresses) {
@@ -158,7 +164,7 @@ func (b *balancerFacts) examine(l *problemList) {
 				if lacks := b.lacks[name]; lacks != "" {
 					is = "its load balancer has yet to " + lacks
 				}
-				l.noteIn(checksAddresses, severe, "balancer-pending", "Service "+name+" with an external address", is,
+				l.noteIn(checksAddresses, severe, codeBalancerPending, "Service "+name+" with an external address", is,
 					"see "+b.at.KubectlInNamespace("describe service "+name)+"; a cluster without a load balancer controller needs "+
 						b.at.ExposeSetting("hostport")+" or pod")
 			}
@@ -168,7 +174,7 @@ func (b *balancerFacts) examine(l *problemList) {
 
 func (b *balancerFacts) examineUnused(l *problemList) {
 	if len(b.unused) > 0 {
-		l.noteIn(checksAddresses, warning, "balancer-unused", "Services of type LoadBalancer only for the pods that use them",
+		l.noteIn(checksAddresses, warning, codeBalancerUnused, "Services of type LoadBalancer only for the pods that use them",
 			"no pod uses "+strings.Join(b.unused, ", ")+", which may cost money",
 			b.at.KubectlInNamespace("delete service "+strings.Join(b.unused, " ")))
 	}

@@ -15,17 +15,21 @@ import (
 	"github.com/federator/federator/internal/kube/clusterdns"
 	"github.com/federator/federator/internal/kube/connectiontest"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/corefile"
 	"github.com/federator/federator/kube/laptop"
 )
 
-// Problem dns-zone: The cluster's DNS does not [forward the zone](dns.md#cluster-dns) to federator, or a pod cannot resolve a name in it.
-//
-// Problem dns-corefile: CoreDNS cannot load its Corefile, so its pods will fail when they restart.
-//
-// Problem dns-node-local: Pods use [NodeLocal DNSCache](dns.md#nodelocal-dnscache), which needs a rule of its own.
-//
-// Problem dns-unknown: The configuration of the cluster's DNS is not known or not readable, and no pod could try a name.
+var (
+	codeDNSZone = problem.DeclareForCluster("dns-zone", problem.Error|problem.Warning|problem.Info, "Cluster DNS does not forward the zone",
+		"The cluster's DNS does not [forward the zone](dns.md#cluster-dns) to federator, or a pod cannot resolve a name in it.")
+	codeDNSCorefile = problem.DeclareForCluster("dns-corefile", problem.Error, "Corefile is invalid",
+		"CoreDNS cannot load its Corefile, so its pods will fail when they restart.")
+	codeDNSNodeLocal = problem.DeclareForCluster("dns-node-local", problem.Info, "NodeLocal DNSCache needs a rule",
+		"Pods use [NodeLocal DNSCache](dns.md#nodelocal-dnscache), which needs a rule of its own.")
+	codeDNSUnknown = problem.DeclareForCluster("dns-unknown", problem.Warning, "Cluster DNS was not checked",
+		"The configuration of the cluster's DNS is not known or not readable, and no pod could try a name.")
+)
 
 // lookup is the result of resolving a name of the zone in a pod. It is zero if that could not be tried.
 type lookup struct {
@@ -77,7 +81,7 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, served string) {
 	install := "run " + at.Federator("dns install", "")
 	expected := "the cluster's DNS to forward " + zone + " to federator"
 	note := func(severity, found, action string) {
-		l.noteIn(checksDNS, severity, "dns-zone", expected, found, action)
+		l.noteIn(checksDNS, severity, codeDNSZone, expected, found, action)
 	}
 	if f.examineCorefile(l, at, zone) {
 		return
@@ -91,7 +95,7 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, served string) {
 	case unreadable != nil && f.lookup.failure != "":
 		note(severe, f.lookup.failure, unreadable.Error())
 	case unreadable != nil && !f.lookup.resolved:
-		l.noteIn(checksDNS, warning, "dns-unknown", expected, "that cannot be verified: "+unreadable.Error(),
+		l.noteIn(checksDNS, warning, codeDNSUnknown, expected, "that cannot be verified: "+unreadable.Error(),
 			"in a pod, run: nslookup -type=TXT dns-version."+zone)
 	case unreadable != nil:
 	case !hasRule && !f.lookup.resolved:
@@ -110,12 +114,12 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, served string) {
 			"blocks port 53 from the DNS pods to the replicas, and "+`see "Cluster DNS" in docs/dns.md`)
 		note(severe, "there is a forwarding rule, but "+f.lookup.failure, strings.Join(steps, "\n"))
 	case own && !current && f.Unseen == "" && f.lacksCache(zone):
-		l.noteIn(checksDNS, info, "dns-zone", "a forwarding rule that keeps answering while the replicas are down",
+		l.noteIn(checksDNS, info, codeDNSZone, "a forwarding rule that keeps answering while the replicas are down",
 			"the rule of an earlier release, which has no cache", install+" again")
 	case own && !current && f.Unseen == "" && hasRule:
 		note(warning, "a forwarding rule that differs from the one that federator writes", install+" again")
 	case f.needsNodeLocalRule() && !f.lookup.resolved:
-		l.noteIn(checksDNS, info, "dns-node-local", "pods that send their DNS queries to CoreDNS", "pods send their queries to NodeLocal DNSCache", f.warnings(zone)[0])
+		l.noteIn(checksDNS, info, codeDNSNodeLocal, "pods that send their DNS queries to CoreDNS", "pods send their queries to NodeLocal DNSCache", f.warnings(zone)[0])
 	}
 }
 
@@ -139,7 +143,7 @@ func (f *DNSFacts) examineCorefile(l *problemList, at installed.Target, zone str
 	default:
 		return false
 	}
-	l.noteIn(checksDNS, severe, "dns-corefile", "a Corefile that CoreDNS can load", found+effect, action)
+	l.noteIn(checksDNS, severe, codeDNSCorefile, "a Corefile that CoreDNS can load", found+effect, action)
 	return true
 }
 

@@ -10,41 +10,51 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/provisioner"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/sidecar/sidecarcheck"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem api-unreachable: The API server does not respond.
-//
-// Problem kubernetes-version: Kubernetes is older than 1.31.
-//
-// Problems clock, clocks-apart: The API server's clock differs from your machine's, or from the other cluster's.
-//
-// Problems rights, rights-unknown: The user of the context lacks a required permission, or the permissions could not be checked with a
-// SelfSubjectAccessReview.
-//
-// Problems crds-missing, crds-version: The CRDs of the Multi-Cluster Services API are missing, or do not serve `v1beta1`.
-//
-// Problem own-crds: A CRD of `federator.dev` is missing.
-//
-// Problem not-installed: federator is not installed.
-//
-// Problem other-namespace: federator is installed in another namespace. A cluster can have only one installation.
-//
-// Problem namespace-ending: federator's namespace is being deleted.
-//
-// Problem no-config: The ConfigMap `federator` has no region or no cluster name.
-//
-// Problem paused: The StatefulSet is scaled to zero.
-//
-// Problems replicas, pod: Pods are not ready. The cause is given for each pod: its image, node or disk, or what its log says it is
-// waiting for.
-//
-// Problems agent-silent, agent-not-ready: No replica responds, or the replica is not ready.
-//
-// Problem no-disruption-budget: The PodDisruptionBudget is missing, so a node drain can break the quorum.
+var (
+	codeAPIUnreachable = problem.DeclareForCluster("api-unreachable", problem.Error, "API server is unreachable",
+		"The API server does not respond.")
+	codeKubernetesVersion = problem.DeclareForCluster("kubernetes-version", problem.Error, "Kubernetes is too old",
+		"Kubernetes is older than 1.31.")
+	codeClock = problem.DeclareForCluster("clock", problem.Error|problem.Warning, "API server's clock differs",
+		"The API server's clock differs from your machine's.")
+	codeClocksApart = problem.DeclareForCluster("clocks-apart", problem.Error, "Clocks of the clusters differ",
+		"The clocks of the two clusters' API servers differ.")
+	codeRights = problem.DeclareForCluster("rights", problem.Error, "Permission is missing",
+		"The user of the context lacks a required permission.")
+	codeRightsUnknown = problem.DeclareForCluster("rights-unknown", problem.Warning, "Permissions were not checked",
+		"The permissions could not be checked with a SelfSubjectAccessReview.")
+	codeCRDsMissing = problem.DeclareForCluster("crds-missing", problem.Error, "MCS CRDs are missing",
+		"The CRDs of the Multi-Cluster Services API are missing.")
+	codeCRDsVersion = problem.DeclareForCluster("crds-version", problem.Error, "MCS CRDs have the wrong version",
+		"The CRDs of the Multi-Cluster Services API do not serve `v1beta1`.")
+	codeOwnCRDs = problem.DeclareForCluster("own-crds", problem.Info, "federator's CRDs are missing",
+		"A CRD of `federator.dev` is missing.")
+	codeNotInstalled = problem.DeclareForCluster("not-installed", problem.Error, "federator is not installed",
+		"federator is not installed.")
+	codeOtherNamespace = problem.DeclareForCluster("other-namespace", problem.Error, "federator is in another namespace",
+		"federator is installed in another namespace. A cluster can have only one installation.")
+	codeNamespaceEnding = problem.DeclareForCluster("namespace-ending", problem.Error, "Namespace is being deleted",
+		"federator's namespace is being deleted.")
+	codeNoConfig = problem.DeclareForCluster("no-config", problem.Error, "Configuration is incomplete",
+		"The ConfigMap `federator` has no region or no cluster name.")
+	codePaused = problem.DeclareForCluster("paused", problem.Error|problem.Warning, "Replicas are scaled to zero",
+		"The StatefulSet is scaled to zero.")
+	codeReplicas = problem.DeclareForCluster("replicas", problem.Error|problem.Warning, "Too few replicas are ready",
+		"Fewer pods are ready than the StatefulSet asks for.")
+	codePod = problem.DeclareForCluster("pod", problem.Error, "Pod is not ready",
+		"A replica's pod is not ready. The cause is given: its image, node or disk, or what its log says it is waiting for.")
+	codeAgentSilent        = problem.DeclareForCluster("agent-silent", problem.Error, "No replica responds", "No replica responds.")
+	codeAgentNotReady      = problem.DeclareForCluster("agent-not-ready", problem.Error, "Replica is not ready", "The replica is not ready.")
+	codeNoDisruptionBudget = problem.DeclareForCluster("no-disruption-budget", problem.Warning, "PodDisruptionBudget is missing",
+		"The PodDisruptionBudget is missing, so a node drain can break the quorum.")
+)
 
 // What federator needs of a cluster.
 const (
@@ -109,14 +119,14 @@ func (l *problemList) examine(f *Facts, snapshots ...installed.Snapshot) {
 }
 
 // noteIn adds a problem of the named examination.
-func (l *problemList) noteIn(check, severity, code, expected, found, action string) {
+func (l *problemList) noteIn(check, severity string, code problem.Code, expected, found, action string) {
 	e := feature.Examination{Name: check}
 	e.Note(severity, code, expected, found, action)
 	l.add(e)
 }
 
 // note adds a problem of the installation as a whole.
-func (l *problemList) note(severity, code, expected, found, action string) {
+func (l *problemList) note(severity string, code problem.Code, expected, found, action string) {
 	l.noteIn(installed.Check, severity, code, expected, found, action)
 }
 
@@ -147,13 +157,13 @@ func Examine(f *Facts) []*pb.Problem {
 		f.misplaced(l)
 		return l.problems
 	default:
-		l.note(severe, "not-installed", "StatefulSet federator in namespace "+f.Namespace, "none", "to join a federation: "+f.at().Federator("join", "--to CLUSTER --install")+"\nto create a federation: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
+		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none", "to join a federation: "+f.at().Federator("join", "--to CLUSTER --install")+"\nto create a federation: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
 		return l.problems
 	}
 	f.examineOwnDefinitions(l)
 	f.examinePods(l)
 	if found, action := f.conflictWithVolumes(); found != "" {
-		l.note(warning, "kept-volumes", "replicas that agree with their installation", found, action)
+		l.note(warning, codeKeptVolumes, "replicas that agree with their installation", found, action)
 	}
 	f.balancers().examine(l)
 	f.gateway.examine(l, f.GatewayReplicas, f.at())
@@ -161,7 +171,7 @@ func Examine(f *Facts) []*pb.Problem {
 	l.examine(f, f.features...)
 	l.examine(f, &f.ingress)
 	if !f.Disruptions {
-		l.noteIn(checksBudget, warning, "no-disruption-budget", "PodDisruptionBudget federator", "none, so a node drain can break the region's quorum", f.at().Reinstall())
+		l.noteIn(checksBudget, warning, codeNoDisruptionBudget, "PodDisruptionBudget federator", "none, so a node drain can break the region's quorum", f.at().Reinstall())
 	}
 	f.DNS.examine(l, f.at(), f.Agent.GetZone())
 	return l.problems
@@ -200,7 +210,7 @@ func (f *Facts) AdaptAdvice(problems []*pb.Problem) { f.at().AdaptAdvice(problem
 // misplaced reports an installation in another namespace. A second one would overwrite the
 // first one's ClusterRoleBinding.
 func (f *Facts) misplaced(l *problemList) {
-	l.note(severe, "other-namespace", "federator in namespace "+f.Namespace+", or nowhere in the cluster", "the ClusterRoleBinding federator belongs to an installation in namespace "+f.Elsewhere,
+	l.note(severe, codeOtherNamespace, "federator in namespace "+f.Namespace+", or nowhere in the cluster", "the ClusterRoleBinding federator belongs to an installation in namespace "+f.Elsewhere,
 		"pass --federator-namespace "+f.Elsewhere+"; see whether it runs: "+f.at().Kubectl("-n "+f.Elsewhere+" get pods")+
 			"; if that installation no longer exists: "+f.at().Kubectl("delete clusterrolebinding federator"))
 }
@@ -208,31 +218,31 @@ func (f *Facts) misplaced(l *problemList) {
 // examineBasics reports the problems that affect every operation.
 func (f *Facts) examineBasics(l *problemList) {
 	if f.Unreachable != "" {
-		l.noteIn(checksAPIServer, severe, "api-unreachable", "an API server that answers", f.Unreachable, "see kubectl --context "+f.Context+" get --raw /readyz; check your network or VPN, and that the context's credentials are still valid")
+		l.noteIn(checksAPIServer, severe, codeAPIUnreachable, "an API server that answers", f.Unreachable, "see kubectl --context "+f.Context+" get --raw /readyz; check your network or VPN, and that the context's credentials are still valid")
 		return
 	}
 	if f.Minor < oldestMinor {
-		l.noteIn(checksVersion, severe, "kubernetes-version", fmt.Sprintf("Kubernetes 1.%d or later", oldestMinor), f.Server, "upgrade the cluster")
+		l.noteIn(checksVersion, severe, codeKubernetesVersion, fmt.Sprintf("Kubernetes 1.%d or later", oldestMinor), f.Server, "upgrade the cluster")
 	}
 	if len(f.Denied) > 0 {
 		texts := make([]string, len(f.Denied))
 		for i, r := range f.Denied {
 			texts[i] = r.String()
 		}
-		l.noteIn(checksRights, severe, "rights", "to be allowed to "+strings.Join(texts, ", to "), "the user of the context is not allowed to", "use an administrator's context; see kubectl --context "+f.Context+" auth can-i "+texts[0])
+		l.noteIn(checksRights, severe, codeRights, "to be allowed to "+strings.Join(texts, ", to "), "the user of the context is not allowed to", "use an administrator's context; see kubectl --context "+f.Context+" auth can-i "+texts[0])
 	}
 	if f.Unknown != "" {
-		l.noteIn(checksRights, warning, "rights-unknown", "a successful check of the user's permissions", f.Unknown, "continue; a missing permission is reported when it is needed")
+		l.noteIn(checksRights, warning, codeRightsUnknown, "a successful check of the user's permissions", f.Unknown, "continue; a missing permission is reported when it is needed")
 	}
 	if by := f.Ahead.Abs(); f.HasClock && by > clockWarning {
 		severity := warning
 		if by > clockError {
 			severity = severe
 		}
-		l.noteIn(checksClock, severity, "clock", "the API server's clock to match this machine's within "+clockWarning.String(), ahead(f.Ahead), "find out which clock is wrong, and synchronize it with NTP")
+		l.noteIn(checksClock, severity, codeClock, "the API server's clock to match this machine's within "+clockWarning.String(), ahead(f.Ahead), "find out which clock is wrong, and synchronize it with NTP")
 	}
 	if f.Ending {
-		l.note(severe, "namespace-ending", "namespace "+f.Namespace, "it is being deleted", "wait until it is gone; if the deletion is stuck, see "+f.at().Kubectl("get namespace "+f.Namespace+" -o yaml"))
+		l.note(severe, codeNamespaceEnding, "namespace "+f.Namespace, "it is being deleted", "wait until it is gone; if the deletion is stuck, see "+f.at().Kubectl("get namespace "+f.Namespace+" -o yaml"))
 	}
 }
 
@@ -249,9 +259,9 @@ func (f *Facts) examineMCSDefinitions(l *problemList) {
 		versions, ok := f.Definitions[plural]
 		switch name := plural + ".multicluster.x-k8s.io"; {
 		case !ok:
-			l.noteIn(checksMCS, severe, "crds-missing", "the CustomResourceDefinition "+name, "none", f.at().ViaChart("crds.multiCluster=true", f.at().Federator("install", "")+" installs it, or "+f.at().Kubectl("apply -k deploy/clusters/crds")))
+			l.noteIn(checksMCS, severe, codeCRDsMissing, "the CustomResourceDefinition "+name, "none", f.at().ViaChart("crds.multiCluster=true", f.at().Federator("install", "")+" installs it, or "+f.at().Kubectl("apply -k deploy/clusters/crds")))
 		case !slices.Contains(versions, mcsVersion):
-			l.noteIn(checksMCS, severe, "crds-version", name+" served as "+mcsVersion, strings.Join(versions, ", "), "upgrade the CRD from deploy/clusters/crds, after checking that the software that installed it supports the new version")
+			l.noteIn(checksMCS, severe, codeCRDsVersion, name+" served as "+mcsVersion, strings.Join(versions, ", "), "upgrade the CRD from deploy/clusters/crds, after checking that the software that installed it supports the new version")
 		}
 	}
 }
@@ -265,7 +275,7 @@ func (f *Facts) examineOwnDefinitions(l *problemList) {
 		}
 	}
 	if len(missing) > 0 {
-		l.noteIn(checksOwnCRDs, info, "own-crds", "the CustomResourceDefinitions of "+v1alpha1.GroupVersion().String(), "no "+strings.Join(missing, " and no ")+", so users cannot create these objects",
+		l.noteIn(checksOwnCRDs, info, codeOwnCRDs, "the CustomResourceDefinitions of "+v1alpha1.GroupVersion().String(), "no "+strings.Join(missing, " and no ")+", so users cannot create these objects",
 			f.at().ViaChart("crds.federator=true", f.at().Federator("install", "")+" installs them, or "+f.at().Kubectl("apply -k deploy/clusters/crds")))
 	}
 }
@@ -273,7 +283,7 @@ func (f *Facts) examineOwnDefinitions(l *problemList) {
 // examinePods reports the pods that are not ready, with the cause.
 func (f *Facts) examinePods(l *problemList) {
 	if f.Region == "" || f.Cluster == "" {
-		l.note(severe, "no-config", "ConfigMap federator with region and cluster", fmt.Sprintf("region %q, cluster %q", f.Region, f.Cluster), f.at().ViaChart("", f.at().Federator("install", "--region REGION")))
+		l.note(severe, codeNoConfig, "ConfigMap federator with region and cluster", fmt.Sprintf("region %q, cluster %q", f.Region, f.Cluster), f.at().ViaChart("", f.at().Federator("install", "--region REGION")))
 	}
 	if f.Ready < f.Replicas {
 		severity := warning
@@ -284,23 +294,23 @@ func (f *Facts) examinePods(l *problemList) {
 		if len(f.Pods) == 0 {
 			action = "find out why no pod is created: " + f.at().KubectlInNamespace("describe statefulset federator")
 		}
-		l.noteIn(checksPods, severity, "replicas", fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprintf("%d", f.Ready), action)
+		l.noteIn(checksPods, severity, codeReplicas, fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprintf("%d", f.Ready), action)
 	}
 	if f.foundingExpired && f.Waits && f.Agent == nil {
-		l.noteIn(checksPods, severe, "pod", "a cluster that creates a federation or joins one", "createBefore has passed, so it creates none",
+		l.noteIn(checksPods, severe, codePod, "a cluster that creates a federation or joins one", "createBefore has passed, so it creates none",
 			"if the federation exists, run "+f.at().Federator("join", "--to CLUSTER")+"; otherwise set a later createBefore")
 	}
 	if f.Replicas == 0 {
-		l.noteIn(checksPods, warning, "paused", "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
+		l.noteIn(checksPods, warning, codePaused, "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
 	}
 	for _, p := range f.Pods {
 		p.Says = cmp.Or(p.warning, p.Says)
 		if is := p.waitingFor(); is != "" && !p.Ready {
-			l.noteIn(checksPods, severe, "pod", "pod "+p.Name+" ready", is, "see "+f.at().KubectlInNamespace("describe pod "+p.Name)+" and "+f.at().KubectlInNamespace("logs "+p.Name))
+			l.noteIn(checksPods, severe, codePod, "pod "+p.Name+" ready", is, "see "+f.at().KubectlInNamespace("describe pod "+p.Name)+" and "+f.at().KubectlInNamespace("logs "+p.Name))
 		}
 	}
 	if f.Agent == nil && f.Silent != "" {
-		l.noteIn(checksPods, severe, "agent-silent", "a replica that answers", f.Silent, "see the problems of the pods above; connecting to a replica requires the permission to create pods/exec")
+		l.noteIn(checksPods, severe, codeAgentSilent, "a replica that answers", f.Silent, "see the problems of the pods above; connecting to a replica requires the permission to create pods/exec")
 	}
 }
 

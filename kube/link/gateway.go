@@ -14,12 +14,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 )
 
-// Problem gateway-pod: Gateways are not ready, cannot be created, or are scaled to zero. The cause is given for each pod. It is an error
-// if no gateway is ready.
+var codeGatewayPod = problem.DeclareForCluster("gateway-pod", problem.Error|problem.Warning, "Gateway pods are not ready",
+	"Gateways are not ready, cannot be created, or are scaled to zero. The cause is given for each pod. It is an error if no "+
+		"gateway is ready.")
 
 const (
 	// gatewayName is the name of every object of the gateways.
@@ -155,20 +157,20 @@ func (g *gatewayFacts) examine(l *problemList, replicas int, advice installed.Ta
 	}
 	switch {
 	case replicas == 0:
-		l.noteIn(checksPods, warning, "gateway-pod", "at least one gateway", "Deployment "+gatewayName+" is scaled to zero", advice.ViaChart("", advice.Federator("install", "--gateway-replicas 2")))
+		l.noteIn(checksPods, warning, codeGatewayPod, "at least one gateway", "Deployment "+gatewayName+" is scaled to zero", advice.ViaChart("", advice.Federator("install", "--gateway-replicas 2")))
 	case g.Refusal != "":
-		l.noteIn(checksPods, severity, "gateway-pod", fmt.Sprintf("%d pods of Deployment %s", replicas, gatewayName), g.Refusal, "see "+advice.KubectlInNamespace("describe deployment "+gatewayName))
+		l.noteIn(checksPods, severity, codeGatewayPod, fmt.Sprintf("%d pods of Deployment %s", replicas, gatewayName), g.Refusal, "see "+advice.KubectlInNamespace("describe deployment "+gatewayName))
 	}
 	for _, p := range g.unready {
-		l.noteIn(checksPods, severity, "gateway-pod", "pod "+p.Name+" ready", cmp.Or(p.waitingFor(), "it is not ready"),
+		l.noteIn(checksPods, severity, codeGatewayPod, "pod "+p.Name+" ready", cmp.Or(p.waitingFor(), "it is not ready"),
 			"see "+advice.KubectlInNamespace("describe pod "+p.Name)+" and "+advice.KubectlInNamespace("logs "+p.Name+" --all-containers"))
 	}
 	switch {
 	case g.hostPort:
 	case !g.hasBalancer:
-		l.noteIn(checksAddresses, severe, "no-balancer", "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", advice.Reinstall())
+		l.noteIn(checksAddresses, severe, codeNoBalancer, "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", advice.Reinstall())
 	case g.balancerLacks != "":
-		l.noteIn(checksAddresses, severe, "balancer-pending", "Service "+gatewayName+" with an external address", "its load balancer has yet to "+g.balancerLacks,
+		l.noteIn(checksAddresses, severe, codeBalancerPending, "Service "+gatewayName+" with an external address", "its load balancer has yet to "+g.balancerLacks,
 			"see "+advice.KubectlInNamespace("describe service "+gatewayName)+"; a cluster without a load balancer controller needs "+advice.ExposeSetting("hostport"))
 	}
 }

@@ -8,10 +8,20 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/laptop"
 )
 
-// Problems nodes, storage, quota, no-prometheus-operator: The pods [would never start](#scheduling-checks).
+var (
+	codeNodes = problem.DeclareForCluster("nodes", problem.Error|problem.Warning, "Too few nodes have room",
+		"The pods [would never start](#scheduling-checks), because too few nodes can run them.")
+	codeStorage = problem.DeclareForCluster("storage", problem.Error, "No storage is available",
+		"The pods [would never start](#scheduling-checks), because they get no volumes.")
+	codeQuota = problem.DeclareForCluster("quota", problem.Error, "Quota would reject the pods",
+		"The pods [would never start](#scheduling-checks), because of a ResourceQuota.")
+	codeNoPrometheusOperator = problem.DeclareForCluster("no-prometheus-operator", problem.Error, "Prometheus Operator is missing",
+		"`--service-monitor` was passed, but the cluster has no ServiceMonitor kind.")
+)
 
 // addedGateways is the number of gateways that the installation adds.
 func (t *installTarget) addedGateways(f *Facts) int { return max(0, t.gateways-f.GatewayReplicas) }
@@ -67,5 +77,5 @@ func (t *installTarget) examineGatewayNodes(ctx context.Context, c *laptop.Clust
 	} else {
 		action += orSkip
 	}
-	l.note(severity, "nodes", fmt.Sprintf("a node for each of %d gateways, because they use a host port", t.gateways), fmt.Sprint(room, parenthesized(brief.List(reasons, 5))), action)
+	l.note(severity, codeNodes, fmt.Sprintf("a node for each of %d gateways, because they use a host port", t.gateways), fmt.Sprint(room, parenthesized(brief.List(reasons, 5))), action)
 }

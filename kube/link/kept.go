@@ -10,11 +10,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/laptop"
 )
 
-// Problem kept-volumes: The [volumes of an earlier installation](kubernetes.md#volumes-of-an-earlier-installation) will be resumed, or
-// they override its settings.
+var codeKeptVolumes = problem.DeclareForCluster("kept-volumes", problem.Error|problem.Warning, "Volumes of an earlier installation remain",
+	"The [volumes of an earlier installation](kubernetes.md#volumes-of-an-earlier-installation) will be resumed, or they "+
+		"override its settings.")
 
 // Volumes outlive their StatefulSet, for example after helm uninstall. A replica on such a volume keeps its trust
 // domain, region, cluster and network, whatever the new installation says.
@@ -39,7 +41,7 @@ func (f *Facts) holdsKeptReplicas() bool { return len(f.kept) > 0 && f.Ran }
 // warnOfKeptVolumes says that an installation will not be a new one.
 func (f *Facts) warnOfKeptVolumes(l *problemList) {
 	if f.holdsKeptReplicas() {
-		l.note(warning, "kept-volumes", "no volumes of an earlier installation", "the volume "+f.kept[0].Name+", whose region will be resumed",
+		l.note(warning, codeKeptVolumes, "no volumes of an earlier installation", "the volume "+f.kept[0].Name+", whose region will be resumed",
 			"no action is needed to resume it; otherwise "+f.at().DiscardVolumes())
 	}
 }
@@ -50,11 +52,11 @@ func (f *Facts) examineKeptVolumes(l *problemList, claims []corev1.PersistentVol
 		class := valueOf(kept.Spec.StorageClassName)
 		switch {
 		case len(claims) == 0 && f.Ran:
-			l.note(severe, "kept-volumes", "no volumes of an earlier installation", "the volume "+kept.Name+", which --ephemeral would leave unused",
+			l.note(severe, codeKeptVolumes, "no volumes of an earlier installation", "the volume "+kept.Name+", which --ephemeral would leave unused",
 				"omit --ephemeral to resume its region, or "+f.at().DiscardVolumes())
 			return
 		case len(claims) > 0 && cmp.Or(valueOf(claims[0].Spec.StorageClassName), class) != class:
-			l.note(severe, "kept-volumes", "volumes of the class "+valueOf(claims[0].Spec.StorageClassName),
+			l.note(severe, codeKeptVolumes, "volumes of the class "+valueOf(claims[0].Spec.StorageClassName),
 				fmt.Sprintf("the volume %s of an earlier installation, of the class %q", kept.Name, class), "omit --storage-class to use it, or "+f.at().DiscardVolumes())
 			return
 		}

@@ -7,16 +7,20 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem network: `--network` differs from the network in which the cluster is installed.
-//
-// Problem no-gateway: The clusters are in different networks, and one of those has no gateway. For `unlink`, it is a warning that other
-// regions use only the gateways of this one.
-//
-// Problem pod-addresses: The clusters are in different networks, but the replicas of one use `--expose pod`.
+var (
+	codeNetwork = problem.DeclareForCluster("network", problem.Error, "Network differs from the installed one",
+		"`--network` differs from the network in which the cluster is installed.")
+	codeNoGateway = problem.DeclareForCluster("no-gateway", problem.Error|problem.Warning, "Network has no gateway",
+		"The clusters are in different networks, and one of those has no gateway. For `unlink`, it is a warning that other regions "+
+			"use only the gateways of this one.")
+	codePodAddresses = problem.DeclareForCluster("pod-addresses", problem.Warning, "Pod addresses are unreachable from another network",
+		"The clusters are in different networks, but the replicas of one use `--expose pod`.")
+)
 
 // networkAnnotation holds the network in the pod template of the replicas. Manifests that were
 // built with kustomize lack it.
@@ -82,7 +86,7 @@ func examineNetworks(l *problemList, joining, to *Facts, w Wanted) {
 		if joining.hasJoined() {
 			action = "a region cannot change its network: omit --network, or remove the cluster (" + joining.at().Removal(to.Context) + ") and join it again"
 		}
-		l.note(severe, "network", "network "+w.Network, "it is installed in the network "+network, action)
+		l.note(severe, codeNetwork, "network "+w.Network, "it is installed in the network "+network, action)
 		return
 	}
 	if to.Agent == nil || network == to.networkName() {
@@ -93,7 +97,7 @@ func examineNetworks(l *problemList, joining, to *Facts, w Wanted) {
 	joining.examineNetworkAccess(l, to.Agent, network, is, gateway)
 	other := problemList{subject: "context " + to.Context}
 	if protocol := int(to.Agent.GetBuild().GetMaxProtocol()); protocol > 0 && protocol < catalog.NetworkProtocol {
-		other.note(severe, "protocol", "a release that supports networks in every cluster", "it runs "+to.Image, "upgrade all clusters first: "+to.at().ViaChart("image.tag=VERSION", to.at().Federator("install", "--image IMAGE")))
+		other.note(severe, codeProtocol, "a release that supports networks in every cluster", "it runs "+to.Image, "upgrade all clusters first: "+to.at().ViaChart("image.tag=VERSION", to.at().Federator("install", "--image IMAGE")))
 	}
 	to.examineNetworkAccess(&other, to.Agent, to.networkName(), Wanted{}.target(to), to.gateway.installed)
 	to.gateway.examine(&other, to.GatewayReplicas, to.at())
@@ -106,11 +110,11 @@ func (f *Facts) examineNetworkAccess(l *problemList, federation *pb.StatusRespon
 	byPod := cmp.Or(is.Expose, string(pod.ByPod)) == string(pod.ByPod)
 	switch {
 	case !gateway && !f.Installed:
-		l.note(severe, "no-gateway", "a gateway in the network "+network, "none, so its workloads could not call or be called from other networks", "pass --network "+network+", and omit --gateway-replicas 0")
+		l.note(severe, codeNoGateway, "a gateway in the network "+network, "none, so its workloads could not call or be called from other networks", "pass --network "+network+", and omit --gateway-replicas 0")
 	case !gateway:
-		l.note(severe, "no-gateway", "a gateway in the network "+network, "none, so its workloads could not call or be called from other networks", "add one: "+f.addGateway(network))
+		l.note(severe, codeNoGateway, "a gateway in the network "+network, "none, so its workloads could not call or be called from other networks", "add one: "+f.addGateway(network))
 	case byPod:
-		l.note(warning, "pod-addresses", "replicas that other networks can reach", "they are exposed at their pod addresses (--expose pod)",
+		l.note(warning, codePodAddresses, "replicas that other networks can reach", "they are exposed at their pod addresses (--expose pod)",
 			"no action is needed if other networks can reach those; otherwise "+f.at().ViaChart("expose=shared-loadbalancer", "run "+f.at().Federator("install", "--expose shared-loadbalancer")))
 	}
 }

@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/kube/connectiontest"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem pods-unreachable: The pods of two clusters in one network [cannot connect to each other](kubernetes.md#the-network-test).
+var codePodsUnreachable = problem.DeclareForCluster("pods-unreachable", problem.Error|problem.Warning, "Pods cannot reach the other cluster",
+	"The pods of two clusters in one network [cannot connect to each other](kubernetes.md#the-network-test).")
 
 // podTrafficTimeout limits the whole test, including the time to start its programs in the pods.
 const podTrafficTimeout = connectiontest.Timeout + 20*time.Second
@@ -139,11 +141,11 @@ func (t podTraffic) examine(l *problemList, joining, to *Facts) {
 	action := separateNetworks(joining, to)
 	if cannotJoin || joining.Network != "" {
 		action += "\nif only a firewall blocks the test, open TCP port " + pod.PeerPort + " between the pods, or pass --skip-network-check"
-		l.note(severe, "pods-unreachable", "pods that can connect to each other, because both clusters would be in the network "+to.networkName(), strings.Join(found, "; "), action)
+		l.note(severe, codePodsUnreachable, "pods that can connect to each other, because both clusters would be in the network "+to.networkName(), strings.Join(found, "; "), action)
 		return
 	}
 	action += "\nthis join continues, and a region cannot change its network afterwards: first run " + joining.at().Federator("unlink", "--from "+to.Context+" --uninstall")
-	l.note(warning, "pods-unreachable", "pods that can connect to each other, because both clusters are in the network "+to.networkName(), strings.Join(found, "; "), action)
+	l.note(warning, codePodsUnreachable, "pods that can connect to each other, because both clusters are in the network "+to.networkName(), strings.Join(found, "; "), action)
 }
 
 // separateNetworks is the remedy for clusters whose pods cannot reach each other.

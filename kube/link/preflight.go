@@ -8,28 +8,40 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem isolated: The region cannot reach any other region.
-//
-// Problems nodes-overlap, pods-overlap: Two clusters use the same node addresses or pod networks. Put them into [separate
-// networks](networks.md#on-kubernetes).
-//
-// Problem same-cluster: Two contexts point to the same cluster.
-//
-// Problems region, cluster-name: `--region` or `--cluster` differs from the installed name.
-//
-// Problems region-taken, cluster-taken: Another cluster already uses the name.
-//
-// Problems other-federation, founds-itself: The cluster belongs to another federation, or is configured to create its own.
-//
-// Problem region-removed: The cluster's disks belong to a region that was removed.
-//
-// Problem other-token: The cluster has a join token that this command did not create.
-//
-// Problems image, protocol: The clusters run different images, or incompatible releases.
+var (
+	codeIsolated = problem.DeclareForCluster("isolated", problem.Error, "No other region is reachable",
+		"The region cannot reach any other region.")
+	codeNodesOverlap = problem.DeclareForCluster("nodes-overlap", problem.Error, "Node addresses overlap",
+		"Two clusters use the same node addresses. Put them into [separate networks](networks.md#on-kubernetes).")
+	codePodsOverlap = problem.DeclareForCluster("pods-overlap", problem.Error|problem.Warning, "Pod networks overlap",
+		"Two clusters use the same pod networks. Put them into [separate networks](networks.md#on-kubernetes).")
+	codeSameCluster = problem.DeclareForCluster("same-cluster", problem.Error, "Both contexts are the same cluster",
+		"Two contexts point to the same cluster.")
+	codeRegion = problem.DeclareForCluster("region", problem.Error, "Region differs from the installed one",
+		"`--region` differs from the installed name.")
+	codeClusterName = problem.DeclareForCluster("cluster-name", problem.Error, "Cluster name differs from the installed one",
+		"`--cluster` differs from the installed name.")
+	codeRegionTaken = problem.DeclareForCluster("region-taken", problem.Error, "Region name is taken",
+		"Another cluster already uses the region's name.")
+	codeClusterTaken = problem.DeclareForCluster("cluster-taken", problem.Error, "Cluster name is taken",
+		"Another cluster already uses the cluster's name.")
+	codeOtherFederation = problem.DeclareForCluster("other-federation", problem.Error, "Cluster is in another federation",
+		"The cluster belongs to another federation.")
+	codeFoundsItself = problem.DeclareForCluster("founds-itself", problem.Error, "Cluster creates its own federation",
+		"The cluster is configured to create its own federation.")
+	codeRegionRemoved = problem.DeclareForCluster("region-removed", problem.Error, "Region was removed",
+		"The cluster's disks belong to a region that was removed.")
+	codeOtherToken = problem.DeclareForCluster("other-token", problem.Error, "Cluster has another join token",
+		"The cluster has a join token that this command did not create.")
+	codeImage    = problem.DeclareForCluster("image", problem.Warning, "Images differ", "The clusters run different images.")
+	codeProtocol = problem.DeclareForCluster("protocol", problem.Error, "Releases are incompatible",
+		"The clusters run incompatible releases.")
+)
 
 func sorted(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
 
@@ -68,7 +80,7 @@ func Preflight(joining, to *Facts, w Wanted) []*pb.Problem {
 		return l.problems
 	}
 	if joining.ID != "" && joining.ID == to.ID {
-		l.note(severe, "same-cluster", "two clusters", "the contexts "+joining.Context+" and "+to.Context+" point to the same cluster", "pass another cluster to --to")
+		l.note(severe, codeSameCluster, "two clusters", "the contexts "+joining.Context+" and "+to.Context+" point to the same cluster", "pass another cluster to --to")
 		return l.problems
 	}
 	joining.examineJoiner(l, to, w)
@@ -76,7 +88,7 @@ func Preflight(joining, to *Facts, w Wanted) []*pb.Problem {
 	examineNetworks(l, joining, to, w)
 	examineReachability(l, joining, to, w.target(joining), w.networkOf(joining) == to.networkName())
 	if apart := joining.Ahead - to.Ahead; joining.HasClock && to.HasClock && apart.Abs() > clockError {
-		l.note(severe, "clocks-apart", "the clocks of the two clusters to match within "+clockError.String(), ahead(apart)+", compared with "+to.Context, "synchronize the clocks with NTP; until then the join is refused")
+		l.note(severe, codeClocksApart, "the clocks of the two clusters to match within "+clockError.String(), ahead(apart)+", compared with "+to.Context, "synchronize the clocks with NTP; until then the join is refused")
 	}
 	return l.problems
 }
@@ -85,15 +97,15 @@ func Preflight(joining, to *Facts, w Wanted) []*pb.Problem {
 func (f *Facts) examineInviter(l *problemList) {
 	switch {
 	case !f.Installed:
-		l.note(severe, "not-installed", "StatefulSet federator in namespace "+f.Namespace, "none", "create the federation there first: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
+		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none", "create the federation there first: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
 	case f.Agent == nil:
-		l.noteIn(checksPods, severe, "agent-silent", "a replica that answers", cmp.Or(podList(f.Pods).firstStuck(), f.Silent), f.at().Federator("check", ""))
+		l.noteIn(checksPods, severe, codeAgentSilent, "a replica that answers", cmp.Or(podList(f.Pods).firstStuck(), f.Silent), f.at().Federator("check", ""))
 	case !f.Agent.GetReady():
-		l.note(severe, "agent-not-ready", "a replica that is ready", "it waits for "+strings.Join(f.Agent.GetWaitingFor(), "; "), f.at().Federator("check", ""))
+		l.note(severe, codeAgentNotReady, "a replica that is ready", "it waits for "+strings.Join(f.Agent.GetWaitingFor(), "; "), f.at().Federator("check", ""))
 	case f.Agent.GetIsolated():
-		l.note(severe, "isolated", "a region that can reach the other regions", "all other regions are unreachable from there", f.at().Federator("check", ""))
+		l.note(severe, codeIsolated, "a region that can reach the other regions", "all other regions are unreachable from there", f.at().Federator("check", ""))
 	case f.Ready < f.Replicas:
-		l.noteIn(checksPods, warning, "replicas", fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprint(f.Ready), f.at().Federator("check", ""))
+		l.noteIn(checksPods, warning, codeReplicas, fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprint(f.Ready), f.at().Federator("check", ""))
 	}
 }
 
@@ -111,27 +123,27 @@ func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {
 	}
 	switch other := f.trustDomain(); {
 	case !f.Installed && !w.Install:
-		l.note(severe, "not-installed", "StatefulSet federator in namespace "+f.Namespace, "none", "pass --install, or install it yourself:\n  "+f.at().Federator("install", "--region "+cmp.Or(w.Region, "REGION"))+"\n  "+f.at().Federator("join", "--to "+to.Context))
+		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none", "pass --install, or install it yourself:\n  "+f.at().Federator("install", "--region "+cmp.Or(w.Region, "REGION"))+"\n  "+f.at().Federator("join", "--to "+to.Context))
 	case !f.Installed && f.Elsewhere != "":
 		f.misplaced(l)
 	case !f.Installed:
 		f.warnOfKeptVolumes(l)
 	case other != "" && to.trustDomain() != "" && other != to.trustDomain():
-		l.note(severe, "other-federation", "a cluster that is in no federation, or in "+to.trustDomain(), "it is a member of "+other, "a cluster can belong to only one federation; remove it from that one first: "+f.at().Removal("CLUSTER")+", where CLUSTER is another cluster of "+other)
+		l.note(severe, codeOtherFederation, "a cluster that is in no federation, or in "+to.trustDomain(), "it is a member of "+other, "a cluster can belong to only one federation; remove it from that one first: "+f.at().Removal("CLUSTER")+", where CLUSTER is another cluster of "+other)
 	case (other != "" || f.Replicas == 0 && f.Ran && !f.Ephemeral) && to.removed(f.Region):
-		l.note(severe, "region-removed", "a region of "+to.trustDomain(), "region "+f.Region+" was removed from it, and this cluster's disks still hold that region's data", f.at().Removal(to.Context)+", then install it and join again")
+		l.note(severe, codeRegionRemoved, "a region of "+to.trustDomain(), "region "+f.Region+" was removed from it, and this cluster's disks still hold that region's data", f.at().Removal(to.Context)+", then install it and join again")
 	case other == "" && f.Founding != "" && !f.Founded:
-		l.note(severe, "founds-itself", "a cluster that is waiting to join", "its ConfigMap "+pod.InitName+" tells it to create the trust domain "+f.Founding, f.at().DropFounding())
+		l.note(severe, codeFoundsItself, "a cluster that is waiting to join", "its ConfigMap "+pod.InitName+" tells it to create the trust domain "+f.Founding, f.at().DropFounding())
 	case other == "" && f.Replicas == 0:
-		l.noteIn(checksPods, severe, "paused", "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
+		l.noteIn(checksPods, severe, codePaused, "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
 	case other == "" && f.Secret != nil && f.Secret.TrustDomain == "":
-		l.note(severe, "other-token", "no Secret "+pod.JoinSecret(firstPod), "the Secret exists, and this command did not create it", "if nobody else is joining this cluster: "+f.at().KubectlInNamespace("delete secret "+pod.JoinSecret(firstPod)))
+		l.note(severe, codeOtherToken, "no Secret "+pod.JoinSecret(firstPod), "the Secret exists, and this command did not create it", "if nobody else is joining this cluster: "+f.at().KubectlInNamespace("delete secret "+pod.JoinSecret(firstPod)))
 	}
 	if image := w.target(f).Image; to.Image != "" && image != "" && image != to.Image {
-		l.note(warning, "image", "the image of "+to.Context+": "+to.Image, image, "no action is needed during an upgrade; otherwise install the same image")
+		l.note(warning, codeImage, "the image of "+to.Context+": "+to.Image, image, "no action is needed during an upgrade; otherwise install the same image")
 	}
 	if a, b := f.Agent.GetBuild(), to.Agent.GetBuild(); a.GetMaxProtocol() > 0 && b.GetMaxProtocol() > 0 && (a.GetMaxProtocol() < b.GetMinProtocol() || b.GetMaxProtocol() < a.GetMinProtocol()) {
-		l.note(severe, "protocol", fmt.Sprintf("a release that supports protocols %d to %d", b.GetMinProtocol(), b.GetMaxProtocol()), fmt.Sprintf("%d to %d", a.GetMinProtocol(), a.GetMaxProtocol()), "run the same image in both clusters")
+		l.note(severe, codeProtocol, fmt.Sprintf("a release that supports protocols %d to %d", b.GetMinProtocol(), b.GetMaxProtocol()), fmt.Sprintf("%d to %d", a.GetMinProtocol(), a.GetMaxProtocol()), "run the same image in both clusters")
 	}
 }
 
@@ -140,15 +152,15 @@ func examineNames(l *problemList, joining, to *Facts, w Wanted) {
 	is := w.target(joining)
 	if is.Region == "" || is.Cluster == "" {
 		if joining.Installed || w.Install {
-			l.note(severe, "no-config", "a region and a cluster", fmt.Sprintf("region %q, cluster %q", is.Region, is.Cluster), joining.at().ViaChart("", joining.at().Federator("install", "--region REGION")))
+			l.note(severe, codeNoConfig, "a region and a cluster", fmt.Sprintf("region %q, cluster %q", is.Region, is.Cluster), joining.at().ViaChart("", joining.at().Federator("install", "--region REGION")))
 		}
 		return
 	}
 	if w.Region != "" && is.Region != w.Region {
-		l.note(severe, "region", "region "+w.Region, "it is installed as "+is.Region, "omit --region, or uninstall the cluster and install it again")
+		l.note(severe, codeRegion, "region "+w.Region, "it is installed as "+is.Region, "omit --region, or uninstall the cluster and install it again")
 	}
 	if w.Cluster != "" && is.Cluster != w.Cluster {
-		l.note(severe, "cluster-name", "cluster "+w.Cluster, "it is installed as "+is.Cluster, "omit --cluster, or uninstall the cluster and install it again")
+		l.note(severe, codeClusterName, "cluster "+w.Cluster, "it is installed as "+is.Cluster, "omit --cluster, or uninstall the cluster and install it again")
 	}
 	if joining.Agent != nil || to.Agent == nil {
 		return
@@ -156,12 +168,12 @@ func examineNames(l *problemList, joining, to *Facts, w Wanted) {
 	// Replicas have the names of their pods, which are the same in every cluster: two
 	// clusters cannot be one region.
 	if r := to.region(is.Region); r != nil {
-		l.note(severe, "region-taken", "a region name that is not in use in "+to.trustDomain(), fmt.Sprintf("region %s exists and is %s", r.GetName(), r.GetReach()),
+		l.note(severe, codeRegionTaken, "a region name that is not in use in "+to.trustDomain(), fmt.Sprintf("region %s exists and is %s", r.GetName(), r.GetReach()),
 			fmt.Sprintf("install this cluster with another --region; or, if this cluster was rebuilt and the region is its old one, remove the region first: federator unlink --region %s --from %s", r.GetName(), to.Context))
 	}
 	for _, c := range to.Agent.GetClusters() {
 		if c.GetName() == is.Cluster && c.GetRegion() != is.Region && to.region(c.GetRegion()) != nil {
-			l.note(severe, "cluster-taken", "a cluster name that is not in use", "cluster "+c.GetName()+" exists in region "+c.GetRegion(), "install it with another --cluster")
+			l.note(severe, codeClusterTaken, "a cluster name that is not in use", "cluster "+c.GetName()+" exists in region "+c.GetRegion(), "install it with another --cluster")
 		}
 	}
 }
@@ -181,13 +193,13 @@ func examineReachability(l *problemList, joining, to *Facts, is Wanted, sameNetw
 	if expose == string(pod.ByPod) || to.Expose == string(pod.ByPod) {
 		podNetworks(l, joining, to, expose, remedy)
 	} else if n, ok := overlap(joining.Networks, to.Networks); ok && sameNetwork {
-		l.note(warning, "pods-overlap", "pod networks that do not overlap, since workloads connect to the pods of other clusters directly",
+		l.note(warning, codePodsOverlap, "pod networks that do not overlap, since workloads connect to the pods of other clusters directly",
 			n.String()+" is in both clusters: the replicas can be linked, but calls between the clusters' workloads will fail or reach the wrong pod", remedy)
 	}
 	if expose == string(pod.ByHostPort) && to.Expose == string(pod.ByHostPort) {
 		for _, a := range joining.Nodes {
 			if slices.Contains(to.Nodes, a) {
-				l.note(severe, "nodes-overlap", "node addresses that differ between the clusters", a.String()+" is a node of both clusters", "use "+joining.at().ExposeSetting("shared-loadbalancer")+" instead of hostport; "+remedy)
+				l.note(severe, codeNodesOverlap, "node addresses that differ between the clusters", a.String()+" is a node of both clusters", "use "+joining.at().ExposeSetting("shared-loadbalancer")+" instead of hostport; "+remedy)
 				return
 			}
 		}
@@ -206,7 +218,7 @@ func podNetworks(l *problemList, joining, to *Facts, expose, remedy string) {
 		for _, p := range pair[0].Pods {
 			for _, n := range pair[1].Networks {
 				if n.Contains(p.Address) && exposed[pair[0]] == string(pod.ByPod) {
-					l.note(severe, "pods-overlap", "pod networks that do not overlap, since pods are reached at their own addresses (--expose pod)",
+					l.note(severe, codePodsOverlap, "pod networks that do not overlap, since pods are reached at their own addresses (--expose pod)",
 						fmt.Sprintf("pod %s of %s is at %s, which is in the pod network %s of %s", p.Name, pair[0].Context, p.Address, n, pair[1].Context), remedy)
 					return
 				}
@@ -214,7 +226,7 @@ func podNetworks(l *problemList, joining, to *Facts, expose, remedy string) {
 		}
 	}
 	if n, ok := overlap(joining.Networks, to.Networks); ok {
-		l.note(warning, "pods-overlap", "pod networks that do not overlap, since pods are reached at their own addresses (--expose pod)", n.String()+" is in both clusters", remedy)
+		l.note(warning, codePodsOverlap, "pod networks that do not overlap, since pods are reached at their own addresses (--expose pod)", n.String()+" is in both clusters", remedy)
 	}
 }
 

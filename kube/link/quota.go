@@ -26,7 +26,7 @@ func (t *installTarget) examineQuotas(ctx context.Context, c *laptop.Cluster, l 
 			continue
 		}
 		if _, limited := q.Spec.Hard[corev1.ResourceLimitsCPU]; limited && !f.Installed && !hasLimitRange(ctx, c) {
-			l.note(severe, "quota", "ResourceQuota "+q.Name+" to allow pods without a CPU limit", "it limits limits.cpu, and the namespace has no LimitRange with a default",
+			l.note(severe, codeQuota, "ResourceQuota "+q.Name+" to allow pods without a CPU limit", "it limits limits.cpu, and the namespace has no LimitRange with a default",
 				"create such a LimitRange, or remove that limit: "+f.at().KubectlInNamespace("edit resourcequota "+q.Name)+orSkip)
 		}
 		var short []string
@@ -41,7 +41,7 @@ func (t *installTarget) examineQuotas(ctx context.Context, c *laptop.Cluster, l 
 			if t.gateways > 0 {
 				expected += fmt.Sprintf(" and %d gateways", t.gateways)
 			}
-			l.note(severe, "quota", expected, "too little "+strings.Join(short, ", "),
+			l.note(severe, codeQuota, expected, "too little "+strings.Join(short, ", "),
 				"raise it: "+f.at().KubectlInNamespace("edit resourcequota "+q.Name)+orSkip)
 		}
 	}

@@ -19,13 +19,17 @@ import (
 	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/exports"
 	"github.com/federator/federator/kube/laptop"
 )
 
-// Problem gateway-crds: A ServiceExport opts in to [routes](routes.md#routes-in-kubernetes), but the CRDs of the Gateway API are missing.
-//
-// Problem not-accepted: The status of a route or a policy says that it is not accepted.
+var (
+	codeGatewayCRDs = problem.DeclareForCluster("gateway-crds", problem.Warning, "Gateway API CRDs are missing",
+		"A ServiceExport opts in to [routes](routes.md#routes-in-kubernetes), but the CRDs of the Gateway API are missing.")
+	codeNotAccepted = problem.DeclareForCluster("not-accepted", problem.Warning, "Route or policy is not accepted",
+		"The status of a route or a policy says that it is not accepted.")
+)
 
 // routeFacts is what a cluster says about its routes and their policies.
 type routeFacts struct {
@@ -143,18 +147,18 @@ func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
 func (f routeFacts) Examine(facts *installed.Facts) []feature.Examination {
 	e := feature.Examination{Name: checksRoutes}
 	if names := f.withoutAPI; len(names) > 0 {
-		e.Note(warning, "gateway-crds", "the CustomResourceDefinitions of the Gateway API", "none, although these ServiceExports opt in to routes: "+brief.List(names, installed.MaxNamed),
+		e.Note(warning, codeGatewayCRDs, "the CustomResourceDefinitions of the Gateway API", "none, although these ServiceExports opt in to routes: "+brief.List(names, installed.MaxNamed),
 			"install the Gateway API's standard channel, version 1.1 or later (docs/routes.md)")
 	}
 	const most = 20
 	rejected := f.rejected
 	for _, o := range rejected[:min(len(rejected), most)] {
 		kind, _, _ := strings.Cut(o.resource, ".")
-		e.Note(warning, "not-accepted", fmt.Sprintf("%s/%s/%s to be accepted", kind, o.namespace, o.name), o.why,
+		e.Note(warning, codeNotAccepted, fmt.Sprintf("%s/%s/%s to be accepted", kind, o.namespace, o.name), o.why,
 			"correct the object; see "+facts.Kubectl(fmt.Sprintf("-n %s describe %s %s", o.namespace, o.resource, o.name)))
 	}
 	if more := len(rejected) - most; more > 0 {
-		e.Note(warning, "not-accepted", "all routes and policies to be accepted", fmt.Sprintf("%d more that are not", more), "correct those above, and run the check again")
+		e.Note(warning, codeNotAccepted, "all routes and policies to be accepted", fmt.Sprintf("%d more that are not", more), "correct those above, and run the check again")
 	}
 	return []feature.Examination{e}
 }

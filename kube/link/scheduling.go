@@ -94,14 +94,14 @@ func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests [
 	}
 	nodes, err := c.Core.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err == nil && len(nodes.Items) == 0 {
-		l.note(warning, "nodes", "a node for the replicas", "the cluster has no nodes", "add one, unless the cluster creates nodes on demand")
+		l.note(warning, codeNodes, "a node for the replicas", "the cluster has no nodes", "add one, unless the cluster creates nodes on demand")
 		return l.problems, nil
 	}
 	if err == nil {
 		t.examineNodes(ctx, c, l, nodes.Items)
 		t.examineGatewayNodes(ctx, c, l, nodes.Items)
 		if pod.Exposure(t.expose).UsesLoadBalancer() && !mayHaveBalancers(ctx, c, nodes.Items) {
-			l.noteIn(checksAddresses, warning, "balancer-pending", "a controller for Services of type LoadBalancer", "no sign of one: no node belongs to a cloud provider, and no such Service has an address",
+			l.noteIn(checksAddresses, warning, codeBalancerPending, "a controller for Services of type LoadBalancer", "no sign of one: no node belongs to a cloud provider, and no such Service has an address",
 				"no action is needed if one is installed; otherwise the replicas never start: install one, such as MetalLB, or use --expose hostport or pod")
 		}
 	}
@@ -117,7 +117,7 @@ func (t *installTarget) examineMonitor(c *laptop.Cluster, l *problemList) {
 		return
 	}
 	if _, err := c.Core.Discovery().ServerResourcesForGroupVersion(t.monitor); apierrors.IsNotFound(err) {
-		l.note(severe, "no-prometheus-operator", "the API "+t.monitor+", for the ServiceMonitor", "the cluster does not serve it", "install the Prometheus operator first, or pass --service-monitor=false")
+		l.note(severe, codeNoPrometheusOperator, "the API "+t.monitor+", for the ServiceMonitor", "the cluster does not serve it", "install the Prometheus operator first, or pass --service-monitor=false")
 	}
 }
 
@@ -152,7 +152,7 @@ func (t *installTarget) examineNodes(ctx context.Context, c *laptop.Cluster, l *
 	} else {
 		action += orSkip
 	}
-	l.note(severity, "nodes", fmt.Sprintf("nodes with room for %d replicas", t.replicas), fmt.Sprintf("room for %d: %s", room, brief.List(reasons, 5)), action)
+	l.note(severity, codeNodes, fmt.Sprintf("nodes with room for %d replicas", t.replicas), fmt.Sprintf("room for %d: %s", room, brief.List(reasons, 5)), action)
 }
 
 // refusalOf says why a node takes no such pod at all; "" if it may.

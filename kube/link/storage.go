@@ -55,7 +55,7 @@ func (t *installTarget) examineStorage(ctx context.Context, c *laptop.Cluster, l
 	if len(others) > 0 {
 		action = "pass --storage-class with one of " + strings.Join(others, ", ") + ", or " + action
 	}
-	l.note(severe, "storage", fmt.Sprintf("a disk for each of %d replicas", t.replicas), is, action+orSkip)
+	l.note(severe, codeStorage, fmt.Sprintf("a disk for each of %d replicas", t.replicas), is, action+orSkip)
 }
 
 // classOf returns the class that a claim gets. The name is empty if there is no default class.

@@ -8,12 +8,13 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem linked: `uninstall` was run without `--from`, but the cluster is linked to other regions, or no replica responds to rule that
-// out.
+var codeLinked = problem.DeclareForCluster("linked", problem.Error, "Cluster is still linked",
+	"`uninstall` was run without `--from`, but the cluster is linked to other regions, or no replica responds to rule that out.")
 
 // Uninstall deletes federator from a cluster that is not linked to any other region. For a
 // linked cluster, use [Unlink], which removes its region from the federation first.
@@ -83,12 +84,12 @@ func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 	case f.mayBeForeignNamespace() && !u.Force:
 		out.noteForeignNamespace(f)
 	case len(linked) > 0:
-		out.note(severe, "linked", expected, "its federation also has the regions "+brief.List(linked, installed.MaxNamed),
+		out.note(severe, codeLinked, expected, "its federation also has the regions "+brief.List(linked, installed.MaxNamed),
 			"pass --from with the context of a cluster that stays; to remove the whole federation, uninstall the authority region last")
 	case len(outside) > 0:
-		out.note(severe, "others", expected, "its region also has the replicas "+brief.List(outside, installed.MaxNamed), "remove those replicas first with federator leave NAME")
+		out.note(severe, codeOthers, expected, "its region also has the replicas "+brief.List(outside, installed.MaxNamed), "remove those replicas first with federator leave NAME")
 	case f.Installed && f.Agent == nil && !(f.Waits && !f.Ran) && !u.Force:
-		out.note(severe, "linked", expected, strings.TrimSuffix("no replica answers, so it may be linked: "+f.Silent, ": "),
+		out.note(severe, codeLinked, expected, strings.TrimSuffix("no replica answers, so it may be linked: "+f.Silent, ": "),
 			"pass --from with the context of a cluster that stays, or --force if there is none")
 	}
 	f.warnOfDependents(out)
@@ -122,6 +123,6 @@ func (u *Uninstall) Run(ctx context.Context) error {
 func (f *Facts) mayBeForeignNamespace() bool { return f.HasNamespace && !f.Ending && !f.Installed }
 
 func (l *problemList) noteForeignNamespace(f *Facts) {
-	l.note(severe, "not-installed", "StatefulSet federator in namespace "+f.Namespace, "none, so the namespace may belong to another application",
+	l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none, so the namespace may belong to another application",
 		"check --federator-namespace, or pass --force to delete the namespace anyway")
 }

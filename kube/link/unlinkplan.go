@@ -8,13 +8,20 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problems authority, own-region, others: The region cannot be removed: it is the authority region, it is the region of `--from`, or it
-// has replicas outside this cluster.
-//
-// Problem only-there: Some services have healthy endpoints only in the region that is being removed.
+var (
+	codeAuthority = problem.DeclareForCluster("authority", problem.Error, "Authority region cannot be removed",
+		"The region cannot be removed, because it is the authority region.")
+	codeOwnRegion = problem.DeclareForCluster("own-region", problem.Error, "Region cannot remove itself",
+		"The region cannot be removed, because it is the region of `--from`.")
+	codeOthers = problem.DeclareForCluster("others", problem.Error, "Region has replicas elsewhere",
+		"The region cannot be removed, because it has replicas outside this cluster.")
+	codeOnlyThere = problem.DeclareForCluster("only-there", problem.Warning, "Services run only in this region",
+		"Some services have healthy endpoints only in the region that is being removed.")
+)
 
 // unlinkStep is the next step in removing a region.
 type unlinkStep int
@@ -75,9 +82,9 @@ func (l *unlinkState) problems() []*pb.Problem {
 		c.warnOfDependents(f)
 		switch {
 		case c.ID != "" && c.ID == l.from.ID:
-			f.note(severe, "same-cluster", "--from to name a cluster that stays in the federation", "it names the cluster that is being removed", "pass another cluster of the federation to --from")
+			f.note(severe, codeSameCluster, "--from to name a cluster that stays in the federation", "it names the cluster that is being removed", "pass another cluster of the federation to --from")
 		case c.Agent != nil && l.from.Agent != nil && c.trustDomain() != l.from.trustDomain():
-			f.note(severe, "other-federation", "a member of "+l.from.trustDomain(), "it is a member of "+c.trustDomain(), "pass a cluster of that federation to --from")
+			f.note(severe, codeOtherFederation, "a member of "+l.from.trustDomain(), "it is a member of "+c.trustDomain(), "pass a cluster of that federation to --from")
 		case l.uninstall && !l.force && c.mayBeForeignNamespace():
 			f.noteForeignNamespace(c)
 		}
@@ -85,23 +92,23 @@ func (l *unlinkState) problems() []*pb.Problem {
 	r := l.from.region(l.region)
 	f.subject = "region " + l.region
 	if c := l.cluster; c != nil && c.Agent == nil && c.Waits && r.GetReach() == "reachable" {
-		f.note(severe, "region-taken", "the region to run in this cluster", "the pods of "+c.Context+" have not joined, but the region is reachable, so it runs in another cluster", "pass that cluster's context to --context")
+		f.note(severe, codeRegionTaken, "the region to run in this cluster", "the pods of "+c.Context+" have not joined, but the region is reachable, so it runs in another cluster", "pass that cluster's context to --context")
 	}
 	switch {
 	case r.GetAuthority():
-		f.note(severe, "authority", "a region other than the authority region", "it is the authority region, which admits and removes regions", "remove the other regions instead, or see docs/operations.md, \"The authority region is lost\"")
+		f.note(severe, codeAuthority, "a region other than the authority region", "it is the authority region, which admits and removes regions", "remove the other regions instead, or see docs/operations.md, \"The authority region is lost\"")
 	case r.GetOwn():
-		f.note(severe, "own-region", "--from to name a cluster in another region", "it names a cluster in region "+l.region+" itself", "pass a cluster that stays in the federation to --from")
+		f.note(severe, codeOwnRegion, "--from to name a cluster in another region", "it names a cluster in region "+l.region+" itself", "pass a cluster that stays in the federation to --from")
 	}
 	if len(l.others) > 0 {
-		f.note(severe, "others", "a region with replicas only in this cluster", "it also has "+brief.List(l.others, installed.MaxNamed), "remove those replicas first, with federator leave")
+		f.note(severe, codeOthers, "a region with replicas only in this cluster", "it also has "+brief.List(l.others, installed.MaxNamed), "remove those replicas first, with federator leave")
 	}
 	if network, stranded := strandedRegions(l.from.Agent.GetTopology(), l.region); len(stranded) > 0 {
-		f.note(warning, "no-gateway", "another gateway in the network "+network, "the regions "+brief.List(stranded, installed.MaxNamed)+" use only the gateways of this region",
+		f.note(warning, codeNoGateway, "another gateway in the network "+network, "the regions "+brief.List(stranded, installed.MaxNamed)+" use only the gateways of this region",
 			"add gateways to one of them first, or they lose the other networks: federator install --context CLUSTER --network "+network+" --gateway-replicas 2, or with Helm the value gateway.replicas=2")
 	}
 	if len(l.only) > 0 {
-		f.note(warning, "only-there", "every service to have healthy endpoints in another region", fmt.Sprintf("%d are served there only: %s", len(l.only), brief.List(l.only, installed.MaxNamed)), "export them from another cluster first, or they will have no endpoints")
+		f.note(warning, codeOnlyThere, "every service to have healthy endpoints in another region", fmt.Sprintf("%d are served there only: %s", len(l.only), brief.List(l.only, installed.MaxNamed)), "export them from another cluster first, or they will have no endpoints")
 	}
 	return f.problems
 }

@@ -34,16 +34,16 @@ func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 			out.Checked = append(out.Checked, e.Name)
 		}
 		for _, p := range e.Problems {
-			found, finder[p.Code+" "+p.Subject] = append(found, p), e.Name
-			finder[p.Code] = e.Name // for the line that stands for those left out
+			found, finder[p.Code.String()+" "+p.Subject] = append(found, p), e.Name
+			finder[p.Code.String()] = e.Name // for the line that stands for those left out
 		}
 	}
 	slices.SortStableFunc(found, func(a, b feature.Problem) int {
-		byRank := cmp.Compare(health.Rank(a.Severity, a.Code), health.Rank(b.Severity, b.Code))
-		return cmp.Or(byRank, strings.Compare(a.Code, b.Code), strings.Compare(a.Subject, b.Subject))
+		byRank := cmp.Compare(health.Rank(a.Severity, a.Code.String()), health.Rank(b.Severity, b.Code.String()))
+		return cmp.Or(byRank, strings.Compare(a.Code.String(), b.Code.String()), strings.Compare(a.Subject, b.Subject))
 	})
 	for _, p := range abridged(found) {
-		out.Problems = append(out.Problems, p.Proto(cmp.Or(finder[p.Code+" "+p.Subject], finder[p.Code])))
+		out.Problems = append(out.Problems, p.Proto(cmp.Or(finder[p.Code.String()+" "+p.Subject], finder[p.Code.String()])))
 	}
 	return out, found
 }

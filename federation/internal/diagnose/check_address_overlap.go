@@ -8,10 +8,12 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem address-overlap (warning): Two Kubernetes clusters of one network have overlapping pod CIDRs or node addresses. Clients may
-// reach the wrong pod. Put the clusters into [separate networks](networks.md).
+var codeAddressOverlap = problem.Declare("address-overlap", problem.Warning, "Clusters have overlapping addresses",
+	"Two Kubernetes clusters of one network have overlapping pod CIDRs or node addresses. Clients may reach the wrong pod. Put "+
+		"the clusters into [separate networks](networks.md).")
 
 // clusterPrefix is one client prefix of a cluster.
 type clusterPrefix struct {
@@ -74,7 +76,7 @@ func addressOverlap(outer, inner clusterPrefix) feature.Problem {
 	if a.Name > b.Name {
 		a, b = b, a
 	}
-	return feature.Problem{Severity: warning, Code: "address-overlap", Subject: fmt.Sprintf("clusters %s of %s and %s of %s", a.Name, a.Region, b.Name, b.Region),
+	return feature.Problem{Severity: warning, Code: codeAddressOverlap, Subject: fmt.Sprintf("clusters %s of %s and %s of %s", a.Name, a.Region, b.Name, b.Region),
 		Affects:  feature.OfCluster(a.Name, b.Name),
 		Expected: "different pod and node addresses in the clusters of network " + inner.network,
 		Found:    inner.String() + " is used in both clusters, so a client may reach a pod of the wrong cluster",

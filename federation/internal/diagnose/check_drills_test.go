@@ -50,7 +50,7 @@ func TestCheckTellsOfDrillsThatDidNotGoWell(t *testing.T) {
 		}
 		var got []string
 		for _, p := range v.drills().Examine(v.Facts())[0].Problems {
-			got = append(got, p.Severity+" "+p.Code)
+			got = append(got, p.Severity+" "+p.Code.String())
 			if p.Action == "" || p.Found == "" {
 				t.Errorf("%s: %s says not what is found or what to do", name, p.Code)
 			}

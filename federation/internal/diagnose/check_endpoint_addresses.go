@@ -12,18 +12,22 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/source/file"
 )
 
-// Problem endpoint-local (warning): Endpoints have the address 127.0.0.1, ::1 or 169.254.x.x, which clients on other machines cannot use.
-//
-// Problem endpoint-claimed-twice (warning): Two clusters of one [network](networks.md) export the same address and port for a service.
-//
-// Problem client-network-claimed-twice (warning): The services files of two clusters of one network list the same client network. Its
-// clients get different answers in different regions.
-//
-// Problem same-services-file (warning): Clusters in two regions have the same endpoints, probably from the same services file. A failover
-// would reach the same machines.
+var (
+	codeEndpointLocal = problem.Declare("endpoint-local", problem.Warning, "Endpoints have a local address",
+		"Endpoints have the address 127.0.0.1, ::1 or 169.254.x.x, which clients on other machines cannot use.")
+	codeEndpointClaimedTwice = problem.Declare("endpoint-claimed-twice", problem.Warning, "Two clusters export the same endpoint",
+		"Two clusters of one [network](networks.md) export the same address and port for a service.")
+	codeClientNetworkClaimedTwice = problem.Declare("client-network-claimed-twice", problem.Warning, "Two clusters list the same client network",
+		"The services files of two clusters of one network list the same client network. Its clients get different answers in "+
+			"different regions.")
+	codeSameServicesFile = problem.Declare("same-services-file", problem.Warning, "Two regions have the same endpoints",
+		"Clusters in two regions have the same endpoints, probably from the same services file. A failover would reach the same "+
+			"machines.")
+)
 
 // checkEndpointAddresses reports endpoints that other machines cannot reach, and endpoints or client
 // prefixes that two clusters claim. Clusters in different networks may use the same addresses.
@@ -83,7 +87,7 @@ func (plan addressPlan) sharedNetworks() []feature.Problem {
 				first[key] = name
 				continue
 			}
-			out = append(out, feature.Problem{Severity: warning, Code: "client-network-claimed-twice", Subject: "clients in " + p.Prefix.String(),
+			out = append(out, feature.Problem{Severity: warning, Code: codeClientNetworkClaimedTwice, Subject: "clients in " + p.Prefix.String(),
 				Affects:  feature.OfCluster(c.Name),
 				Expected: "each client network is in the services file of only one cluster",
 				Found:    "it is in the files of " + first[key] + " and " + name + ", so the answers for these clients depend on which region they query",
@@ -105,7 +109,7 @@ func (plan addressPlan) localEndpoints() []feature.Problem {
 				}
 			}
 			if len(local) > 0 {
-				out = append(out, feature.Problem{Severity: warning, Code: "endpoint-local", Subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
+				out = append(out, feature.Problem{Severity: warning, Code: codeEndpointLocal, Subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
 					Affects:  feature.OfService(s.Name),
 					Expected: "addresses that clients on other machines can reach",
 					Found:    strings.Join(brief.Most(local, maxSuggested), ", ") + ", which other machines cannot reach (loopback or link-local)",
@@ -227,7 +231,7 @@ func (o *overlap) oneFile() bool {
 func (o *overlap) problems() []feature.Problem {
 	clusters := fmt.Sprintf("clusters %s of %s and %s of %s", o.a.cluster, o.a.region, o.b.cluster, o.b.region)
 	if o.oneFile() {
-		return []feature.Problem{{Severity: warning, Code: "same-services-file", Subject: clusters,
+		return []feature.Problem{{Severity: warning, Code: codeSameServicesFile, Subject: clusters,
 			Affects:  feature.OfCluster(o.a.cluster, o.b.cluster),
 			Expected: "a services file for each cluster, with its own endpoints",
 			Found:    fmt.Sprintf("the same %d endpoints in both clusters, which probably use the same file; a failover between these regions would reach the same machines", o.endpoints),
@@ -239,7 +243,7 @@ func (o *overlap) problems() []feature.Problem {
 	}
 	var out []feature.Problem
 	for _, s := range o.services {
-		out = append(out, feature.Problem{Severity: warning, Code: "endpoint-claimed-twice", Subject: "service " + s.service.String(),
+		out = append(out, feature.Problem{Severity: warning, Code: codeEndpointClaimedTwice, Subject: "service " + s.service.String(),
 			Affects:  feature.OfService(s.service),
 			Expected: "each endpoint is exported by only one cluster",
 			Found:    strings.Join(brief.Most(s.addresses, maxSuggested), ", ") + " in " + clusters + ": these endpoints are counted twice, and a failover between the clusters has no effect",

@@ -50,7 +50,7 @@ func TestCheckFindsAddressesThatCannotBeMeant(t *testing.T) {
 		}
 		var got []string
 		for _, p := range v.checkEndpointAddresses() {
-			got = append(got, p.Code+" "+p.Subject+": "+p.Found)
+			got = append(got, p.Code.String()+" "+p.Subject+": "+p.Found)
 			if p.Severity != warning || p.Expected == "" || p.Action == "" {
 				t.Errorf("%s: incomplete: %+v", name, p)
 			}
@@ -65,7 +65,7 @@ func TestPodsWithTheSameAddressAreNoEndpointsOfTwoClusters(t *testing.T) {
 	for source, want := range map[string]string{"kube": "networks that do not overlap", "file": "only from the cluster in which they run"} {
 		s := &catalog.Service{Backends: []catalog.Backend{part("us/a " + source + " 80 10.42.0.7 10.42.0.8"), part("eu/b " + source + " 80 10.42.0.7 10.42.0.9")}}
 		found := (&View{Services: []*catalog.Service{s}}).checkEndpointAddresses()
-		if len(found) != 1 || found[0].Code != "endpoint-claimed-twice" || !strings.Contains(found[0].Action, want) {
+		if len(found) != 1 || found[0].Code != codeEndpointClaimedTwice || !strings.Contains(found[0].Action, want) {
 			t.Errorf("%s: expected %q, found %+v", source, want, found)
 		}
 	}
@@ -80,7 +80,7 @@ func TestOneNetworkOfClientsInTwoServicesFilesIsFound(t *testing.T) {
 			Clusters: []ClusterView{{Cluster: catalog.Cluster{Name: "a", Prefixes: network}, Region: "us"}, {Cluster: catalog.Cluster{Name: "b", Prefixes: network}, Region: "eu"}},
 		}
 		found := addressPlan{services: v.Services, clusters: v.Clusters}.sharedNetworks()
-		if len(found) != want || want > 0 && (found[0].Code != "client-network-claimed-twice" || !strings.Contains(found[0].Found, "a of us and b of eu")) {
+		if len(found) != want || want > 0 && (found[0].Code != codeClientNetworkClaimedTwice || !strings.Contains(found[0].Found, "a of us and b of eu")) {
 			t.Errorf("%s: expected %d, found %+v", sources, want, found)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/test/manual"
 	"github.com/federator/federator/peering/pb"
 )
@@ -101,6 +102,9 @@ func TestEveryDocumentedProblemIsProvokedByATest(t *testing.T) {
 	note := func(r *pb.CheckResponse) {
 		for _, p := range r.GetProblems() {
 			provoked[p.GetCode()] = true
+			if d, _ := problem.Lookup(p.GetCode()); !slices.Contains(d.Severities.Names(), p.GetSeverity()) {
+				t.Errorf("%q is reported as %s, but declared as %q", p.GetCode(), p.GetSeverity(), d.Severities.Names())
+			}
 		}
 	}
 	for _, c := range problemCases {

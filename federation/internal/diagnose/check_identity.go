@@ -7,18 +7,22 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem trust-list (warning, error): The trust list is outdated or missing, or does not list this region.
-//
-// Problem replica-revoked (error): The [response to a compromised machine](security.md#respond-to-a-compromised-machine) was
-// interrupted after it had revoked the replica's key.
-//
-// Problem secret-locked (warning, error): A replica cannot unseal a secret.
+var (
+	codeTrustList = problem.Declare("trust-list", problem.Error|problem.Warning, "Trust list is outdated or missing",
+		"The trust list is outdated or missing, or does not list this region.")
+	codeReplicaRevoked = problem.Declare("replica-revoked", problem.Error, "Revoked replica is still a member",
+		"The [response to a compromised machine](security.md#respond-to-a-compromised-machine) was interrupted after it had "+
+			"revoked the replica's key.")
+	codeSecretLocked = problem.Declare("secret-locked", problem.Error|problem.Warning, "Secret cannot be unsealed",
+		"A replica cannot unseal a secret.")
+)
 
 // checkTrust compares this replica's trust list with the one that the authority region publishes.
 func (v *View) checkTrust() []feature.Problem {
-	p := feature.Problem{Severity: severe, Code: "trust-list", Subject: "trust list of " + v.Self.Name}
+	p := feature.Problem{Severity: severe, Code: codeTrustList, Subject: "trust list of " + v.Self.Name}
 	revokesRegion := func(r identity.Revocation) bool { return r.Region == v.Self.Region && r.ID == "" && r.Serial == "" }
 	switch {
 	case v.Trust.Sequence == 0:
@@ -32,7 +36,7 @@ func (v *View) checkTrust() []feature.Problem {
 		p.Expected, p.Found = "the trust list contains this region's CA", "the CA is not listed, so other regions reject this region's replicas"
 		p.Action = "run federator status to see whether the region is a member; the authority region adds the CA to the list when the region registers it"
 		if slices.ContainsFunc(v.Trust.Revoked, revokesRegion) {
-			p.Code, p.Subject = "region-removed", v.regionSubject()
+			p.Code, p.Subject = codeRegionRemoved, v.regionSubject()
 			p.Expected, p.Found = "a member of the federation", "the trust list revokes its CA, because the region was removed"
 			p.Action = v.rejoinRemedy() + ". Until then the region serves only its own clients"
 		}
@@ -57,7 +61,7 @@ func (v *View) checkRevokedReplicas() []feature.Problem {
 		}
 		out = append(out, feature.Problem{
 			Severity: severe,
-			Code:     "replica-revoked",
+			Code:     codeReplicaRevoked,
 			Subject:  "replica " + m.Replica.Name,
 			Expected: "a member with a trusted key",
 			Found:    "its key is revoked, so the other replicas reject it, but it is still listed as a member",
@@ -82,7 +86,7 @@ func (v *View) checkSecrets() []feature.Problem {
 		if err == nil || errors.Is(err, identity.ErrNotRecipient) && !votes {
 			continue
 		}
-		p := feature.Problem{Severity: severe, Code: "secret-locked", Subject: "secret " + secret.Name, Expected: "this replica's key can unseal the secret", Found: err.Error(),
+		p := feature.Problem{Severity: severe, Code: codeSecretLocked, Subject: "secret " + secret.Name, Expected: "this replica's key can unseal the secret", Found: err.Error(),
 			Action: "check whether the replica uses the data directory that it joined with, and put back a copy of identity/seal.key; " +
 				"see its state: federator status. Only if that key is lost, run federator leave " + v.Self.Name + ", and join again"}
 		if errors.Is(err, identity.ErrNotRecipient) { // a voter that is new, most likely

@@ -7,23 +7,26 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem imports-unanswered (warning): The API server has not responded for 10 s. Existing
-// [imports](../kube/DESIGN.md#the-import-writer) stay unchanged.
-//
-// Problem imports-refused (error): A replica may not become the writer of the imports, because a role or binding is missing.
-//
-// Problem imports-unwritten (warning): No replica holds the writer's Lease, or the ServiceImport CRD is not installed.
-//
-// Problem imports-behind (warning): For a minute, the writer has skipped imports that were written from [newer data than it
-// has](../kube/DESIGN.md#the-import-writer).
-//
-// Problem imports-foreign (warning): An object that federator did not create has a name that an import needs.
-//
-// Problem imports-contested (warning): Something, such as an admission webhook, keeps [reverting](../kube/DESIGN.md#the-import-writer) an
-// object of an import or the conditions of an export.
+var (
+	codeImportsUnanswered = problem.Declare("imports-unanswered", problem.Warning, "API server does not respond",
+		"The API server has not responded for 10 s. Existing [imports](../kube/DESIGN.md#the-import-writer) stay unchanged.")
+	codeImportsRefused = problem.Declare("imports-refused", problem.Error, "Replica may not write imports",
+		"A replica may not become the writer of the imports, because a role or binding is missing.")
+	codeImportsUnwritten = problem.Declare("imports-unwritten", problem.Warning, "Imports are not written",
+		"No replica holds the writer's Lease, or the ServiceImport CRD is not installed.")
+	codeImportsBehind = problem.Declare("imports-behind", problem.Warning, "Imports are out of date",
+		"For a minute, the writer has skipped imports that were written from [newer data than it "+
+			"has](../kube/DESIGN.md#the-import-writer).")
+	codeImportsForeign = problem.Declare("imports-foreign", problem.Warning, "Name of an import is taken",
+		"An object that federator did not create has a name that an import needs.")
+	codeImportsContested = problem.Declare("imports-contested", problem.Warning, "Imports are being reverted",
+		"Something, such as an admission webhook, keeps [reverting](../kube/DESIGN.md#the-import-writer) an object of an import or "+
+			"the conditions of an export.")
+)
 
 // Imports is the state of the imports in this replica's Kubernetes cluster. The fields are documented
 // on the released type of the same name in package operator.
@@ -67,24 +70,24 @@ func (v *View) checkImports() []feature.Problem {
 	switch {
 	case !i.Unanswered.IsZero():
 		if v.Now.Sub(i.Unanswered) > unansweredAfter {
-			out = append(out, feature.Problem{Severity: warning, Code: "imports-unanswered", Subject: subject,
+			out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnanswered, Subject: subject,
 				Expected: "the API server responds",
 				Found:    "it does not respond to this replica; existing imports stay unchanged, and kube-proxy keeps using them",
 				Action:   "fix the connection to the Kubernetes API server; all imports are reconciled when it is back",
 				Since:    i.Unanswered})
 		}
 	case i.Refused != "":
-		out = append(out, feature.Problem{Severity: severe, Code: "imports-refused", Subject: subject, Expected: "replicas may read and acquire the import writer's Lease", Found: i.Refused,
+		out = append(out, feature.Problem{Severity: severe, Code: codeImportsRefused, Subject: subject, Expected: "replicas may read and acquire the import writer's Lease", Found: i.Refused,
 			Action: "apply the manifests of this release, which include the roles and bindings: federator install --context CLUSTER"})
 	case i.Unknown != "":
-		out = append(out, feature.Problem{Severity: warning, Code: "imports-unwritten", Subject: subject, Expected: "the API server serves the resource types that imports use", Found: i.Unknown,
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnwritten, Subject: subject, Expected: "the API server serves the resource types that imports use", Found: i.Unknown,
 			Action: "install the CustomResourceDefinitions of the Multi-Cluster Services API; until then no service is imported"})
 	case i.Holder == "" && !i.Writer && v.Now.Sub(v.Started) > unwrittenAfter:
-		out = append(out, feature.Problem{Severity: warning, Code: "imports-unwritten", Subject: subject, Expected: "one replica writes the imports", Found: "no replica holds the Lease federator-imports",
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnwritten, Subject: subject, Expected: "one replica writes the imports", Found: "no replica holds the Lease federator-imports",
 			Action: "a replica normally acquires the Lease within 15 seconds; if none does, look for halted or removed replicas among the other problems, and read the logs of the cluster's replicas"})
 	}
 	if !i.BehindSince.IsZero() && v.Now.Sub(i.BehindSince) > behindAfter {
-		out = append(out, feature.Problem{Severity: warning, Code: "imports-behind", Subject: subject,
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsBehind, Subject: subject,
 			Expected: "the writer's data is at least as new as the existing imports",
 			Found: fmt.Sprintf("%d services are not updated, because another replica wrote their imports from newer data",
 				i.Behind),
@@ -93,11 +96,11 @@ func (v *View) checkImports() []feature.Problem {
 			Since: i.BehindSince})
 	}
 	for _, object := range i.Foreign {
-		out = append(out, feature.Problem{Severity: warning, Code: "imports-foreign", Subject: object, Expected: "the name is free, or federator manages the object", Found: "an object that federator did not create has this name, and federator does not change it",
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsForeign, Subject: object, Expected: "the name is free, or federator manages the object", Found: "an object that federator did not create has this name, and federator does not change it",
 			Action: "delete or rename the object; the import then completes automatically"})
 	}
 	for _, object := range i.Contested {
-		p := feature.Problem{Severity: warning, Code: "imports-contested", Subject: object, Expected: "the object stays as this replica writes it", Found: "another controller or a webhook keeps reverting it, so federator writes it less often",
+		p := feature.Problem{Severity: warning, Code: codeImportsContested, Subject: object, Expected: "the object stays as this replica writes it", Found: "another controller or a webhook keeps reverting it, so federator writes it less often",
 			Action: "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields, and check the admission webhooks; configure them to ignore objects with the label federator.dev/import"}
 		if strings.HasPrefix(object, "ServiceExport ") {
 			p.Expected, p.Found = "the conditions stay as this replica writes them", "another controller keeps overwriting them, so federator writes them less often"

@@ -1,9 +1,17 @@
 package diagnose
 
-import "github.com/federator/federator/internal/feature"
+import (
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
+)
 
-// Problems limit-near, limit-reached (warning): The federation has more than 90 % of a [supported limit](performance.md#limits), or has
-// reached it. At the limit, existing data keeps working and further growth is refused.
+var (
+	codeLimitNear = problem.Declare("limit-near", problem.Warning, "Supported limit is nearly reached",
+		"The federation has more than 90 % of a [supported limit](performance.md#limits).")
+	codeLimitReached = problem.Declare("limit-reached", problem.Warning, "Supported limit is reached",
+		"The federation has reached a [supported limit](performance.md#limits). Existing data keeps working, and further growth is "+
+			"refused.")
+)
 
 // checkLimits reports the resources that are near or at their supported limit.
 func (v *View) checkLimits() []feature.Problem {
@@ -12,10 +20,10 @@ func (v *View) checkLimits() []feature.Problem {
 		if !use.Near() {
 			continue
 		}
-		p := feature.Problem{Severity: warning, Code: "limit-near", Subject: use.Resource + " of the " + use.Scope,
+		p := feature.Problem{Severity: warning, Code: codeLimitNear, Subject: use.Resource + " of the " + use.Scope,
 			Expected: "at most " + use.Limit.String(), Found: use.Amount() + "; more will be refused at the limit", Action: "see what is in use: federator status; " + use.Remedy}
 		if use.Reached() {
-			p.Code, p.Found = "limit-reached", use.Amount()+"; existing ones keep working, and more are refused"
+			p.Code, p.Found = codeLimitReached, use.Amount()+"; existing ones keep working, and more are refused"
 		}
 		out = append(out, p)
 	}

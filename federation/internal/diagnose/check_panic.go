@@ -6,10 +6,11 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem service-in-panic (warning): Clients of a service are [sent to failing endpoints](failover.md#panic), although some endpoints
-// are healthy.
+var codeServiceInPanic = problem.Declare("service-in-panic", problem.Warning, "Traffic goes to failing endpoints",
+	"Clients of a service are [sent to failing endpoints](failover.md#panic), although some endpoints are healthy.")
 
 // lastingPanic is how long a service may be in panic mode before check warns. A restart of its
 // endpoints, or the first health checks, may cause a shorter one.
@@ -41,13 +42,13 @@ func (v *View) checkPanics() (out []feature.Problem) {
 		if p.Policy != "" && p.Policy != catalog.DefaultPolicy {
 			policy = "policy " + p.Policy
 		}
-		out = append(out, feature.Problem{Severity: warning, Code: "service-in-panic", Subject: "service " + name, Since: p.Since,
+		out = append(out, feature.Problem{Severity: warning, Code: codeServiceInPanic, Subject: "service " + name, Since: p.Since,
 			Affects:  feature.OfService(p.Service.Name),
 			Expected: "traffic only to healthy endpoints",
 			Found:    fmt.Sprintf("panic mode: only %d of %d endpoints are available, so health is ignored and clients are also sent to endpoints that fail their check", available, total),
 			Action:   "see which endpoints fail: federator endpoints " + name + "; if they fail on purpose, as the standbys of a primary do, set panicThresholdPercent: 0 in " + policy})
 	}
-	return append(out, ofServices(feature.Problem{Severity: warning, Code: "service-in-panic", Expected: "traffic only to healthy endpoints",
+	return append(out, ofServices(feature.Problem{Severity: warning, Code: codeServiceInPanic, Expected: "traffic only to healthy endpoints",
 		Found: "panic mode: too many endpoints in unreachable regions do not answer from here, so health is ignored and clients are also sent to those",
 	}, bySplit)...)
 }

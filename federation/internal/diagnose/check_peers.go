@@ -11,26 +11,35 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem replica-dead (warning): [A replica died](operations.md#a-replica-died).
-//
-// Problem clock-skew (warning, error): [Clocks are wrong](operations.md#clocks-are-wrong).
-//
-// Problem protocol-range (error): A replica does not support the protocol that its region uses.
-//
-// Problems protocol-old, mixed-builds (info): An [upgrade](operations.md#upgrading) is not finished.
-//
-// Problem isolated (error): [No other region answers](operations.md#this-region-is-isolated).
-//
-// Problem region-silent (warning): [A region's replicas do not answer](operations.md#a-region-is-unreachable), and its endpoints are
-// being probed.
-//
-// Problems region-control-plane-lost, region-out (error): [A region's replicas do not answer](operations.md#a-region-is-unreachable).
-// With `region-out`, its endpoints do not answer either.
-//
-// Problems region-unknown, stream-stale, stream-lag (warning): [A region's data is missing or
-// stale](operations.md#data-of-a-region-is-stale).
+var (
+	codeReplicaDead = problem.Declare("replica-dead", problem.Warning, "Replica is down",
+		"[A replica died](operations.md#a-replica-died).")
+	codeClockSkew = problem.Declare("clock-skew", problem.Error|problem.Warning, "Clocks differ",
+		"[Clocks are wrong](operations.md#clocks-are-wrong).")
+	codeProtocolRange = problem.Declare("protocol-range", problem.Error, "Replica does not support the region's protocol",
+		"A replica does not support the protocol that its region uses.")
+	codeProtocolOld = problem.Declare("protocol-old", problem.Info, "Region uses an older protocol",
+		"An [upgrade](operations.md#upgrading) is not finished, so the region still uses an older protocol.")
+	codeMixedBuilds = problem.Declare("mixed-builds", problem.Info, "Replicas run different releases",
+		"An [upgrade](operations.md#upgrading) is not finished, so replicas run different builds.")
+	codeIsolated = problem.Declare("isolated", problem.Error, "No other region is reachable",
+		"[No other region answers](operations.md#this-region-is-isolated).")
+	codeRegionSilent = problem.Declare("region-silent", problem.Warning, "Region does not answer",
+		"[A region's replicas do not answer](operations.md#a-region-is-unreachable), and its endpoints are being probed.")
+	codeRegionControlPlaneLost = problem.Declare("region-control-plane-lost", problem.Error, "Region's replicas are unreachable",
+		"[A region's replicas do not answer](operations.md#a-region-is-unreachable), but its endpoints do.")
+	codeRegionOut = problem.Declare("region-out", problem.Error, "Region is down",
+		"[A region's replicas do not answer](operations.md#a-region-is-unreachable), and neither do its endpoints.")
+	codeRegionUnknown = problem.Declare("region-unknown", problem.Warning, "No data has arrived from a region",
+		"[A region's data is missing](operations.md#data-of-a-region-is-stale).")
+	codeStreamStale = problem.Declare("stream-stale", problem.Warning, "Region's data is stale",
+		"[A region's data is stale](operations.md#data-of-a-region-is-stale).")
+	codeStreamLag = problem.Declare("stream-lag", problem.Warning, "Replication from a region lags",
+		"Many [changes of a region](operations.md#data-of-a-region-is-stale) have not arrived yet.")
+)
 
 // checkReach reports the regions that this replica cannot reach.
 func (v *View) checkReach() []feature.Problem {
@@ -39,7 +48,7 @@ func (v *View) checkReach() []feature.Problem {
 		if slices.ContainsFunc(v.Regions, v.awaitsStream) {
 			action = awaitedStreamAction
 		}
-		return []feature.Problem{{Severity: severe, Code: "isolated", Subject: v.regionSubject(),
+		return []feature.Problem{{Severity: severe, Code: codeIsolated, Subject: v.regionSubject(),
 			Affects:  feature.OfRegion(v.Self.Region),
 			Expected: "an answer from at least one other region",
 			Found:    "all other regions are unreachable, so the fault is probably here; their last known state is served, marked stale",
@@ -51,7 +60,7 @@ func (v *View) checkReach() []feature.Problem {
 	}
 	var out []feature.Problem
 	for _, r := range unreachable {
-		p := feature.Problem{Severity: severe, Code: "region-" + r.Reach.String(), Subject: "region " + r.Name, Expected: "its replicas answer heartbeats", Found: v.note(r), Since: r.Since}
+		p := feature.Problem{Severity: severe, Code: reachCodes[r.Reach], Subject: "region " + r.Name, Expected: "its replicas answer heartbeats", Found: v.note(r), Since: r.Since}
 		p.Affects = feature.OfRegion(r.Name)
 		p.Action = "check whether its replicas are running and their gossip ports are reachable over UDP; see when they last answered: federator members"
 		switch r.Reach {
@@ -107,7 +116,7 @@ func (v *View) checkStreams() []feature.Problem {
 		if r.Own || r.removed() || r.Reach != catalog.Reachable || v.Conditions.Isolated {
 			continue
 		}
-		p := feature.Problem{Severity: warning, Code: "stream-stale", Subject: "region " + r.Name, Expected: "an update from its replication stream within " + freshFor.String()}
+		p := feature.Problem{Severity: warning, Code: codeStreamStale, Subject: "region " + r.Name, Expected: "an update from its replication stream within " + freshFor.String()}
 		p.Affects = feature.OfRegion(r.Name)
 		p.Action = "check that its peer ports are reachable over TCP, and read the logs in both regions"
 		if r.Link != nil {
@@ -115,11 +124,11 @@ func (v *View) checkStreams() []feature.Problem {
 		}
 		switch fresh := v.freshness(r); {
 		case r.Version == (catalog.Version{}):
-			p.Code, p.Found = "region-unknown", strings.TrimSuffix("no data has arrived from this region: "+p.Found, ": ")
+			p.Code, p.Found = codeRegionUnknown, strings.TrimSuffix("no data has arrived from this region: "+p.Found, ": ")
 		case fresh != "fresh":
 			p.Found = strings.TrimPrefix(v.note(r)+": "+p.Found, ": ")
 		case r.Link != nil && r.Link.Lag() >= maxStreamLag:
-			p.Code, p.Found, p.Since = "stream-lag", fmt.Sprintf("%d changes have not arrived yet", r.Link.Lag()), time.Time{}
+			p.Code, p.Found, p.Since = codeStreamLag, fmt.Sprintf("%d changes have not arrived yet", r.Link.Lag()), time.Time{}
 			p.Action = "wait; if the lag grows, check the bandwidth between the regions"
 		default:
 			continue
@@ -142,7 +151,7 @@ func (v *View) checkPeers() []feature.Problem {
 		if gossip.TCPOnly(m.GossipAddress) || gossip.TCPOnly(v.Self.GossipAddress) {
 			path = "TCP at " + m.PeerAddress
 		}
-		out = append(out, feature.Problem{Severity: warning, Code: "replica-dead",
+		out = append(out, feature.Problem{Severity: warning, Code: codeReplicaDead,
 			Subject: "replica " + m.Replica.Region + "/" + m.Replica.Name, Expected: "the replica answers heartbeats",
 			Found:  "no answer, although other replicas of its region answer",
 			Action: "check whether it is running and reachable over " + path, Since: m.LastEvidence, Affects: feature.OfRegion(r.Name)})
@@ -166,7 +175,7 @@ func (v *View) checkClocks() []feature.Problem {
 		if m.Skew.Abs() <= maxQuietSkew {
 			continue
 		}
-		p := feature.Problem{Severity: warning, Code: "clock-skew", Subject: "replica " + m.Replica.Region + "/" + m.Replica.Name, Since: time.Time{},
+		p := feature.Problem{Severity: warning, Code: codeClockSkew, Subject: "replica " + m.Replica.Region + "/" + m.Replica.Name, Since: time.Time{},
 			Affects:  feature.OfRegion(m.Replica.Region),
 			Expected: "clocks within " + maxQuietSkew.String(), Found: describeSkew(m.Skew), Action: "synchronize its clock and the clock of this replica with NTP"}
 		if m.Skew.Abs() > state.MaxClockSkew {
@@ -204,13 +213,13 @@ func (v *View) checkBuilds() []feature.Problem {
 			continue
 		}
 		if m.MinProtocol > v.About.Protocol || m.MaxProtocol < v.About.Protocol {
-			out = append(out, feature.Problem{Severity: severe, Code: "protocol-range", Subject: "replica " + m.Replica.Name,
+			out = append(out, feature.Problem{Severity: severe, Code: codeProtocolRange, Subject: "replica " + m.Replica.Name,
 				Affects:  feature.OfRegion(v.Self.Region),
 				Expected: fmt.Sprintf("it supports protocol %d, which the region uses", v.About.Protocol),
 				Found:    fmt.Sprintf("it supports protocols %d to %d", m.MinProtocol, m.MaxProtocol),
 				Action:   "run a release on that replica that supports the protocol"})
 		} else if m.MaxProtocol < state.Protocol {
-			out = append(out, feature.Problem{Severity: info, Code: "protocol-old", Subject: "replica " + m.Replica.Name,
+			out = append(out, feature.Problem{Severity: info, Code: codeProtocolOld, Subject: "replica " + m.Replica.Name,
 				Expected: fmt.Sprintf("protocol %d", state.Protocol), Found: fmt.Sprintf("it supports only protocols up to %d, so the region cannot use newer features", m.MaxProtocol),
 				Action: "upgrade it to finish the upgrade of the region"})
 		}
@@ -229,6 +238,13 @@ func mixedBuilds(builds map[string][]string) []feature.Problem {
 		words = append(words, fmt.Sprintf("%s on %s", build, strings.Join(brief.Most(names, 3), ", ")))
 	}
 	slices.Sort(words)
-	return []feature.Problem{{Severity: info, Code: "mixed-builds", Subject: "the federation", Expected: "one version, except during an upgrade",
+	return []feature.Problem{{Severity: info, Code: codeMixedBuilds, Subject: "the federation", Expected: "one version, except during an upgrade",
 		Found: strings.Join(words, "; "), Action: "finish the upgrade"}}
+}
+
+// reachCodes has the code for each state of an unreachable region.
+var reachCodes = map[catalog.Reach]problem.Code{
+	catalog.Silent:           codeRegionSilent,
+	catalog.ControlPlaneLost: codeRegionControlPlaneLost,
+	catalog.Out:              codeRegionOut,
 }

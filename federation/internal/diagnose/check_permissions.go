@@ -4,10 +4,12 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem kubernetes-rights (error): The API server denies a replica a [permission](operations.md#missing-crds-or-permissions) that it
-// needs. The problem names the verb, resource and API group, and the role that grants it.
+var codeKubernetesRights = problem.Declare("kubernetes-rights", problem.Error, "Kubernetes permission is missing",
+	"The API server denies a replica a [permission](operations.md#missing-crds-or-permissions) that it needs. The problem "+
+		"names the verb, resource and API group, and the role that grants it.")
 
 // MissingRight is a permission that the API server denies to this replica.
 type MissingRight struct {
@@ -28,7 +30,7 @@ func (v *View) checkPermissions() []feature.Problem {
 		if r.Where != "" {
 			found += " for " + r.Where
 		}
-		out = append(out, feature.Problem{Severity: severe, Code: "kubernetes-rights", Subject: r.Right,
+		out = append(out, feature.Problem{Severity: severe, Code: codeKubernetesRights, Subject: r.Right,
 			Expected: "the service account of this replica may " + r.Right, Found: found,
 			Action: "grant it in " + r.Role +
 				", or apply the manifests of this release again (federator install --context CLUSTER); the replica needs no restart",

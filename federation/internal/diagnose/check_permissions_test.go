@@ -21,7 +21,7 @@ func TestCheckNamesTheRightsThatAreMissing(t *testing.T) {
 		t.Fatalf("expected two, found %+v", found)
 	}
 	p := found[0]
-	if p.Severity != severe || p.Code != "kubernetes-rights" || p.Subject != "create events of the core API group" || !p.Since.Equal(since) ||
+	if p.Severity != severe || p.Code != codeKubernetesRights || p.Subject != "create events of the core API group" || !p.Since.Equal(since) ||
 		!strings.Contains(p.Found, "for shop") || !strings.Contains(p.Action, "ClusterRole federator") {
 		t.Errorf("found %+v", p)
 	}

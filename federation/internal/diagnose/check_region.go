@@ -9,36 +9,45 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem not-ready (warning): The replica is still starting, or another server is using its DNS or HTTP port.
-//
-// Problem raft-halted (error): [A replica halted](operations.md#a-replica-halted).
-//
-// Problem raft (error): A replica's Raft reports another error.
-//
-// Problem no-leader (error): A leader election is in progress, or keeps failing.
-//
-// Problem quorum-lost (error): [No majority of the voters answers](operations.md#the-region-has-lost-its-quorum).
-//
-// Problem raft-lag (warning): A replica is more than 1,000 committed changes behind.
-//
-// Problem few-replicas (warning): The region has fewer than three replicas, and cannot tolerate the loss of a voter.
-//
-// Problem few-voters (info, warning): The region has three replicas or more, but fewer than three of them vote. That is normal for a
-// minute after a replica has joined.
-//
-// Problem cluster-holds-quorum (warning): The region would lose its quorum if one cluster failed.
-//
-// Problems disk, disk-low, import-cache (error, warning, warning): [The disk is full](operations.md#the-disk-is-full), or nearly full.
-//
-// Problems disk-hung, disk-slow (error, warning): [The disk hangs or is slow](operations.md#the-disk-hangs-or-is-slow).
-//
-// Problem region-removed (error): [This region was removed](operations.md#a-removed-region-comes-back).
-//
-// Problem needs-epoch (error): The region was recovered or restored, and is waiting for a new epoch from the authority region.
-//
-// Problem objects-suspect (warning): The region was restored, and is waiting for the policies of the other regions.
+var (
+	codeNotReady = problem.Declare("not-ready", problem.Warning, "Replica is not ready",
+		"The replica is still starting, or another server is using its DNS or HTTP port.")
+	codeRaftHalted = problem.Declare("raft-halted", problem.Error, "Replica has halted",
+		"[A replica halted](operations.md#a-replica-halted).")
+	codeRaft     = problem.Declare("raft", problem.Error, "Raft reports an error", "A replica's Raft reports another error.")
+	codeNoLeader = problem.Declare("no-leader", problem.Error, "Region has no leader",
+		"A leader election is in progress, or keeps failing.")
+	codeQuorumLost = problem.Declare("quorum-lost", problem.Error, "Region has lost its quorum",
+		"[No majority of the voters answers](operations.md#the-region-has-lost-its-quorum).")
+	codeRaftLag = problem.Declare("raft-lag", problem.Warning, "Replica is behind its leader",
+		"A replica is more than 1,000 committed changes behind.")
+	codeFewReplicas = problem.Declare("few-replicas", problem.Warning, "Region has too few replicas",
+		"The region has fewer than three replicas, and cannot tolerate the loss of a voter.")
+	codeFewVoters = problem.Declare("few-voters", problem.Warning|problem.Info, "Region has too few voters",
+		"The region has three replicas or more, but fewer than three of them vote. That is normal for a minute after a replica has "+
+			"joined.")
+	codeClusterHoldsQuorum = problem.Declare("cluster-holds-quorum", problem.Warning, "Quorum depends on one cluster",
+		"The region would lose its quorum if one cluster failed.")
+	codeDisk = problem.Declare("disk", problem.Error, "Disk cannot be written",
+		"[The disk is full](operations.md#the-disk-is-full), or cannot be written.")
+	codeDiskLow = problem.Declare("disk-low", problem.Warning, "Disk is nearly full",
+		"[The disk is nearly full](operations.md#the-disk-is-full).")
+	codeImportCache = problem.Declare("import-cache", problem.Warning, "Cache of other regions cannot be written",
+		"The cache of other regions' data cannot be written, usually because [the disk is full](operations.md#the-disk-is-full).")
+	codeDiskHung = problem.Declare("disk-hung", problem.Error, "Disk hangs",
+		"[The disk hangs](operations.md#the-disk-hangs-or-is-slow).")
+	codeDiskSlow = problem.Declare("disk-slow", problem.Warning, "Disk is slow",
+		"[The disk is slow](operations.md#the-disk-hangs-or-is-slow).")
+	codeRegionRemoved = problem.Declare("region-removed", problem.Error, "Region was removed",
+		"[This region was removed](operations.md#a-removed-region-comes-back).")
+	codeNeedsEpoch = problem.Declare("needs-epoch", problem.Error, "Region is waiting for a new epoch",
+		"The region was recovered or restored, and is waiting for a new epoch from the authority region.")
+	codeObjectsSuspect = problem.Declare("objects-suspect", problem.Warning, "Restored region is waiting for policies",
+		"The region was restored, and is waiting for the policies of the other regions.")
+)
 
 func (v *View) checkReady() []feature.Problem {
 	if v.diskHangs() {
@@ -46,7 +55,7 @@ func (v *View) checkReady() []feature.Problem {
 	}
 	var out []feature.Problem
 	for _, what := range v.WaitingFor {
-		out = append(out, feature.Problem{Severity: warning, Code: "not-ready", Subject: v.replicaSubject(),
+		out = append(out, feature.Problem{Severity: warning, Code: codeNotReady, Subject: v.replicaSubject(),
 			Expected: "ready to serve", Found: "waiting for " + what,
 			Action: "this is normal for a few seconds after a start; if it persists, read the other problems and the agent's log",
 			Since:  v.Started})
@@ -69,12 +78,12 @@ func (v *View) checkRaft() []feature.Problem {
 	for _, err := range v.RaftErrors {
 		switch state.CodeOf(err) {
 		case state.ErrHalted.Code:
-			return []feature.Problem{{Severity: severe, Code: "raft-halted", Subject: v.replicaSubject(),
+			return []feature.Problem{{Severity: severe, Code: codeRaftHalted, Subject: v.replicaSubject(),
 				Expected: "the replica can apply every entry of the Raft log", Found: err.Error(),
 				Action: "run a newer release on this replica; no data is lost, and the other replicas keep working", Since: v.Started}}
 		case "disk", "disk-low", "disk-hung", "disk-slow", "needs-epoch", state.ErrNotLeader.Code: // looked at elsewhere
 		default:
-			out = append(out, feature.Problem{Severity: severe, Code: "raft", Subject: v.replicaSubject(), Expected: "Raft reports no errors", Found: err.Error(), Action: "read the agent's log"})
+			out = append(out, feature.Problem{Severity: severe, Code: codeRaft, Subject: v.replicaSubject(), Expected: "Raft reports no errors", Found: err.Error(), Action: "read the agent's log"})
 		}
 	}
 	if v.diskHangs() {
@@ -88,11 +97,11 @@ func (v *View) checkRaft() []feature.Problem {
 
 func (v *View) leaderless() feature.Problem {
 	voters, alive := v.votes()
-	p := feature.Problem{Severity: severe, Code: "no-leader", Subject: v.regionSubject(), Expected: "a leader",
+	p := feature.Problem{Severity: severe, Code: codeNoLeader, Subject: v.regionSubject(), Expected: "a leader",
 		Found:  fmt.Sprintf("no leader; %d of %d voters answer", alive, voters),
 		Action: "an election normally takes less than a second; if this persists, read the logs of the voters", Since: v.Stats.LastContact}
 	if alive < quorum(voters) {
-		p.Code, p.Expected = "quorum-lost", fmt.Sprintf("%d of %d voters", quorum(voters), voters)
+		p.Code, p.Expected = codeQuorumLost, fmt.Sprintf("%d of %d voters", quorum(voters), voters)
 		p.Action = "check whether the missing voters are running but unreachable (" + unreachableCauses + "), and start the stopped ones; see which answer: federator members. Only if their disks are permanently lost, stop the remaining replicas and run federator region recover on the one with the newest state. Meanwhile DNS and xDS keep working, but changes fail"
 	}
 	return p
@@ -106,7 +115,7 @@ const maxRaftLag = 1000
 
 func (v *View) checkLag() []feature.Problem {
 	if behind := int64(v.Stats.CommitIndex) - int64(v.Stats.Applied); behind > maxRaftLag {
-		return []feature.Problem{{Severity: warning, Code: "raft-lag", Subject: v.replicaSubject(), Expected: "all committed changes are applied",
+		return []feature.Problem{{Severity: warning, Code: codeRaftLag, Subject: v.replicaSubject(), Expected: "all committed changes are applied",
 			Found: fmt.Sprintf("%d changes behind", behind), Action: "this is normal after a start; if the lag grows, check the replica's disk and CPU"}}
 	}
 	return nil
@@ -172,7 +181,7 @@ func (v *View) checkPromotions() []feature.Problem {
 	if alive < 3 || voters >= 3 || v.Stats.Leader == "" {
 		return nil
 	}
-	p := feature.Problem{Severity: warning, Code: "few-voters", Subject: v.regionSubject(), Expected: "at least three voters",
+	p := feature.Problem{Severity: warning, Code: codeFewVoters, Subject: v.regionSubject(), Expected: "at least three voters",
 		Found:  fmt.Sprintf("only %d of %d replicas vote, so the region cannot tolerate the loss of a voter", voters, alive),
 		Action: "a new replica becomes a voter once it has caught up; if this persists, read the log of the leader"}
 	if v.Now.Sub(joined) < promotionTime {
@@ -182,7 +191,7 @@ func (v *View) checkPromotions() []feature.Problem {
 }
 
 func (v *View) deadReplica(m *MemberView) feature.Problem {
-	p := feature.Problem{Severity: warning, Code: "replica-dead", Subject: "replica " + m.Replica.Name,
+	p := feature.Problem{Severity: warning, Code: codeReplicaDead, Subject: "replica " + m.Replica.Name,
 		Expected: "the replica answers heartbeats every 200 ms", Found: "it is " + m.Liveness,
 		Action: "check whether it is running but unreachable (" + unreachableCauses + "), and start it if it has stopped; " +
 			"see when it last answered: federator members. Only if it is permanently lost, run federator leave " + m.Replica.Name,
@@ -197,7 +206,7 @@ func (v *View) deadReplica(m *MemberView) feature.Problem {
 }
 
 func (v *View) fewReplicas() *feature.Problem {
-	p := feature.Problem{Severity: warning, Code: "few-replicas", Subject: v.regionSubject(), Expected: "at least three replicas"}
+	p := feature.Problem{Severity: warning, Code: codeFewReplicas, Subject: v.regionSubject(), Expected: "at least three replicas"}
 	switch own := v.region(v.Self.Region); {
 	case own == nil || own.replicas > 2:
 		return nil
@@ -232,7 +241,7 @@ func (v *View) checkVoterSpread() []feature.Problem {
 	var out []feature.Problem
 	for _, cluster := range slices.Sorted(maps.Keys(votes)) {
 		if n := votes[cluster]; voters >= 3 && len(clusters) > 1 && voters-n < quorum(voters) {
-			out = append(out, feature.Problem{Severity: warning, Code: "cluster-holds-quorum", Subject: "cluster " + cluster,
+			out = append(out, feature.Problem{Severity: warning, Code: codeClusterHoldsQuorum, Subject: "cluster " + cluster,
 				Affects:  feature.OfCluster(cluster),
 				Expected: fmt.Sprintf("at most %d of %d voters in one cluster", voters-quorum(voters), voters),
 				Found:    fmt.Sprintf("%d voters; if this cluster fails, the region cannot accept changes", n),
@@ -247,26 +256,26 @@ func (v *View) checkDisks() []feature.Problem {
 	for _, err := range v.RaftErrors {
 		switch state.CodeOf(err) {
 		case "disk":
-			out = append(out, feature.Problem{Severity: severe, Code: "disk", Subject: v.replicaSubject(), Expected: "writes to the data directory succeed", Found: err.Error(),
+			out = append(out, feature.Problem{Severity: severe, Code: codeDisk, Subject: v.replicaSubject(), Expected: "writes to the data directory succeed", Found: err.Error(),
 				Action: "free space on the disk, or replace it; no acknowledged write is lost"})
 		case "disk-hung":
-			out = append(out, feature.Problem{Severity: severe, Code: "disk-hung", Subject: v.replicaSubject(),
+			out = append(out, feature.Problem{Severity: severe, Code: codeDiskHung, Subject: v.replicaSubject(),
 				Expected: "writes to the data directory complete",
 				Found:    err.Error() + "; the replica receives no changes, and neither votes nor leads",
 				Action: "check the volume and the kernel log (dmesg) on its machine, and whether a snapshot has frozen the file system; " +
 					"the replica recovers without a restart, and no acknowledged write is lost"})
 		case "disk-slow":
-			out = append(out, feature.Problem{Severity: warning, Code: "disk-slow", Subject: v.replicaSubject(),
+			out = append(out, feature.Problem{Severity: warning, Code: codeDiskSlow, Subject: v.replicaSubject(),
 				Expected: "a write to the data directory takes less than 1s", Found: err.Error(),
 				Action: "check the load and the I/O limits of the volume, or move the data directory to a faster disk; " +
 					"meanwhile, if the replica is the leader: federator region transfer-leadership"})
 		case "disk-low":
-			out = append(out, feature.Problem{Severity: warning, Code: "disk-low", Subject: v.replicaSubject(), Expected: "at least 10% of the disk or 1 GiB is free", Found: err.Error(),
+			out = append(out, feature.Problem{Severity: warning, Code: codeDiskLow, Subject: v.replicaSubject(), Expected: "at least 10% of the disk or 1 GiB is free", Found: err.Error(),
 				Action: "free space on the disk, or enlarge it, before writes fail"})
 		}
 	}
 	if v.CacheError != nil {
-		out = append(out, feature.Problem{Severity: warning, Code: "import-cache", Subject: v.replicaSubject(), Expected: "the catalogs of the other regions are cached on disk", Found: v.CacheError.Error(),
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportCache, Subject: v.replicaSubject(), Expected: "the catalogs of the other regions are cached on disk", Found: v.CacheError.Error(),
 			Action: "free space on the disk; until then, this replica has outdated data of the other regions if it restarts while they are unreachable"})
 	}
 	return out
@@ -285,21 +294,21 @@ func (v *View) rejoinRemedy() string {
 func (v *View) checkEpoch() []feature.Problem {
 	var out []feature.Problem
 	if by, epoch := v.removedBy(); by != "" {
-		out = append(out, feature.Problem{Severity: severe, Code: "region-removed", Subject: v.regionSubject(), Expected: "a member of the federation",
+		out = append(out, feature.Problem{Severity: severe, Code: codeRegionRemoved, Subject: v.regionSubject(), Expected: "a member of the federation",
 			Found:  fmt.Sprintf("region %s reports that this region (epoch %d) was permanently removed; it serves only its own clients", by, epoch),
 			Action: v.rejoinRemedy()})
 	} else if own := v.region(v.Self.Region); own != nil && own.removed() {
-		out = append(out, feature.Problem{Severity: severe, Code: "region-removed", Subject: v.regionSubject(), Expected: "a member of the federation",
+		out = append(out, feature.Problem{Severity: severe, Code: codeRegionRemoved, Subject: v.regionSubject(), Expected: "a member of the federation",
 			Found:  fmt.Sprintf("the region registry shows that this region (epoch %d) was permanently removed", own.Record.Epoch),
 			Action: v.rejoinRemedy(), Since: own.Record.Since})
 	}
 	if v.About.NeedsEpoch {
-		out = append(out, feature.Problem{Severity: severe, Code: "needs-epoch", Subject: v.regionSubject(), Expected: "an epoch issued by the authority region",
+		out = append(out, feature.Problem{Severity: severe, Code: codeNeedsEpoch, Subject: v.regionSubject(), Expected: "an epoch issued by the authority region",
 			Found:  "the region was recovered or restored, and publishes nothing until it has a new epoch",
 			Action: "wait, because the region requests an epoch every second; if this persists, make sure that the authority region is running and reachable"})
 	}
 	if v.About.ObjectsSuspect {
-		out = append(out, feature.Problem{Severity: warning, Code: "objects-suspect", Subject: v.regionSubject(), Expected: "the same policies, evacuations and operators as in the other regions",
+		out = append(out, feature.Problem{Severity: warning, Code: codeObjectsSuspect, Subject: v.regionSubject(), Expected: "the same policies, evacuations and operators as in the other regions",
 			Found:  "they date from before a recovery or restore, and may be outdated",
 			Action: "wait, because they are synchronized once all other regions have answered; if this persists, make sure that all regions are running and reachable. Remove a region only if it is permanently lost"})
 	}

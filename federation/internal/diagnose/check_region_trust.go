@@ -7,12 +7,19 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problems trust-wider, trust-removed (warning): The [list of trusted regions](security.md#choose-which-regions-to-trust) can be bypassed
-// through a region that trusts more regions, or by reusing the name of a removed region.
-//
-// Problem object-unsigned (warning): A region replicates an object that the writing region has not [signed](security.md#signed-objects).
+var (
+	codeTrustWider = problem.Declare("trust-wider", problem.Warning, "Region trust can be bypassed",
+		"The [list of trusted regions](security.md#choose-which-regions-to-trust) can be bypassed through a region that trusts "+
+			"more regions.")
+	codeTrustRemoved = problem.Declare("trust-removed", problem.Warning, "A removed region is still trusted",
+		"The [list of trusted regions](security.md#choose-which-regions-to-trust) can be bypassed by reusing the name of a removed "+
+			"region.")
+	codeObjectUnsigned = problem.Declare("object-unsigned", problem.Warning, "Object is not signed",
+		"A region replicates an object that the writing region has not [signed](security.md#signed-objects).")
+)
 
 // maxNamed is how many regions or objects a message names.
 const maxNamed = 10
@@ -42,14 +49,14 @@ func (v *View) checkRegionTrust() (out []feature.Problem) {
 	for _, region := range v.KnownRegions {
 		wider := slices.DeleteFunc(slices.Clone(v.KnownRegions), func(other string) bool { return reliedOn(other) || !v.RegionTrust[region].Has(other) })
 		if reliedOn(region) && len(wider) > 0 {
-			out = append(out, feature.Problem{Severity: warning, Code: "trust-wider", Subject: "region " + region,
+			out = append(out, feature.Problem{Severity: warning, Code: codeTrustWider, Subject: "region " + region,
 				Affects:  feature.OfRegion(region),
 				Expected: "it trusts only regions that " + v.Self.Region + " also trusts",
 				Found:    "it trusts " + brief.List(wider, maxNamed) + ", from where replicas can be added to it", Action: "set a shorter list in region " + region + ": federator region trust set REGION..."})
 		}
 	}
 	if gone := slices.DeleteFunc(slices.Clone(own.Regions), func(region string) bool { return slices.Contains(v.KnownRegions, region) }); len(gone) > 0 {
-		out = append(out, feature.Problem{Severity: warning, Code: "trust-removed", Subject: "region " + v.Self.Region,
+		out = append(out, feature.Problem{Severity: warning, Code: codeTrustRemoved, Subject: "region " + v.Self.Region,
 			Affects:  feature.OfRegion(v.Self.Region),
 			Expected: "the list of trusted regions contains only members",
 			Found:    "it would trust any new region that joins as " + brief.List(gone, maxNamed), Action: "in this region, set the list without the removed regions: federator region trust set REGION..."})
@@ -65,7 +72,7 @@ func (v *View) checkSignatures() (out []feature.Problem) {
 		held[c.Holder] = append(held[c.Holder], c.ObjectKey.String()+" of "+c.Version.Region)
 	}
 	for holder, names := range held {
-		out = append(out, feature.Problem{Severity: warning, Code: "object-unsigned", Subject: "region " + holder,
+		out = append(out, feature.Problem{Severity: warning, Code: codeObjectUnsigned, Subject: "region " + holder,
 			Affects:  feature.OfRegion(holder),
 			Expected: "it replicates only objects that their regions have signed", Found: "these objects are not signed, and are ignored here: " + brief.List(names, maxNamed),
 			Action: "run the check again: a signature arrives about a second after its write, and old copies disappear after a restore or a taint. If the problem persists, write the object again. If none of your operators wrote it, check whether " + holder + " was compromised"})

@@ -7,14 +7,17 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem address-unreached (warning): Another replica of the region cannot reach this address over TCP or UDP. A firewall blocks it, the
-// address is wrong, or the replica has [moved](configuration.md#when-a-replicas-address-changes). Addresses are tested when a replica
-// starts and when they change.
-//
-// Problem udp-blocked (warning): A firewall blocks UDP between replicas. Health changes and membership use TCP meanwhile, so nothing is
-// lost.
+var (
+	codeAddressUnreached = problem.Declare("address-unreached", problem.Warning, "Replica's address is unreachable",
+		"Another replica of the region cannot reach this address over TCP or UDP. A firewall blocks it, the address is wrong, or "+
+			"the replica has [moved](configuration.md#when-a-replicas-address-changes). Addresses are tested when a replica starts and "+
+			"when they change.")
+	codeUDPBlocked = problem.Declare("udp-blocked", problem.Warning, "UDP between replicas is blocked",
+		"A firewall blocks UDP between replicas. Health changes and membership use TCP meanwhile, so nothing is lost.")
+)
 
 // Unreached records that one replica could not reach another replica of its region at an address.
 type Unreached struct {
@@ -33,7 +36,7 @@ func (u Unreached) String() string {
 func (v *View) checkReplicaAddresses() []feature.Problem {
 	var out []feature.Problem
 	for _, u := range v.Unreached {
-		out = append(out, feature.Problem{Severity: warning, Code: "address-unreached", Subject: "replica " + u.Replica,
+		out = append(out, feature.Problem{Severity: warning, Code: codeAddressUnreached, Subject: "replica " + u.Replica,
 			Expected: "replica " + u.By + " can reach it at " + u.Address, Found: u.Error,
 			Action: "allow TCP to its peer address and UDP to its gossip address in all firewalls; if these addresses are wrong, start the replica with --peer-address and --gossip-address"})
 	}
@@ -73,7 +76,7 @@ func (v *View) checkUDP() []feature.Problem {
 			continue
 		}
 		others := strings.Join(brief.Most(way.lost, 3), ", ")
-		out = append(out, feature.Problem{Severity: warning, Code: "udp-blocked", Subject: v.replicaSubject(),
+		out = append(out, feature.Problem{Severity: warning, Code: codeUDPBlocked, Subject: v.replicaSubject(),
 			Expected: "UDP reaches the gossip addresses of all replicas",
 			Found:    fmt.Sprintf("UDP from %s to %s does not arrive; TCP does, and is used for health and membership meanwhile", cmp.Or(way.from, others), cmp.Or(way.into, others)),
 			Action:   "allow UDP in both directions in all firewalls; no data is lost, and no recovery is needed. If a replica's address is wrong, start it with --gossip-address"})

@@ -13,12 +13,14 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
 
-// Problem replica-unchecked (warning, info): Another replica of the region did not answer or sent too many problems (warning), or is
-// a replica of an old release (info). Run `check` on that replica.
+var codeReplicaUnchecked = problem.Declare("replica-unchecked", problem.Warning|problem.Info, "Replica was not checked",
+	"Another replica of the region did not answer or sent too many problems (warning), or is a replica of an old release "+
+		"(info). Run `check` on that replica.")
 
 const (
 	// checksReplicas is the name under which replicas that were not checked are listed.
@@ -50,7 +52,7 @@ func limitSize(problems []*pb.Problem, limit int, subject string) []*pb.Problem 
 	size := sizeMargin
 	for i, p := range problems {
 		if size += proto.Size(p); size > limit {
-			cut := feature.Problem{Severity: warning, Code: "replica-unchecked", Subject: subject, Expected: "a complete list of problems",
+			cut := feature.Problem{Severity: warning, Code: codeReplicaUnchecked, Subject: subject, Expected: "a complete list of problems",
 				Found:  fmt.Sprintf("%d more problems did not fit into the answer", len(problems)-i),
 				Action: "fix the problems that are listed, or run federator check on each replica"}
 			kept := append(problems[:i:i], cut.Proto(checksReplicas))
@@ -114,7 +116,7 @@ func merge(self catalog.Replica, own *pb.CheckResponse, reports []Report) *pb.Ch
 
 // unchecked says why a replica sent no report.
 func unchecked(r Report) feature.Problem {
-	p := feature.Problem{Severity: warning, Code: "replica-unchecked", Subject: "replica " + r.Replica, Expected: "the results of its own checks",
+	p := feature.Problem{Severity: warning, Code: codeReplicaUnchecked, Subject: "replica " + r.Replica, Expected: "the results of its own checks",
 		Found:  "not checked: " + status.Convert(r.Err).Message(),
 		Action: "check whether it is running and its peer port is reachable over TCP; to see its problems meanwhile, run federator check on that replica"}
 	if status.Code(r.Err) == codes.Unimplemented { // normal during an upgrade

@@ -13,27 +13,26 @@ import (
 	"github.com/federator/federator/federation/internal/lostwrites"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/machine/setmerge"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem dns-off (info): A replica does not serve DNS.
-//
-// Problem write-lost (warning, info after a day): Two regions wrote an object concurrently, and this write was overwritten.
-//
-// Problem write-refused (error): This region rejects an object from another region, usually because [clocks are
-// wrong](operations.md#clocks-are-wrong).
-//
-// Problem unowned-health (warning): No replica of a cluster is running, so its endpoints are not checked.
-//
-// Problem service-conflict (warning): Clusters export a service with different properties. The oldest export takes precedence.
-//
-// Problem no-endpoints (info): A cluster exports a service without endpoints, as after a scale to zero.
-//
-// Problem health-unknown (warning): None of a service's endpoints has a result 20 s after its first health check was due.
-//
-// Problem no-healthy-endpoint (error): A service has no healthy endpoint in any region.
-//
-// Problem no-healthy-endpoint-in-region (warning): All endpoints of a service in one region are unhealthy. Other regions serve its
-// clients.
+var (
+	codeDNSOff       = problem.Declare("dns-off", problem.Info, "DNS is off", "A replica does not serve DNS.")
+	codeWriteRefused = problem.Declare("write-refused", problem.Error, "Another region's write was rejected",
+		"This region rejects an object from another region, usually because [clocks are wrong](operations.md#clocks-are-wrong).")
+	codeUnownedHealth = problem.Declare("unowned-health", problem.Warning, "Endpoints are not health-checked",
+		"No replica of a cluster is running, so its endpoints are not checked.")
+	codeServiceConflict = problem.Declare("service-conflict", problem.Warning, "Exports of a service conflict",
+		"Clusters export a service with different properties. The oldest export takes precedence.")
+	codeNoEndpoints = problem.Declare("no-endpoints", problem.Info, "Service has no endpoints",
+		"A cluster exports a service without endpoints, as after a scale to zero.")
+	codeHealthUnknown = problem.Declare("health-unknown", problem.Warning, "Endpoint health is unknown",
+		"None of a service's endpoints has a result 20 s after its first health check was due.")
+	codeNoHealthyEndpoint = problem.Declare("no-healthy-endpoint", problem.Error, "No endpoint is healthy",
+		"A service has no healthy endpoint in any region.")
+	codeNoHealthyEndpointInRegion = problem.Declare("no-healthy-endpoint-in-region", problem.Warning, "No endpoint in a region is healthy",
+		"All endpoints of a service in one region are unhealthy. Other regions serve its clients.")
+)
 
 // checkSources reports sources that cannot be read, and clusters in which no replica runs health
 // checks.
@@ -50,14 +49,14 @@ func (v *View) checkSources() []feature.Problem {
 			if c.services+c.refused > 0 {
 				found += "; the last valid state stays published, marked stale"
 			}
-			out = append(out, feature.Problem{Severity: severe, Code: "source", Subject: subject,
+			out = append(out, feature.Problem{Severity: severe, Code: codeSource, Subject: subject,
 				Expected: "a source that can be read", Found: found,
 				Action: "fix the services file, or the connection to the Kubernetes API server; " +
 					"the source is read again automatically",
 				Since: c.StaleSince, Affects: feature.OfCluster(c.Name)})
 		}
 		if c.HealthOwner == "" && c.endpoints > 0 {
-			out = append(out, feature.Problem{Severity: warning, Code: "unowned-health", Subject: subject,
+			out = append(out, feature.Problem{Severity: warning, Code: codeUnownedHealth, Subject: subject,
 				Affects:  feature.OfCluster(c.Name),
 				Expected: "a replica that checks its endpoints",
 				Found:    "no replica of the cluster is running", Action: "start a replica of this cluster, or join one with --cluster " + c.Name})
@@ -74,13 +73,13 @@ func (v *View) checkServices() []feature.Problem {
 	checkErrors := sync.OnceValue(func() map[catalog.SetKey]string { return checkErrorsOf(v.Features) })
 	for _, s := range v.Services {
 		for _, conflict := range s.Conflicts {
-			out = append(out, feature.Problem{Severity: warning, Code: "service-conflict", Subject: "service " + s.Name.String(),
+			out = append(out, feature.Problem{Severity: warning, Code: codeServiceConflict, Subject: "service " + s.Name.String(),
 				Affects:  feature.OfService(s.Name),
 				Expected: "the same properties in every cluster", Found: conflict.Message, Action: "export the service with the same properties in every cluster; until then the oldest export takes precedence (KEP-1645)"})
 		}
 		problems, isUnknown := v.checkEndpoints(s, checkErrors)
 		for _, p := range problems {
-			if p.Code == "no-healthy-endpoint" && v.failsOnlyWhereUnreachable(s) {
+			if p.Code == codeNoHealthyEndpoint && v.failsOnlyWhereUnreachable(s) {
 				stranded = append(stranded, s.Name)
 			} else {
 				out = append(out, p)
@@ -101,7 +100,7 @@ func (v *View) checkServices() []feature.Problem {
 		for _, b := range s.Backends {
 			total += len(b.Health)
 		}
-		out = append(out, feature.Problem{Severity: warning, Code: "health-unknown", Subject: "service " + s.Name.String(),
+		out = append(out, feature.Problem{Severity: warning, Code: codeHealthUnknown, Subject: "service " + s.Name.String(),
 			Affects:  feature.OfService(s.Name),
 			Expected: "health check results for its endpoints",
 			Found:    fmt.Sprintf("none of %d endpoints has a result yet", total),
@@ -155,7 +154,7 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 			counts[h]++
 		}
 		if len(b.Health)+len(b.Withheld) == 0 {
-			out = append(out, feature.Problem{Severity: info, Code: "no-endpoints",
+			out = append(out, feature.Problem{Severity: info, Code: codeNoEndpoints,
 				Subject:  "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
 				Affects:  feature.OfService(s.Name),
 				Expected: "at least one endpoint", Found: "the service is exported without any endpoints",
@@ -169,7 +168,7 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 	case counts[catalog.Unknown]+counts[catalog.Draining] == total:
 		return out, true
 	default:
-		out = append(out, feature.Problem{Severity: severe, Code: "no-healthy-endpoint", Subject: "service " + s.Name.String(),
+		out = append(out, feature.Problem{Severity: severe, Code: codeNoHealthyEndpoint, Subject: "service " + s.Name.String(),
 			Affects:  feature.OfService(s.Name),
 			Expected: "a healthy endpoint in at least one region",
 			Found: fmt.Sprintf("none of %d endpoints is healthy; clients are sent to all of them (panic mode), "+
@@ -205,7 +204,7 @@ func (v *View) deadRegions(s *catalog.Service, checkErrors func() map[catalog.Se
 				}
 			}
 		}
-		out = append(out, feature.Problem{Severity: warning, Code: "no-healthy-endpoint-in-region", Subject: "service " + s.Name.String() + " in region " + region,
+		out = append(out, feature.Problem{Severity: warning, Code: codeNoHealthyEndpointInRegion, Subject: "service " + s.Name.String() + " in region " + region,
 			Affects:  feature.OfService(s.Name),
 			Expected: "a healthy endpoint in that region",
 			Found: fmt.Sprintf("none of %d endpoints is healthy; the region's clients are sent to other regions%s",
@@ -234,7 +233,7 @@ func (v *View) checkWrites() []feature.Problem {
 			if o.Object.Version.Region == v.Self.Region && v.recordsLostWrite(key) {
 				continue
 			}
-			p := feature.Problem{Severity: info, Code: "write-lost", Subject: key.String(),
+			p := feature.Problem{Severity: info, Code: lostwrites.Code, Subject: key.String(),
 				Expected: "only one region writes an object at a time",
 				Found: fmt.Sprintf("the version written in region %s by %s was overwritten by a concurrent write",
 					o.Object.Version.Region, o.Object.Actor),
@@ -246,7 +245,7 @@ func (v *View) checkWrites() []feature.Problem {
 		}
 	}
 	for _, o := range v.Refused {
-		p := feature.Problem{Severity: severe, Code: "write-refused", Subject: o.String(),
+		p := feature.Problem{Severity: severe, Code: codeWriteRefused, Subject: o.String(),
 			Affects:  feature.OfRegion(o.Region),
 			Expected: "a version that this region accepts", Found: "region " + o.Region + " wrote a version that was rejected: " + o.Reason,
 			Action: "write the object again in another region"}
@@ -262,6 +261,6 @@ func (v *View) checkDNS() []feature.Problem {
 	if v.DNS {
 		return nil
 	}
-	return []feature.Problem{{Severity: info, Code: "dns-off", Subject: v.replicaSubject(), Expected: "the replica serves DNS", Found: "no DNS address is configured",
+	return []feature.Problem{{Severity: info, Code: codeDNSOff, Subject: v.replicaSubject(), Expected: "the replica serves DNS", Found: "no DNS address is configured",
 		Action: "ignore this if it is intended; otherwise pass --dns HOST:PORT to the agent"}}
 }

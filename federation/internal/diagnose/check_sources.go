@@ -5,13 +5,17 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/source/file"
 )
 
-// Problem source (error): [A source cannot be read](operations.md#a-source-cannot-be-read).
-//
-// Problem services-file-differs (warning): A replica's [services file is missing or
-// differs](operations.md#the-services-files-of-a-cluster-differ) from what its cluster has published.
+var (
+	codeSource = problem.Declare("source", problem.Error, "Source of services cannot be read",
+		"[A source cannot be read](operations.md#a-source-cannot-be-read).")
+	codeServicesFileDiffers = problem.Declare("services-file-differs", problem.Warning, "Services file differs between replicas",
+		"A replica's [services file is missing or differs](operations.md#the-services-files-of-a-cluster-differ) from what its "+
+			"cluster has published.")
+)
 
 // checkLocalSources reports the sources of this replica that would change or stop the updates
 // of the cluster's services if this replica became the cluster's owner.
@@ -22,13 +26,13 @@ func (v *View) checkLocalSources() (out []feature.Problem) {
 			subject = "Kubernetes exports as read by " + v.replicaSubject()
 		}
 		if s.Fault != "" {
-			out = append(out, feature.Problem{Severity: severe, Code: "source", Subject: subject,
+			out = append(out, feature.Problem{Severity: severe, Code: codeSource, Subject: subject,
 				Affects:  feature.OfCluster(v.Self.Cluster),
 				Expected: "a source that can be read", Found: s.Fault, Since: s.Since,
 				Action: "fix the services file on this replica, or its access to the Kubernetes API server; until then it cannot publish changes for cluster " + v.Self.Cluster})
 			continue
 		}
-		p := feature.Problem{Severity: warning, Code: "services-file-differs", Subject: subject,
+		p := feature.Problem{Severity: warning, Code: codeServicesFileDiffers, Subject: subject,
 			Affects:  feature.OfCluster(v.Self.Cluster),
 			Expected: "the same services file on every replica of cluster " + v.Self.Cluster}
 		if s.Missing {

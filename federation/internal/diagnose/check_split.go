@@ -25,7 +25,7 @@ func (v *View) isUnreachable(region string) bool {
 
 // split combines the findings about many unreachable regions. It has the code of the worst state.
 func (v *View) split(regions []*RegionView) feature.Problem {
-	p := feature.Problem{Severity: warning, Code: "region-silent", Expected: "their replicas answer heartbeats",
+	p := feature.Problem{Severity: warning, Code: codeRegionSilent, Expected: "their replicas answer heartbeats",
 		Action: "the network is probably split: check UDP to their gossip ports and TCP to their peer ports; " +
 			"see when they last answered: federator members. The regions may still be running, so do not remove them or take over"}
 	var names, states []string
@@ -52,7 +52,7 @@ func (v *View) split(regions []*RegionView) feature.Problem {
 		}
 		states = append(states, fmt.Sprintf(state.text, strings.Join(in, ", ")))
 		if state.reach != catalog.Silent {
-			p.Severity, p.Code = severe, "region-"+state.reach.String()
+			p.Severity, p.Code = severe, reachCodes[state.reach]
 		}
 	}
 	p.Subject, p.Affects = "regions "+strings.Join(names, ", "), feature.OfRegion(names...)
@@ -98,7 +98,7 @@ func ofServices(p feature.Problem, services []catalog.ServiceName) []feature.Pro
 
 // strandedServices reports the services whose only endpoints are in unreachable regions, and do not answer.
 func strandedServices(services []catalog.ServiceName) []feature.Problem {
-	return ofServices(feature.Problem{Severity: severe, Code: "no-healthy-endpoint", Expected: "a healthy endpoint in at least one region",
+	return ofServices(feature.Problem{Severity: severe, Code: codeNoHealthyEndpoint, Expected: "a healthy endpoint in at least one region",
 		Found: "all endpoints are in unreachable regions, and none is known to work from here; they may be healthy in their own regions",
 	}, services)
 }

@@ -72,7 +72,7 @@ func TestFindingsExplainWhatATaintMeansForWorkloads(t *testing.T) {
 	v.rotations().CA.Progress.Affected = []*pb.RotationWait{waitFor("", "", "workloads", rotation.UnderTaint)}
 	actions := map[string]string{}
 	for _, p := range v.rotations().Examine(v.Facts())[0].Problems {
-		actions[p.Code] = p.Action
+		actions[p.Code.String()] = p.Action
 	}
 	for code, phrases := range map[string][]string{"taint-waits": {listed, sooner}, "tainted-in-use": {listed, sooner, "no endpoint or policy updates"}} {
 		for _, phrase := range phrases {

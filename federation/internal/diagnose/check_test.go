@@ -258,6 +258,8 @@ func identityTroubles() []problemCase {
 			v.certificates().Renewal.Failures, v.certificates().Renewal.LastError = 2, errors.New("refused")
 		}, "warning renewal-failing certificate of us-west-0", "refused"},
 		{"the intermediate ends soon", func(v *View) { v.certificates().Chain[1].NotAfter = noon.Add(time.Hour) }, "warning intermediate-expiring the intermediate certificate of region us-west", "1h0m0s left|run federator ca status"},
+		{"the intermediate has expired", func(v *View) { v.certificates().Chain[1].NotAfter = noon.Add(-time.Hour) },
+			"error intermediate-expiring the intermediate certificate of region us-west", "expired 1h0m0s ago"},
 		{"the root has ended", func(v *View) { v.certificates().Chain[2].NotAfter = noon.Add(-time.Hour) }, "error root-expiring the root certificate of region us-west", "expired 1h0m0s ago"},
 		{"there is no trust list", func(v *View) { v.Trust = identity.List{} }, "error trust-list trust list of us-west-0", "cannot verify any peer"},
 		{"the trust list is old", func(v *View) { v.PublishedTrustSequence = 4 }, "warning trust-list trust list of us-west-0", "list 4"},

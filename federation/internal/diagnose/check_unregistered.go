@@ -4,10 +4,12 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem region-unregistered (warning, error): The authority region was [restored](operations.md#restore-a-region) from a backup that
-// is older than this region, or [has taken over](ca.md#a-takeover-during-a-partition) without learning of it.
+var codeRegionUnregistered = problem.Declare("region-unregistered", problem.Error|problem.Warning, "Authority does not know a region",
+	"The authority region was [restored](operations.md#restore-a-region) from a backup that is older than this region, or [has "+
+		"taken over](ca.md#a-takeover-during-a-partition) without learning of it.")
 
 // checkUnregistered reports the regions that a restored authority region does not know. The authority region
 // learns of them from their reports, and the other regions from the trust list.
@@ -26,7 +28,7 @@ func (v *View) checkUnregistered() (out []feature.Problem) {
 		if current && r.Record == nil && r.Name != v.Self.Region && !slices.Contains(regions, r.Name) {
 			out = append(out, feature.Problem{
 				Severity: warning,
-				Code:     "region-unregistered",
+				Code:     codeRegionUnregistered,
 				Subject:  "region " + r.Name,
 				Affects:  feature.OfRegion(r.Name),
 				Expected: "the authority region has it in its registry",
@@ -39,7 +41,7 @@ func (v *View) checkUnregistered() (out []feature.Problem) {
 	slices.Sort(regions)
 	for _, region := range slices.Compact(regions) {
 		out = append(out, feature.Problem{
-			Severity: severe, Code: "region-unregistered", Subject: "region " + region,
+			Severity: severe, Code: codeRegionUnregistered, Subject: "region " + region,
 			Affects:  feature.OfRegion(region),
 			Expected: "the authority region has it in its registry",
 			Found:    "the authority region was restored from a backup that is older than this region, so it has none of its services",

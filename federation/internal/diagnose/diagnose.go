@@ -5,7 +5,7 @@
 // has: its Raft, its peers, its trust list, and the sources and services of the catalog. Every feature keeps its
 // state and its checks in its own package, as a [feature.Snapshot]. examinations.go puts all of them in order.
 //
-// A new problem needs its check, with the comment from which "make manual" writes docs/problems.md, and a test
+// A new problem needs its check, with the declared code from which "make manual" writes docs/problems.md, and a test
 // case that is registered with provoke (check_guard_test.go). The cases of the features are here too, because
 // each is also merged with the reports of other replicas, and turned into health.
 //

@@ -60,7 +60,7 @@ type newFeature struct{}
 func (newFeature) Examine(f *feature.Facts) []feature.Examination {
 	return []feature.Examination{
 		{Name: "unused", Skipped: true},
-		{Name: "new", Problems: []feature.Problem{{Severity: feature.Info, Code: "new", Subject: f.Region}}},
+		{Name: "new", Problems: []feature.Problem{{Severity: feature.Info, Code: codeDNSOff, Subject: f.Region}}},
 	}
 }
 
@@ -100,7 +100,7 @@ func TestTheExaminationsOfFeaturesAreListedInTheirAreas(t *testing.T) {
 			t.Errorf("expected %q in %q", want, checked)
 		}
 	}
-	if got := problemLines(result); got != "info new us-west" || result.GetProblems()[0].GetCheck() != "new" {
+	if got := problemLines(result); got != "info dns-off us-west" || result.GetProblems()[0].GetCheck() != "new" {
 		t.Errorf("expected the problem of the new feature, found %v", result.GetProblems())
 	}
 }

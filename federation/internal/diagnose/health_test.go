@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
@@ -97,17 +96,8 @@ func expectUnhealthyParts(t *testing.T, result *health.Result, p *pb.Problem) {
 func documentedErrors(t *testing.T) (codes []string) {
 	t.Helper()
 	page := manual.Section(t, "../../../docs/problems.md", "## Problems of the federation")
-	for _, row := range regexp.MustCompile("(?m)^\\| (`[^|]+)\\|([^|]+)\\|").FindAllStringSubmatch(page, -1) {
-		names, severities := regexp.MustCompile(`[a-z][a-z0-9-]*`).FindAllString(row[1], -1), strings.Split(row[2], ",")
-		for i, code := range names {
-			severity := row[2]
-			if len(severities) == len(names) {
-				severity = severities[i]
-			}
-			if strings.Contains(severity, severe) {
-				codes = append(codes, code)
-			}
-		}
+	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| error").FindAllStringSubmatch(page, -1) {
+		codes = append(codes, row[1])
 	}
 	if len(codes) < 40 {
 		t.Fatalf("expected the errors of docs/problems.md, found only %q", codes)

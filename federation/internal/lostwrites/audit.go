@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/region/consensus"
 )
 
@@ -68,6 +69,10 @@ func (x *auditIndex) update(region *consensus.Region) []Loss {
 	return x.losses
 }
 
+// Code is the code of a lost write.
+var Code = problem.Declare("write-lost", problem.Warning|problem.Info, "Concurrent write was lost",
+	"Two regions wrote an object concurrently, and this write was overwritten. It is information after a day.")
+
 // Snapshot has the lost writes of the local region.
 type Snapshot []Loss
 
@@ -83,7 +88,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		reported[loss.Object] = true
 		p := feature.Problem{
 			Severity: feature.Info,
-			Code:     "write-lost",
+			Code:     Code,
 			Subject:  loss.Object,
 			Expected: "only one region writes an object at a time",
 			Found:    loss.Description,

@@ -5,16 +5,20 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/replication"
 )
 
-// Problem data-rolled-back (warning, for a day): The region's data directory was
-// [put back from a copy](operations.md#a-data-directory-from-a-copy). The region's own changes since that copy are lost.
-//
-// Problem replica-superseded (error): A replica runs from old data, while other replicas continue its region.
-//
-// Problem copy-diverged (error, warning for a day after the repair): A replica had
-// [other records of a region](consistency.md#digests) than that region at the same version.
+var (
+	codeDataRolledBack = problem.Declare("data-rolled-back", problem.Warning, "Region's data was rolled back",
+		"The region's data directory was [put back from a copy](operations.md#a-data-directory-from-a-copy). The region's own "+
+			"changes since that copy are lost. The report ends after a day.")
+	codeReplicaSuperseded = problem.Declare("replica-superseded", problem.Error, "Replica runs from old data",
+		"A replica runs from old data, while other replicas continue its region.")
+	codeCopyDiverged = problem.Declare("copy-diverged", problem.Error|problem.Warning, "Replica's copy of a region has diverged",
+		"A replica had [other records of a region](consistency.md#digests) than that region at the same version. It is a warning "+
+			"for a day after the repair.")
+)
 
 // reportFor is how long a fault is reported after it has been repaired.
 const reportFor = 24 * time.Hour
@@ -40,7 +44,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 	if at := facts.About.RolledBack; !at.IsZero() && facts.Now.Sub(at) < reportFor {
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "data-rolled-back",
+			Code:     codeDataRolledBack,
 			Subject:  "region " + facts.Region,
 			Expected: "data that is as new as what the region has published",
 			Found:    "its data directory was put back from an older copy, so it continues in a new epoch; its join tokens were revoked",
@@ -51,7 +55,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 	if len(s.SupersededBy) > 0 {
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Error,
-			Code:     "replica-superseded",
+			Code:     codeReplicaSuperseded,
 			Subject:  "replica " + facts.Replica,
 			Affects:  feature.OfRegion(facts.Region),
 			Expected: "the same replicas of this region as the other regions know",
@@ -73,7 +77,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 func divergence(l replication.LinkStatus) feature.Problem {
 	p := feature.Problem{
 		Severity: feature.Warning,
-		Code:     "copy-diverged",
+		Code:     codeCopyDiverged,
 		Subject:  "region " + l.Region,
 		Expected: "the same records as that region has at the same version",
 		Found:    "the copy differed, and was replaced with a full snapshot",

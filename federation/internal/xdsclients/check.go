@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem xds-client-lost (warning, and info after an hour): A client has not connected to another replica since its own [left the
-// region](operations.md#replace-a-replica). The report ends when it does, or after a day.
+var codeXDSClientLost = problem.Declare("xds-client-lost", problem.Warning|problem.Info, "xDS client has not reconnected",
+	"A client has not connected to another replica since its own [left the region](operations.md#replace-a-replica). The "+
+		"report ends when it does, or after a day. It is information after an hour.")
 
 const (
 	// reportAfter is how long a client may take to find another replica.
@@ -30,7 +32,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		}
 		p := feature.Problem{
 			Severity: feature.Warning,
-			Code:     "xds-client-lost",
+			Code:     codeXDSClientLost,
 			Subject:  fmt.Sprintf("xDS client %q (%s at %s)", c.Node, c.Identity, c.Address),
 			Expected: "the client connects to another replica",
 			Found:    fmt.Sprintf("it has not since replica %s left, so it keeps its last endpoints and policies", c.Replica),

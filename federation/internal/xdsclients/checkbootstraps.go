@@ -9,10 +9,11 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem old-bootstrap (info): An Envoy runs with the bootstrap of an earlier release, and so [does not report
-// everything](observe.md#old-bootstraps).
+var codeOldBootstrap = problem.Declare("old-bootstrap", problem.Info, "Envoy has an old bootstrap",
+	"An Envoy runs with the bootstrap of an earlier release, and so [does not report everything](observe.md#old-bootstraps).")
 
 // Bootstrap is what the bootstrap of an Envoy says about it.
 type Bootstrap struct {
@@ -61,7 +62,7 @@ func oldBootstrap(envoys []Bootstrap) feature.Problem {
 	}
 	return feature.Problem{
 		Severity: feature.Info,
-		Code:     "old-bootstrap",
+		Code:     codeOldBootstrap,
 		Subject:  "Envoys of workload " + envoys[0].Identity,
 		Expected: "the bootstrap of this release",
 		Found:    fmt.Sprintf("an earlier one in %s, so %s", brief.List(names, feature.MaxListed), lacks),

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem xds-root-untrusted (error, info): A client rejects the certificate of the replicas, usually because its trust bundle has only
-// [a root that is no longer trusted](ca.md#what-to-do-after-a-taint). It is information if no workload is known at that address.
+var codeXDSRootUntrusted = problem.Declare("xds-root-untrusted", problem.Error|problem.Info, "Client does not trust the replicas",
+	"A client rejects the certificate of the replicas, usually because its trust bundle has only [a root that is no longer "+
+		"trusted](ca.md#what-to-do-after-a-taint). It is information if no workload is known at that address.")
 
 // Certificates are the clients of one replica whose files are outdated.
 type Certificates struct {
@@ -59,7 +61,7 @@ func workloadSubject(identity, address string) string {
 func distrusting(d Distrusting, workloads *feature.Workloads) feature.Problem {
 	p := feature.Problem{
 		Severity: feature.Error,
-		Code:     "xds-root-untrusted",
+		Code:     codeXDSRootUntrusted,
 		Subject:  "xDS client at " + d.Address.String(),
 		Expected: "its trust bundle has the current root",
 		Found: "it rejects the certificate of the replicas, probably because its trust bundle has only a root that is no longer trusted; " +

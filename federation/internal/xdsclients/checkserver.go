@@ -9,23 +9,25 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem xds-port (warning): A replica cannot open its xDS port.
-//
-// Problem xds-refused (error): An [xDS client](xds.md) rejects its configuration.
-//
-// Problem xds-stalled (error): A gRPC program has [stopped following xDS](../CHANGELOG.md#040-commit-32392591). Restart it with a new
-// bootstrap.
-//
-// Problem xds-certificate-rejected (error): The replicas reject a workload's certificate, for example because it has expired. It
-// keeps its last configuration, and its mTLS fails. Restart the pod, or issue a new certificate.
-//
-// Problem xds-kept (warning): A client keeps part of its earlier configuration, because the replica [has no data of another
-// region](xds.md#when-replicas-are-lost).
-//
-// Problem xds-unknown (info): An xDS client requests a service or port that does not exist.
+var (
+	codeXDSPort    = problem.Declare("xds-port", problem.Warning, "xDS port cannot be opened", "A replica cannot open its xDS port.")
+	codeXDSRefused = problem.Declare("xds-refused", problem.Error, "Client rejects its configuration",
+		"An [xDS client](xds.md) rejects its configuration.")
+	codeXDSStalled = problem.Declare("xds-stalled", problem.Error, "Client no longer follows xDS",
+		"A gRPC program has [stopped following xDS](../CHANGELOG.md#040-commit-32392591). Restart it with a new bootstrap.")
+	codeXDSCertificateRejected = problem.Declare("xds-certificate-rejected", problem.Error, "Workload's certificate is rejected",
+		"The replicas reject a workload's certificate, for example because it has expired. It keeps its last configuration, and "+
+			"its mTLS fails. Restart the pod, or issue a new certificate.")
+	codeXDSKept = problem.Declare("xds-kept", problem.Warning, "Client keeps old configuration",
+		"A client keeps part of its earlier configuration, because the replica [has no data of another "+
+			"region](xds.md#when-replicas-are-lost).")
+	codeXDSUnknown = problem.Declare("xds-unknown", problem.Info, "Client requests an unknown service",
+		"An xDS client requests a service or port that does not exist.")
+)
 
 // ServerSnapshot is the xDS port of a replica with its clients, at one moment.
 type ServerSnapshot struct{ XDS *pb.XDSServer }
@@ -45,7 +47,7 @@ func (s *ServerSnapshot) Examine(facts *feature.Facts) []feature.Examination {
 func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem) {
 	if server.GetError() != "" {
 		found, action, _ := strings.Cut(server.GetError(), "; ")
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: "xds-port", Subject: "replica " + facts.Replica,
+		out = append(out, feature.Problem{Severity: feature.Warning, Code: codeXDSPort, Subject: "replica " + facts.Replica,
 			Expected: "the replica serves xDS",
 			Found:    "it " + found,
 			Action:   action})
@@ -55,7 +57,7 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 		address, _ := netip.ParseAddr(r.GetAddress()) // the replica wrote it
 		scope := workloads.Scope(r.GetIdentity(), address)
 		scope.Add(feature.OfRegion(facts.Region))
-		out = append(out, feature.Problem{Severity: feature.Error, Code: "xds-certificate-rejected",
+		out = append(out, feature.Problem{Severity: feature.Error, Code: codeXDSCertificateRejected,
 			Subject:  workloadSubject(r.GetIdentity(), r.GetAddress()),
 			Affects:  scope,
 			Expected: "a certificate that the replicas accept",
@@ -77,7 +79,7 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 				if c.GetRole() == "ingress" {
 					advice = "check that Envoy may open the Gateway's ports, and can read its certificate files (docs/ingress.md)"
 				}
-				out = append(out, feature.Problem{Severity: feature.Error, Code: "xds-refused", Subject: subject,
+				out = append(out, feature.Problem{Severity: feature.Error, Code: codeXDSRefused, Subject: subject,
 					Expected: "the client accepts its configuration",
 					Found: fmt.Sprintf("%q rejects %s %q, and keeps its previous configuration: %q",
 						c.GetUserAgent(), s.GetType(), s.GetRefused(), s.GetReason()),
@@ -86,7 +88,7 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 			}
 			switch s.GetState() {
 			case "stalled":
-				out = append(out, feature.Problem{Severity: feature.Error, Code: "xds-stalled", Subject: subject,
+				out = append(out, feature.Problem{Severity: feature.Error, Code: codeXDSStalled, Subject: subject,
 					Expected: "the client watches every resource that its listener refers to",
 					Found: fmt.Sprintf("%q does not watch %q, so it ignores changes of endpoints and of allowed callers",
 						c.GetUserAgent(), s.GetAffected()),
@@ -94,14 +96,14 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 						"as those of release 0.3 and earlier have. " +
 						"Restart the program with a new bootstrap from: federator xds bootstrap"})
 			case "kept":
-				out = append(out, feature.Problem{Severity: feature.Warning, Code: "xds-kept", Subject: subject,
+				out = append(out, feature.Problem{Severity: feature.Warning, Code: codeXDSKept, Subject: subject,
 					Expected: "the client has the replica's configuration",
 					Found: fmt.Sprintf("it keeps its earlier %s %q, because the replica has no data of another region yet",
 						s.GetType(), s.GetAffected()),
 					Action: "this ends when the replica has reached every region; see which one it lacks: federator status"})
 			}
 			if len(s.GetUnknown()) > 0 {
-				out = append(out, feature.Problem{Severity: feature.Info, Code: "xds-unknown", Subject: subject,
+				out = append(out, feature.Problem{Severity: feature.Info, Code: codeXDSUnknown, Subject: subject,
 					Expected: "the client requests NAME.NAMESPACE[:PORT] of an existing service",
 					Found:    fmt.Sprintf("it requests %q", s.GetUnknown()),
 					Action: "ignore this if the service will be exported soon; " +

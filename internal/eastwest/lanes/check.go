@@ -9,15 +9,18 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem lanes-missing (info, warning): Remote endpoints have no [lane](networks.md#how-it-works). That is normal for a few seconds
-// after an export, and a warning if this region cannot open lanes.
-//
-// Problem lanes-exhausted (warning): Remote endpoints have no lane, because the region is at the [limit](networks.md#limits).
-//
-// Problem service-not-tunnelled (info): Services in other networks are headless, or have UDP or SCTP ports, which [gateways cannot
-// carry](networks.md#limits).
+var (
+	codeLanesMissing = problem.Declare("lanes-missing", problem.Warning|problem.Info, "Remote endpoints have no lane",
+		"Remote endpoints have no [lane](networks.md#how-it-works). That is normal for a few seconds after an export, and a "+
+			"warning if this region cannot open lanes.")
+	codeLanesExhausted = problem.Declare("lanes-exhausted", problem.Warning, "Region has run out of lanes",
+		"Remote endpoints have no lane, because the region is at the [limit](networks.md#limits).")
+	codeServiceNotTunnelled = problem.Declare("service-not-tunnelled", problem.Info, "Gateways cannot carry a service",
+		"Services in other networks are headless, or have UDP or SCTP ports, which [gateways cannot carry](networks.md#limits).")
+)
 
 // openingGrace is how long a lane may be opening. It normally takes a second.
 const openingGrace = 10 * time.Second
@@ -42,13 +45,13 @@ func (s *Snapshot) checkLanes(f *feature.Facts) []feature.Problem {
 	if len(services) == 0 {
 		return nil
 	}
-	p := feature.Problem{Severity: feature.Warning, Code: "lanes-missing", Subject: "gateways of region " + pool.Region,
+	p := feature.Problem{Severity: feature.Warning, Code: codeLanesMissing, Subject: "gateways of region " + pool.Region,
 		Affects:  feature.OfRegion(pool.Region),
 		Expected: "an open lane to every endpoint in another network",
 		Found:    "endpoints of " + brief.List(services, feature.MaxListed) + " have no lane, and get no traffic from here"}
 	switch own := pool.Region == f.Region; {
 	case own && Exhausted(s.Lanes, f.Now):
-		p.Code, p.Found = "lanes-exhausted", fmt.Sprintf("nearly all %d lanes are in use or were released in the last hour; %s", catalog.MaxLanes, p.Found)
+		p.Code, p.Found = codeLanesExhausted, fmt.Sprintf("nearly all %d lanes are in use or were released in the last hour; %s", catalog.MaxLanes, p.Found)
 		p.Action = "export fewer services or ports from the other networks; a lane that is no longer needed is free again after about an hour"
 	case own && (overdue || !f.HasLeader || !feature.MayWrite(f.About)):
 		p.Action = "only the region's Raft leader opens lanes: fix the other problems of region " + pool.Region + ", and read the leader's log"
@@ -101,7 +104,7 @@ func checkUntunnelled(f *feature.Facts) []feature.Problem {
 	if len(services) == 0 {
 		return nil
 	}
-	return []feature.Problem{{Severity: feature.Info, Code: "service-not-tunnelled", Subject: "network " + t.Network(),
+	return []feature.Problem{{Severity: feature.Info, Code: codeServiceNotTunnelled, Subject: "network " + t.Network(),
 		Expected: "services in other networks have only TCP ports, and are not headless",
 		Found:    "gateways cannot carry " + brief.List(services, feature.MaxListed) + ", so clients here get only the endpoints of their own network for these",
 		Action:   "ignore this if it is intended; otherwise run these services in this network too"}}

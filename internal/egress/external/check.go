@@ -6,13 +6,15 @@ import (
 
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem external-service-rejected (warning): An ExternalService is [invalid, or conflicts with another](access.md#scope-and-conflicts).
-// The finding gives the reason.
-//
-// Problem external-host-unresolved (warning): The replica cannot resolve a host of an [ExternalService](access.md#protocols) whose
-// addresses the sidecars need.
+var (
+	codeExternalServiceRejected = problem.Declare("external-service-rejected", problem.Warning, "ExternalService is rejected",
+		"An ExternalService is [invalid, or conflicts with another](access.md#scope-and-conflicts). The finding gives the reason.")
+	codeExternalHostUnresolved = problem.Declare("external-host-unresolved", problem.Warning, "External host does not resolve",
+		"The replica cannot resolve a host of an [ExternalService](access.md#protocols) whose addresses the sidecars need.")
+)
 
 // Feature returns the feature of a directory.
 func Feature(d *Directory) feature.Feature {
@@ -42,7 +44,7 @@ func (s Snapshot) Examine(*feature.Facts) []feature.Examination {
 		}
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "external-service-rejected",
+			Code:     codeExternalServiceRejected,
 			Subject:  status.Origin.String(),
 			Affects:  feature.OfObject(status.Origin),
 			Expected: "the sidecars of its namespace apply it",
@@ -53,7 +55,7 @@ func (s Snapshot) Examine(*feature.Facts) []feature.Examination {
 	for _, u := range s.Source.Unresolved() {
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "external-host-unresolved",
+			Code:     codeExternalHostUnresolved,
 			Subject:  fmt.Sprintf("host name %s of %s", u.Host, u.Service),
 			Affects:  feature.OfObject(u.Service),
 			Expected: "the replicas can resolve the name, so that sidecars know its addresses",

@@ -12,17 +12,20 @@ import (
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem egress-gateway-down (error or warning): A region of an [EgressGateway](access.md#egress-gateways) has no working Envoy. It is
-// an error if calls fail, and a warning if they leave through another region, or if no ExternalService names the gateway.
-//
-// Problem egress-gateway-absent (error): A region has sidecars that need an [EgressGateway](access.md#egress-gateways), but the
-// gateway does not list the region and has no `failover`.
-//
-// Problem egress-grants-unpublished (error): A cluster cannot tell the [egress gateways](access.md#what-a-gateway-checks) of other
-// clusters what its pods may call.
+var (
+	codeEgressGatewayDown = problem.Declare("egress-gateway-down", problem.Error|problem.Warning, "Egress gateway is down",
+		"A region of an [EgressGateway](access.md#egress-gateways) has no working Envoy. It is an error if calls fail, and a "+
+			"warning if they leave through another region, or if no ExternalService names the gateway.")
+	codeEgressGatewayAbsent = problem.Declare("egress-gateway-absent", problem.Error, "Region has no egress gateway",
+		"A region has sidecars that need an [EgressGateway](access.md#egress-gateways), but the gateway does not list the region "+
+			"and has no `failover`.")
+	codeEgressGrantsUnpublished = problem.Declare("egress-grants-unpublished", problem.Error, "Egress permissions are not published",
+		"A cluster cannot tell the [egress gateways](access.md#what-a-gateway-checks) of other clusters what its pods may call.")
+)
 
 // unpublishedFor outlasts the election of a leader.
 const unpublishedFor = 15 * time.Second
@@ -61,7 +64,7 @@ func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
 	if s.Failure != nil && f.Now.Sub(s.Failure.Since) > unpublishedFor {
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Error,
-			Code:     "egress-grants-unpublished",
+			Code:     codeEgressGrantsUnpublished,
 			Subject:  "cluster " + f.Cluster,
 			Affects:  feature.OfCluster(f.Cluster),
 			Expected: "the gateways of other clusters know what its pods may call",
@@ -91,7 +94,7 @@ func examine(f *feature.Facts, g *gateway.Gateway, users []Grant, own []*externa
 		}
 		p := feature.Problem{
 			Severity: feature.Warning,
-			Code:     "egress-gateway-down",
+			Code:     codeEgressGatewayDown,
 			Subject:  fmt.Sprintf("egressgateway/%s in region %s", g.Name, region),
 			Affects:  affected,
 			Expected: fmt.Sprintf("a healthy endpoint of service %s at port %d", g.Service, gateway.TunnelPort),
@@ -114,7 +117,7 @@ func examine(f *feature.Facts, g *gateway.Gateway, users []Grant, own []*externa
 	if namespace := namespaceWithSidecars(f, g, own); namespace != "" && !g.Failover && g.Exits[f.Region] == nil {
 		problems = append(problems, feature.Problem{
 			Severity: feature.Error,
-			Code:     "egress-gateway-absent",
+			Code:     codeEgressGatewayAbsent,
 			Subject:  fmt.Sprintf("egressgateway/%s in region %s", g.Name, f.Region),
 			Affects:  affected,
 			Expected: "the gateway lists the region, or has failover",

@@ -17,7 +17,7 @@ func checkOwnAnswers(to Destination, t Traffic) []feature.Problem {
 	leading := common(mostFrequent(failed, func(o Outcome) string { return string(o.Cause) }))
 	return []feature.Problem{{
 		Severity: feature.Warning,
-		Code:     "requests-failing",
+		Code:     codeRequestsFailing,
 		Subject:  "gateway " + to.Name.String(),
 		Expected: "it answers no request with an error of its own",
 		Found:    fmt.Sprintf("it has failed %d requests itself recently: %s", total(failed), leading.Cause.Meaning()),

@@ -7,9 +7,11 @@ import (
 
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem latency-high (warning): The 99th percentile of a service's latency is above [its objective](observe.md#objectives).
+var codeLatencyHigh = problem.Declare("latency-high", problem.Warning, "Latency is too high",
+	"The 99th percentile of a service's latency is above [its objective](observe.md#objectives).")
 
 // totalPercent is the share of failed calls from which a failure is total.
 const totalPercent = 90
@@ -71,7 +73,7 @@ func checkLatency(to Destination, t Traffic) []feature.Problem {
 	}
 	return []feature.Problem{{
 		Severity: feature.Warning,
-		Code:     "latency-high",
+		Code:     codeLatencyHigh,
 		Subject:  "service " + to.Name.String(),
 		Affects:  feature.OfService(to.Name),
 		Expected: fmt.Sprintf("99%% of its requests are answered within %s, which is its objective", limit),

@@ -7,12 +7,15 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/signals"
 )
 
-// Problem calls-denied (warning): An access policy, a strict port or an egress policy [keeps refusing](observe.md#refusals) a caller.
+var codeCallsDenied = problem.Declare("calls-denied", problem.Warning, "Calls are denied",
+	"An access policy, a strict port or an egress policy [keeps refusing](observe.md#refusals) a caller.")
 
-// Problem calls-rate-limited (warning): A rate limit of a TrafficPolicy [keeps refusing](observe.md#refusals) a caller.
+var codeCallsRateLimited = problem.Declare("calls-rate-limited", problem.Warning, "Calls are rate-limited",
+	"A rate limit of a TrafficPolicy [keeps refusing](observe.md#refusals) a caller.")
 
 // minRefusals is how many of a caller's recent calls must have been refused.
 const minRefusals = 3
@@ -23,19 +26,17 @@ func refusals(to Destination, recent Recent) (out []feature.Problem) {
 	isLimited := func(o Outcome) bool { return o.Cause == signals.RateLimited }
 	denied := slices.DeleteFunc(slices.Clone(steady), isLimited)
 	limited := slices.DeleteFunc(steady, func(o Outcome) bool { return !isLimited(o) })
-	if p, found := refusal(to, denied); found {
-		p.Code = "calls-denied"
+	if p, found := refusal(to, codeCallsDenied, denied); found {
 		out = append(out, p)
 	}
-	if p, found := refusal(to, limited); found {
-		p.Code = "calls-rate-limited"
+	if p, found := refusal(to, codeCallsRateLimited, limited); found {
 		out = append(out, p)
 	}
 	return out
 }
 
 // refusal returns a problem without its code. It names the caller and the rule with the most refusals.
-func refusal(to Destination, outcomes []Outcome) (feature.Problem, bool) {
+func refusal(to Destination, code problem.Code, outcomes []Outcome) (feature.Problem, bool) {
 	leading := mostFrequent(outcomes, func(o Outcome) Outcome {
 		return Outcome{Cause: o.Cause, Rule: o.Rule, Caller: o.Caller, ClientRegion: o.ClientRegion, TCP: o.TCP}
 	})
@@ -51,7 +52,7 @@ func refusal(to Destination, outcomes []Outcome) (feature.Problem, bool) {
 	if o.Cause == signals.PlaintextRefused {
 		from = "callers without an identity"
 	}
-	p := problemOf(to, "")
+	p := problemOf(to, code)
 	if to.External && to.Name.Name == signals.Outside {
 		p.Subject = "outside calls of namespace " + to.Name.Namespace
 	}

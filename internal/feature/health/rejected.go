@@ -4,10 +4,12 @@ import (
 	"fmt"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem requests-rejected (warning, info): A service answers nearly all its requests with a 4xx status. It is a warning if it declares
-// identities and is called in plaintext, because a server that expects TLS answers so.
+var codeRequestsRejected = problem.Declare("requests-rejected", problem.Warning|problem.Info, "Service rejects nearly all requests",
+	"A service answers nearly all its requests with a 4xx status. It is a warning if it declares identities and is called in "+
+		"plaintext, because a server that expects TLS answers so.")
 
 // minRejected is how many recent requests must have got a 4xx status from the server.
 const minRejected = 20
@@ -21,8 +23,7 @@ func checkRejected(to Destination, t Traffic) []feature.Problem {
 	if recent.Rejected < minRejected || !isTotal(recent.Rejected, recent.Requests) {
 		return nil
 	}
-	p := problemOf(to, "")
-	p.Code = "requests-rejected"
+	p := problemOf(to, codeRequestsRejected)
 	p.Severity = feature.Info
 	p.Expected = "it serves some of its requests"
 	p.Found = fmt.Sprintf("it has answered %d of %d recent requests with a 4xx status", recent.Rejected, recent.Requests)

@@ -6,12 +6,17 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/signals"
 )
 
-// Problems requests-failing, connections-failing (warning or error): Clients report that more requests or TCP connections to
-// a service fail than [its objective](observe.md#objectives) allows. It is an error if nearly all do.
-// The message has the leading [cause](observe.md#causes).
+var (
+	codeRequestsFailing = problem.Declare("requests-failing", problem.Error|problem.Warning, "Requests are failing",
+		"Clients report that more requests to a service fail than [its objective](observe.md#objectives) allows. It is an error if "+
+			"nearly all do. The message has the leading [cause](observe.md#causes).")
+	codeConnectionsFailing = problem.Declare("connections-failing", problem.Error|problem.Warning, "Connections are failing",
+		"Like `requests-failing`, for TCP connections.")
+)
 
 // The minimums keep a single failure of a service with little traffic from being reported.
 const (
@@ -25,7 +30,8 @@ const (
 
 // measure is one way in which the traffic to a destination can fail.
 type measure struct {
-	code, what string
+	code problem.Code
+	what string
 	// percent is the share of the attempts that may fail.
 	percent float64
 	// mayBeTotal is true if the failures can make the destination unhealthy.
@@ -50,26 +56,26 @@ func measures(expected Expectation) []measure {
 		return total(t.where(func(o Outcome) bool { return o.Cause == signals.CircuitBreaker && o.TCP == tcp }))
 	}
 	return []measure{{
-		code: "requests-failing", what: "requests", percent: percent, mayBeTotal: true,
+		code: codeRequestsFailing, what: "requests", percent: percent, mayBeTotal: true,
 		count: func(t Recent) (uint64, uint64) {
 			return minus(t.Errors, t.ProxylessErrors+t.FailedTries+overflows(t, false)), minus(t.Requests, t.ProxylessRequests+t.Tries)
 		},
 		includes: func(o Outcome) bool { return !o.TCP && !o.Proxyless && isError(o) },
 	}, {
-		code: "requests-failing", what: "calls from proxyless gRPC clients", percent: proxylessPercent, mayBeTotal: true,
+		code: codeRequestsFailing, what: "calls from proxyless gRPC clients", percent: proxylessPercent, mayBeTotal: true,
 		count:    func(t Recent) (uint64, uint64) { return t.ProxylessErrors, t.ProxylessRequests },
 		includes: func(o Outcome) bool { return o.Proxyless && o.Cause == signals.GRPCError },
 	}, {
-		code: "requests-failing", what: "tries from Envoys with an old bootstrap",
+		code: codeRequestsFailing, what: "tries from Envoys with an old bootstrap",
 		percent: max(percent, retriedEnvoyPercent), mayBeTotal: true,
 		count:    func(t Recent) (uint64, uint64) { return t.FailedTries, t.Tries },
 		includes: func(Outcome) bool { return false },
 	}, {
-		code: "requests-failing", what: "requests", percent: max(percent, mostPercent),
+		code: codeRequestsFailing, what: "requests", percent: max(percent, mostPercent),
 		count:    func(t Recent) (uint64, uint64) { return t.Abandoned, t.Requests },
 		includes: func(o Outcome) bool { return o.Cause == signals.CallerLeft },
 	}, {
-		code: "connections-failing", what: "TCP connections", percent: percent, mayBeTotal: true,
+		code: codeConnectionsFailing, what: "TCP connections", percent: percent, mayBeTotal: true,
 		count:    func(t Recent) (uint64, uint64) { return minus(t.Failures, overflows(t, true)), t.Connections },
 		includes: func(o Outcome) bool { return o.TCP && isError(o) },
 	}}
@@ -144,7 +150,7 @@ func (m measure) problem(to Destination, period Recent, outcomes []Outcome) feat
 	return p
 }
 
-func problemOf(to Destination, code string) feature.Problem {
+func problemOf(to Destination, code problem.Code) feature.Problem {
 	p := feature.Problem{Severity: feature.Warning, Code: code, Subject: "service " + to.Name.String(), Affects: feature.OfService(to.Name)}
 	if to.External {
 		p.Subject = "external " + p.Subject

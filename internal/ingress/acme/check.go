@@ -9,13 +9,16 @@ import (
 
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/zonerecords"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem acme-update-refused (warning): The last update of an [ACME client](ingress.md#certificates-for-names-in-the-zone) has failed,
-// within the last hour. The finding gives the reason, for which DNS has no room.
-//
-// Problem acme-not-listening (error): The replica cannot open an address in `publicDNS.updateListen`. It keeps trying, and everything
-// else works.
+var (
+	codeACMEUpdateRefused = problem.Declare("acme-update-refused", problem.Warning, "ACME update was refused",
+		"The last update of an [ACME client](ingress.md#certificates-for-names-in-the-zone) has failed, within the last hour. The "+
+			"finding gives the reason, for which DNS has no room.")
+	codeACMENotListening = problem.Declare("acme-not-listening", problem.Error, "ACME update port cannot be opened",
+		"The replica cannot open an address in `publicDNS.updateListen`. It keeps trying, and everything else works.")
+)
 
 // reportFor is how long a refusal is reported. Clients try again within that time.
 const reportFor = time.Hour
@@ -86,7 +89,7 @@ func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
 	if len(s.Obstacles) > 0 {
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Error,
-			Code:     "acme-not-listening",
+			Code:     codeACMENotListening,
 			Subject:  "replica " + s.Replica,
 			Affects:  feature.OfRegion(f.Region),
 			Expected: "it accepts the updates of ACME clients",
@@ -98,7 +101,7 @@ func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
 	for _, key := range slices.SortedFunc(maps.Keys(s.Refusals), byName) {
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "acme-update-refused",
+			Code:     codeACMEUpdateRefused,
 			Subject:  "ACME key " + key.String(),
 			Affects:  feature.OfRegion(f.Region),
 			Expected: "its client can publish challenges, so that certificates are renewed",

@@ -11,35 +11,34 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/sidecar"
 )
 
-// Problem ingress-rejected (error, warning): A Gateway or a ListenerSet (error), or a route or a policy of one, is [not
-// accepted](objects.md#conditions). The finding gives the reason.
-//
-// Problem ingress-listener-invalid (error): A listener is not served, or not as it was written, for example because its Secret is
-// missing.
-//
-// Problem ingress-not-ready (warning): A replica has not read the Gateways of its cluster and their Secrets yet, and so serves no
-// Gateway.
-//
-// Problem ingress-not-deployed (warning): A Gateway on Kubernetes has no pods or no address.
-//
-// Problem ingress-without-backend (error, warning): A backend of a Gateway's route cannot be used, or a rule has none. It is an error if
-// requests fail because of it.
-//
-// Problem ingress-requests-fail (error): Requests through a Gateway fail, because a rule, an edge policy or a certificate for backends is
-// invalid.
-//
-// Problem ingress-shadowed (warning): A part of a Gateway's route or policy has no effect.
-//
-// Problem ingress-unknown-gateway (warning): An Envoy is connected for a Gateway that does not exist, or is not accepted.
-//
-// Problem ingress-certificate-expiring (error, warning): A certificate of a gateway in any region has expired, or [expires within a
-// week](ingress.md#certificates-that-expire).
-//
-// Problem ingress-unprotected (warning): A route may be public by mistake: an edge policy that restricts access has no target, or a rule
-// without the policy [takes the requests of one with it](objects.md#overlaps-with-protected-rules).
+var (
+	codeIngressRejected = problem.Declare("ingress-rejected", problem.Error|problem.Warning, "Gateway or route is not accepted",
+		"A Gateway or a ListenerSet (error), or a route or a policy of one, is [not accepted](objects.md#conditions). The finding "+
+			"gives the reason.")
+	codeIngressListenerInvalid = problem.Declare("ingress-listener-invalid", problem.Error, "Gateway listener is invalid",
+		"A listener is not served, or not as it was written, for example because its Secret is missing.")
+	codeIngressNotReady = problem.Declare("ingress-not-ready", problem.Warning, "Gateways are not loaded yet",
+		"A replica has not read the Gateways of its cluster and their Secrets yet, and so serves no Gateway.")
+	codeIngressNotDeployed = problem.Declare("ingress-not-deployed", problem.Warning, "Gateway is not deployed",
+		"A Gateway on Kubernetes has no pods or no address.")
+	codeIngressWithoutBackend = problem.Declare("ingress-without-backend", problem.Error|problem.Warning, "Gateway route has no usable backend",
+		"A backend of a Gateway's route cannot be used, or a rule has none. It is an error if requests fail because of it.")
+	codeIngressRequestsFail = problem.Declare("ingress-requests-fail", problem.Error, "Requests through a Gateway fail",
+		"Requests through a Gateway fail, because a rule, an edge policy or a certificate for backends is invalid.")
+	codeIngressShadowed = problem.Declare("ingress-shadowed", problem.Warning, "Part of a Gateway route has no effect",
+		"A part of a Gateway's route or policy has no effect.")
+	codeIngressUnknownGateway = problem.Declare("ingress-unknown-gateway", problem.Warning, "Envoy serves an unknown Gateway",
+		"An Envoy is connected for a Gateway that does not exist, or is not accepted.")
+	codeIngressCertificateExpiring = problem.Declare("ingress-certificate-expiring", problem.Error|problem.Warning, "Gateway certificate expires soon or has expired",
+		"A certificate of a gateway in any region has expired, or [expires within a week](ingress.md#certificates-that-expire).")
+	codeIngressUnprotected = problem.Declare("ingress-unprotected", problem.Warning, "Route may be public by mistake",
+		"A route may be public by mistake: an edge policy that restricts access has no target, or a rule without the policy [takes "+
+			"the requests of one with it](objects.md#overlaps-with-protected-rules).")
+)
 
 // Name is that of the examination.
 const Name = "ingress gateways"
@@ -116,7 +115,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 func notReady(region string) feature.Problem {
 	return feature.Problem{
 		Severity: feature.Warning,
-		Code:     "ingress-not-ready",
+		Code:     codeIngressNotReady,
 		Subject:  "ingress gateways",
 		Affects:  feature.OfRegion(region),
 		Expected: "the Gateways of the cluster and their Secrets have been read",
@@ -132,12 +131,12 @@ func problemsOfEnvoys(faults []ingress.Fault) (problems []feature.Problem) {
 		switch fault.Cause {
 		case ingress.UnknownGateway:
 			p.Severity = feature.Warning
-			p.Code = "ingress-unknown-gateway"
+			p.Code = codeIngressUnknownGateway
 			p.Expected = "each Envoy has a Gateway"
 			p.Action = "apply the Gateway, or stop that Envoy; compare the name with: federator get gateways"
 		case ingress.PortTaken:
 			p.Severity = feature.Error
-			p.Code = "ingress-listener-invalid"
+			p.Code = codeIngressListenerInvalid
 			p.Expected = "every listener is served"
 			p.Action = "change the listener's port, or print the bootstrap again with another --status-port"
 		default:
@@ -171,31 +170,31 @@ func problemsOf(report compile.Report) (problems []feature.Problem) {
 func problemFor(kind traffic.Kind, effect compile.Effect) (p feature.Problem) {
 	switch effect {
 	case compile.Rejected:
-		p.Code = "ingress-rejected"
+		p.Code = codeIngressRejected
 		p.Expected = "it is accepted"
 		p.Action = "fix the cause, or delete the object"
 	case compile.ListenerDown:
-		p.Code = "ingress-listener-invalid"
+		p.Code = codeIngressListenerInvalid
 		p.Expected = "every listener is served"
 		p.Action = "correct the listener, or what it refers to"
 	case compile.NotDeployed:
-		p.Code = "ingress-not-deployed"
+		p.Code = codeIngressNotDeployed
 		p.Expected = "it has Envoys and an address"
 		p.Action = "if this lasts, look at its pods and its Service"
 	case compile.BackendUnusable, compile.BackendFails:
-		p.Code = "ingress-without-backend"
+		p.Code = codeIngressWithoutBackend
 		p.Expected = "every backend can be used"
 		p.Action = "create the backend, or correct backendRefs"
 	case compile.RequestsFail:
-		p.Code = "ingress-requests-fail"
+		p.Code = codeIngressRequestsFail
 		p.Expected = "its rules and policies are valid"
 		p.Action = "correct the object that the finding names"
 	case compile.Shadowed:
-		p.Code = "ingress-shadowed"
+		p.Code = codeIngressShadowed
 		p.Expected = "all of it takes effect"
 		p.Action = "remove the part that has no effect, or make it more specific"
 	case compile.Unprotected:
-		p.Code = "ingress-unprotected"
+		p.Code = codeIngressUnprotected
 		p.Expected = "edge policies protect the requests that they were written for"
 		p.Action = "make the policy's targetRefs name the route that serves these requests; if they are meant to be public, " +
 			"give that route a policy with exempt; if they are gone, delete the policy"
@@ -225,7 +224,7 @@ func SecretName(secret traffic.Name) string { return "secret/" + secret.String()
 func expiring(expiry compile.Expiry, now time.Time) feature.Problem {
 	p := feature.Problem{
 		Severity: feature.Warning,
-		Code:     "ingress-certificate-expiring",
+		Code:     codeIngressCertificateExpiring,
 		Subject:  "Secret " + expiry.Secret.String(),
 		Affects:  feature.Scope{Objects: []string{SecretName(expiry.Secret)}},
 		Expected: "its certificate is valid for another week",

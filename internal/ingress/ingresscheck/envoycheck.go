@@ -11,10 +11,12 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem ingress-no-envoy (error, warning): A Gateway has lost its last Envoy (error). It is a warning for an hour if other clusters still
-// have Envoys for it, and if it has never had one five minutes after it was applied.
+var codeIngressNoEnvoy = problem.Declare("ingress-no-envoy", problem.Error|problem.Warning, "Gateway has no Envoy",
+	"A Gateway has lost its last Envoy (error). It is a warning for an hour if other clusters still have Envoys for it, and if "+
+		"it has never had one five minutes after it was applied.")
 
 const (
 	// firstEnvoyWithin is how long a new Gateway may be without an Envoy.
@@ -78,7 +80,7 @@ func lost(p presenceIn) feature.Problem {
 	}
 	return feature.Problem{
 		Severity: feature.Error,
-		Code:     "ingress-no-envoy",
+		Code:     codeIngressNoEnvoy,
 		Subject:  fmt.Sprintf("%s in cluster %s", feature.GatewayName(p.Gateway), p.cluster),
 		Affects:  feature.OfGateway(p.Gateway),
 		Expected: "an Envoy serves it",
@@ -124,7 +126,7 @@ func lostOnMachines(presences []presenceIn, complete bool, facts *feature.Facts)
 func neverServed(gateway traffic.Name, written time.Time) feature.Problem {
 	return feature.Problem{
 		Severity: feature.Warning,
-		Code:     "ingress-no-envoy",
+		Code:     codeIngressNoEnvoy,
 		Subject:  feature.GatewayName(gateway),
 		Affects:  feature.OfGateway(gateway),
 		Expected: "an Envoy serves it",

@@ -6,10 +6,12 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem ingress-key-set-unavailable (error, warning): The Envoys of a Gateway cannot fetch the [key set](objects.md#jwt) of a login
-// server. It is an error if one of them has no earlier keys, and so refuses every token.
+var codeIngressKeySetUnavailable = problem.Declare("ingress-key-set-unavailable", problem.Error|problem.Warning, "JWT key set cannot be fetched",
+	"The Envoys of a Gateway cannot fetch the [key set](objects.md#jwt) of a login server. It is an error if one of them has "+
+		"no earlier keys, and so refuses every token.")
 
 // KeySets returns the key sets that gateways cannot fetch. It is called only when it is examined.
 type KeySets func() []KeySetFailure
@@ -45,7 +47,7 @@ func keySetUnavailable(f KeySetFailure) feature.Problem {
 	}
 	return feature.Problem{
 		Severity: severity,
-		Code:     "ingress-key-set-unavailable",
+		Code:     codeIngressKeySetUnavailable,
 		Subject:  fmt.Sprintf("key set %s of gateway/%s", f.URL, f.Gateway),
 		Affects:  feature.OfGateway(f.Gateway),
 		Expected: "the Envoys can fetch the keys of " + f.Policy.String(),

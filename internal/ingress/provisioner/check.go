@@ -20,19 +20,22 @@ import (
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/ingress/kubefeed"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/laptop"
 )
 
-// Problem ingress-disabled: Gateways name federator's class, but the installation has no [ingress](ingress.md#on-kubernetes).
-//
-// Problem ingress-controller: The ingress controller is not ready. Running Gateways keep working, but get no renewed certificate.
-//
-// Problem ingress-crds: The CRD of EdgePolicy or some of the Gateway API are missing, or are too old.
-//
-// Problem gateway-not-programmed: A Gateway or one of its listeners [does not work](ingress.md#when-a-gateway-is-not-programmed). The
-// first 20 are listed.
-//
-// Problem ingress-in-use: Gateways remain, and `uninstall`, `unlink` or `install --ingress=false` is about to stop serving them.
+var (
+	codeIngressDisabled = problem.DeclareForCluster("ingress-disabled", problem.Warning, "Ingress is disabled",
+		"Gateways name federator's class, but the installation has no [ingress](ingress.md#on-kubernetes).")
+	codeIngressController = problem.DeclareForCluster("ingress-controller", problem.Error, "Ingress controller is not ready",
+		"The ingress controller is not ready. Running Gateways keep working, but get no renewed certificate.")
+	codeIngressCRDs = problem.DeclareForCluster("ingress-crds", problem.Error|problem.Warning|problem.Info, "Ingress CRDs are missing or too old",
+		"The CRD of EdgePolicy or some of the Gateway API are missing, or are too old.")
+	codeGatewayNotProgrammed = problem.DeclareForCluster("gateway-not-programmed", problem.Warning, "Gateway is not programmed",
+		"A Gateway or one of its listeners [does not work](ingress.md#when-a-gateway-is-not-programmed). The first 20 are listed.")
+	codeIngressInUse = problem.DeclareForCluster("ingress-in-use", problem.Warning, "Gateways are still in use",
+		"Gateways remain, and `uninstall`, `unlink` or `install --ingress=false` is about to stop serving them.")
+)
 
 // Check names the examination of the ingress controller.
 const Check = "ingress controller"
@@ -137,7 +140,7 @@ func (s *Snapshot) Examine(facts *installed.Facts) []feature.Examination {
 	e := feature.Examination{Name: Check}
 	if !s.Enabled {
 		if len(s.gateways) > 0 {
-			e.Note(feature.Warning, "ingress-disabled", "a controller for the Gateways "+s.gatewayNames(),
+			e.Note(feature.Warning, codeIngressDisabled, "a controller for the Gateways "+s.gatewayNames(),
 				"this installation has no ingress",
 				facts.ViaChart("ingress.enabled=true", "run "+facts.Federator("install", "--ingress")))
 		}
@@ -145,7 +148,7 @@ func (s *Snapshot) Examine(facts *installed.Facts) []feature.Examination {
 	}
 	s.examineKinds(&e, facts)
 	if s.ControllerLacks != "" {
-		e.Note(feature.Error, "ingress-controller", "a ready ingress controller",
+		e.Note(feature.Error, codeIngressController, "a ready ingress controller",
 			s.ControllerLacks+"; running Gateways keep working, but no certificate is renewed, and a replica that restarts serves no Gateway",
 			"see "+facts.KubectlInNamespace("logs deployment/"+ingress.ComponentName))
 	}
@@ -156,7 +159,7 @@ func (s *Snapshot) Examine(facts *installed.Facts) []feature.Examination {
 			continue
 		}
 		listed++
-		e.Note(feature.Warning, "gateway-not-programmed", "Gateway "+g.Namespace+"/"+g.Name+" to be programmed", trouble,
+		e.Note(feature.Warning, codeGatewayNotProgrammed, "Gateway "+g.Namespace+"/"+g.Name+" to be programmed", trouble,
 			"see "+facts.Kubectl("-n "+g.Namespace+" describe gateways."+gateway.GroupName+" "+g.Name))
 	}
 	return []feature.Examination{e}
@@ -165,7 +168,7 @@ func (s *Snapshot) Examine(facts *installed.Facts) []feature.Examination {
 func (s *Snapshot) examineKinds(e *feature.Examination, facts *installed.Facts) {
 	missing := slices.DeleteFunc(slices.Clone(s.MissingKinds), func(resource string) bool { return resource == edgepolicy.Plural })
 	if len(missing) < len(s.MissingKinds) {
-		e.Note(feature.Error, "ingress-crds", "the CustomResourceDefinition of EdgePolicy",
+		e.Note(feature.Error, codeIngressCRDs, "the CustomResourceDefinition of EdgePolicy",
 			"none, so a replica that starts serves no Gateway",
 			facts.ViaChart("crds.federator=true", "run "+facts.Federator("install", "")))
 	}
@@ -174,7 +177,7 @@ func (s *Snapshot) examineKinds(e *feature.Examination, facts *installed.Facts) 
 		severity = feature.Warning
 	}
 	if len(missing) > 0 {
-		e.Note(severity, "ingress-crds", "the CustomResourceDefinitions of the Gateway API 1.6",
+		e.Note(severity, codeIngressCRDs, "the CustomResourceDefinitions of the Gateway API 1.6",
 			"no current version of "+strings.Join(missing, ", "),
 			"to use these kinds, install the Gateway API's standard channel (docs/ingress.md); no restart is needed")
 	}
@@ -202,7 +205,7 @@ func whyNotProgrammed(g *gateway.Gateway) string {
 func (s *Snapshot) ExamineRemoval() feature.Examination {
 	e := feature.Examination{Name: installed.Check}
 	if s.Enabled && len(s.gateways) > 0 {
-		e.Note(feature.Warning, "ingress-in-use", "no Gateways of federator",
+		e.Note(feature.Warning, codeIngressInUse, "no Gateways of federator",
 			s.gatewayNames()+"; their pods and load balancers remain, but follow no change, and a pod that restarts serves nothing",
 			"move their traffic, and then delete the Gateways, which deletes their Deployments and Services")
 	}

@@ -9,21 +9,23 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem public-dns-not-listening (error): The replica cannot open an address in `publicDNS.listen`. It keeps trying, and everything
-// else works.
-//
-// Problem public-name-refused (warning): A host name of a Gateway is in the public zone, but [is not
-// published](ingress.md#who-may-use-a-host-name).
-//
-// Problem public-dns-unknown-region (warning): `publicDNS.clients` lists a region that is not in the federation.
-//
-// Problem public-gateway-degraded (warning): An Envoy is ready, but its certificate for a public host name is missing, has expired or is
-// for other names. [Public DNS](ingress.md#the-health-of-a-gateway) leads to it only if no other gateway works.
-//
-// Problem public-address-shared (warning): Several regions publish the `addresses` of one Gateway, so public DNS [cannot choose a
-// region](ingress.md#public-addresses).
+var (
+	codePublicDNSNotListening = problem.Declare("public-dns-not-listening", problem.Error, "Public DNS port cannot be opened",
+		"The replica cannot open an address in `publicDNS.listen`. It keeps trying, and everything else works.")
+	codePublicNameRefused = problem.Declare("public-name-refused", problem.Warning, "Host name is not published",
+		"A host name of a Gateway is in the public zone, but [is not published](ingress.md#who-may-use-a-host-name).")
+	codePublicDNSUnknownRegion = problem.Declare("public-dns-unknown-region", problem.Warning, "Public DNS names an unknown region",
+		"`publicDNS.clients` lists a region that is not in the federation.")
+	codePublicGatewayDegraded = problem.Declare("public-gateway-degraded", problem.Warning, "Gateway has no valid public certificate",
+		"An Envoy is ready, but its certificate for a public host name is missing, has expired or is for other names. [Public "+
+			"DNS](ingress.md#the-health-of-a-gateway) leads to it only if no other gateway works.")
+	codePublicAddressShared = problem.Declare("public-address-shared", problem.Warning, "Regions share a public address",
+		"Several regions publish the `addresses` of one Gateway, so public DNS [cannot choose a "+
+			"region](ingress.md#public-addresses).")
+)
 
 // Snapshot is the state of public DNS in one replica.
 type Snapshot struct {
@@ -57,7 +59,7 @@ func (s Snapshot) closedSockets() []feature.Problem {
 		return nil
 	}
 	return []feature.Problem{{
-		Severity: feature.Error, Code: "public-dns-not-listening", Subject: "replica " + s.Replica,
+		Severity: feature.Error, Code: codePublicDNSNotListening, Subject: "replica " + s.Replica,
 		Expected: "it serves zone " + s.Config.Zone,
 		Found:    brief.List(s.Obstacles, feature.MaxListed),
 		Action:   "free the address, or change publicDNS.listen; the replica keeps trying",
@@ -71,7 +73,7 @@ func (s Snapshot) unpublishedNames() (problems []feature.Problem) {
 	}
 	for _, gateway := range slices.SortedFunc(maps.Keys(reasons), traffic.Name.Compare) {
 		problems = append(problems, feature.Problem{
-			Severity: feature.Warning, Code: "public-name-refused", Subject: "Gateway " + gateway.String(),
+			Severity: feature.Warning, Code: codePublicNameRefused, Subject: "Gateway " + gateway.String(),
 			Affects:  feature.OfGateway(gateway),
 			Expected: "its host names in zone " + s.Config.Zone + " lead to it",
 			Found:    brief.List(reasons[gateway], feature.MaxListed),
@@ -85,7 +87,7 @@ func (s Snapshot) degradedGateways() (problems []feature.Problem) {
 	for _, gateway := range slices.SortedFunc(maps.Keys(s.Defects), traffic.Name.Compare) {
 		problems = append(problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "public-gateway-degraded",
+			Code:     codePublicGatewayDegraded,
 			Subject:  "Gateway " + gateway.String(),
 			Affects:  feature.OfGateway(gateway),
 			Expected: "each of its Envoys completes a TLS handshake for its public host names",
@@ -100,7 +102,7 @@ func (s Snapshot) sharedAddresses() (problems []feature.Problem) {
 	for _, gateway := range slices.SortedFunc(maps.Keys(s.SharedAddresses), traffic.Name.Compare) {
 		problems = append(problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "public-address-shared",
+			Code:     codePublicAddressShared,
 			Subject:  "Gateway " + gateway.String(),
 			Affects:  feature.OfGateway(gateway),
 			Expected: "each region publishes its own addresses, so that public DNS can choose between the regions",
@@ -119,7 +121,7 @@ func (s Snapshot) unknownRegions(f *feature.Facts) []feature.Problem {
 		return nil
 	}
 	return []feature.Problem{{
-		Severity: feature.Warning, Code: "public-dns-unknown-region", Subject: "replica " + s.Replica,
+		Severity: feature.Warning, Code: codePublicDNSUnknownRegion, Subject: "replica " + s.Replica,
 		Expected: "publicDNS.clients lists regions of this federation",
 		Found:    "it lists " + brief.List(unknown, feature.MaxListed) + ", whose clients may not get the nearest region",
 		Action:   "ignore this if the region has yet to join; otherwise correct the name, and restart the replica",

@@ -6,9 +6,11 @@ import (
 
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem public-record-refused (warning): A [DNSRecord](ingress.md#static-records) is not served. The finding gives the reason.
+var codePublicRecordRefused = problem.Declare("public-record-refused", problem.Warning, "DNSRecord is not served",
+	"A [DNSRecord](ingress.md#static-records) is not served. The finding gives the reason.")
 
 type snapshot struct{ table *Table }
 
@@ -43,7 +45,7 @@ func examine(f *feature.Facts, reasons map[string]string, action string) []featu
 	for _, name := range slices.Sorted(maps.Keys(reasons)) {
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "public-record-refused",
+			Code:     codePublicRecordRefused,
 			Subject:  "dnsrecord/" + name,
 			Affects:  feature.OfRegion(f.Region),
 			Expected: "the public zone has its records",

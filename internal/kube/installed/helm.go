@@ -4,12 +4,14 @@ import (
 	"regexp"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem helm: The installation comes from the [Helm chart](helm.md), so `install` and `uninstall` do not change it. For `unlink`, it is
-// a warning that a sync would start the replicas again.
+var codeHelm = problem.DeclareForCluster("helm", problem.Error|problem.Warning, "Helm manages the installation",
+	"The installation comes from the [Helm chart](helm.md), so `install` and `uninstall` do not change it. For `unlink`, it is "+
+		"a warning that a sync would start the replicas again.")
 
 // The Helm chart owns the objects of its installation. The commands do not apply or delete them,
 // because Helm, Argo CD or Flux would revert the change or fail at the next upgrade.
@@ -94,7 +96,7 @@ func (t Target) AdaptAdvice(problems []*pb.Problem) {
 func (t Target) ExamineInstall() feature.Examination {
 	e := feature.Examination{Name: Check}
 	if t.Helm {
-		e.Note(feature.Error, "helm", "an installation that this command may change", t.helmOwner(),
+		e.Note(feature.Error, codeHelm, "an installation that this command may change", t.helmOwner(),
 			"change the chart's values, and run helm upgrade or sync your GitOps application; see docs/helm.md")
 	}
 	return e
@@ -111,7 +113,7 @@ func (t Target) ExamineUninstall() feature.Examination {
 		remove = "helm uninstall " + t.HelmRelease + " --kube-context " + t.Context + " --namespace " + t.Namespace +
 			", or delete its HelmRelease"
 	}
-	e.Note(feature.Error, "helm", "an installation that this command may delete", t.helmOwner(),
+	e.Note(feature.Error, codeHelm, "an installation that this command may delete", t.helmOwner(),
 		"1. if the cluster is linked to others: "+t.Federator("unlink", "--from CLUSTER")+"\n2. "+remove+
 			"\n3. to delete the namespace, the disks and the imports: "+t.Federator("uninstall", "--force"))
 	return e
@@ -121,7 +123,7 @@ func (t Target) ExamineUninstall() feature.Examination {
 func (t Target) ExamineStop(replicas int) feature.Examination {
 	e := feature.Examination{Name: Check}
 	if t.Helm && replicas > 0 {
-		e.Note(feature.Warning, "helm", "replicas that stay stopped",
+		e.Note(feature.Warning, codeHelm, "replicas that stay stopped",
 			t.helmOwner()+", so an upgrade or a GitOps sync would start them again",
 			"suspend automatic syncing first, and uninstall the release afterwards; see docs/helm.md")
 	}

@@ -25,14 +25,18 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem probe: A step of [`check --probe`](kubernetes.md#try-real-calls) failed. The problem names the step.
-//
-// Problem probe-leftover: The namespace of `check --probe` could not be deleted.
+var (
+	codeProbe = problem.DeclareForCluster("probe", problem.Error, "Test call failed",
+		"A step of [`check --probe`](kubernetes.md#try-real-calls) failed. The problem names the step.")
+	codeProbeLeftover = problem.DeclareForCluster("probe-leftover", problem.Warning, "Test namespace was not deleted",
+		"The namespace of `check --probe` could not be deleted.")
+)
 
 // Check is the name of the probe among the checks.
 const Check = "probe"
@@ -118,7 +122,7 @@ func Run(ctx context.Context, clusters []*laptop.Cluster, o Options) ([]*pb.Prob
 	r.Progress("probe: deleting the namespace " + r.Namespace)
 	inEach(r.clusters, func(c *cluster) {
 		if err := c.remove(ctx); err != nil {
-			c.found.Note(feature.Warning, "probe-leftover", "the namespace "+r.Namespace+" to be deleted", printable(err),
+			c.found.Note(feature.Warning, codeProbeLeftover, "the namespace "+r.Namespace+" to be deleted", printable(err),
 				"run "+c.at.Kubectl("delete namespace "+r.Namespace))
 		}
 	})
@@ -139,7 +143,7 @@ func (r *run) trySteps(ctx context.Context) {
 		inEach(clusters, func(c *cluster) {
 			if err := s.try(c, limited); err != nil && ctx.Err() == nil {
 				failed, _ := errors.AsType[failure](advise(err, "see the other problems of "+c.at.Federator("check", "")))
-				c.found.Note(feature.Error, "probe", s.name, printable(err), failed.action)
+				c.found.Note(feature.Error, codeProbe, s.name, printable(err), failed.action)
 			}
 		})
 		cancel()

@@ -8,10 +8,12 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/machine/hostnames"
 	"github.com/federator/federator/internal/machine/lookup"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem host-name-unresolved (error, warning): The [host name of an endpoint](objects.md#host-names) does not resolve. It keeps its
-// last addresses (warning), or has none (error).
+var codeHostNameUnresolved = problem.Declare("host-name-unresolved", problem.Error|problem.Warning, "Endpoint's host name does not resolve",
+	"The [host name of an endpoint](objects.md#host-names) does not resolve. It keeps its last addresses (warning), or has "+
+		"none (error).")
 
 // Feature runs the resolver of applied services. file is nil if the replica has no services file.
 func Feature(applied *Applied, file *Source) feature.Feature {
@@ -52,7 +54,7 @@ func (s snapshot) Examine(*feature.Facts) []feature.Examination {
 func Unresolved(set catalog.SetKey, name string, status lookup.Status, kept int) feature.Problem {
 	p := feature.Problem{
 		Severity: feature.Warning,
-		Code:     "host-name-unresolved",
+		Code:     codeHostNameUnresolved,
 		Subject:  fmt.Sprintf("host name %s of service %s in cluster %s", name, set.Service, set.Cluster),
 		Affects:  feature.OfService(set.Service),
 		Expected: "the name resolves to at least one address",

@@ -12,15 +12,19 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/machine/lease"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem lease-not-renewed (warning): Registered endpoints have been [held and probed](consistency.md#leases-of-machines) for 30 s,
-// because their machines do not reach the replicas.
-//
-// Problem registration-not-published (error): What a machine has registered or withdrawn has not been written to Raft for 30 s.
-//
-// Problem registration-refused (warning): A machine registers an endpoint that its token does not allow, or that
-// [conflicts](consistency.md#several-sources-of-one-service) with the service.
+var (
+	codeLeaseNotRenewed = problem.Declare("lease-not-renewed", problem.Warning, "Machines do not renew their leases",
+		"Registered endpoints have been [held and probed](consistency.md#leases-of-machines) for 30 s, because their machines do "+
+			"not reach the replicas.")
+	codeRegistrationNotPublished = problem.Declare("registration-not-published", problem.Error, "Registration is not published",
+		"What a machine has registered or withdrawn has not been written to Raft for 30 s.")
+	codeRegistrationRefused = problem.Declare("registration-refused", problem.Warning, "Registration was refused",
+		"A machine registers an endpoint that its token does not allow, or that "+
+			"[conflicts](consistency.md#several-sources-of-one-service) with the service.")
+)
 
 // reportAfter is how long a lease is held, or a change is unpublished, before check reports it. Machines need
 // a few seconds to find a new owner.
@@ -118,7 +122,7 @@ func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
 		if since := service.WaitingSince; !since.IsZero() && f.Now.Sub(since) >= reportAfter {
 			e.Problems = append(e.Problems, feature.Problem{
 				Severity: feature.Error,
-				Code:     "registration-not-published",
+				Code:     codeRegistrationNotPublished,
 				Subject:  subject,
 				Affects:  feature.OfService(service.Name),
 				Expected: "what machines register and withdraw is published within a second",
@@ -149,7 +153,7 @@ func notRenewed(subject string, held []Held, now time.Time) (p feature.Problem, 
 	}
 	slices.Sort(endpoints)
 	p.Severity = feature.Warning
-	p.Code = "lease-not-renewed"
+	p.Code = codeLeaseNotRenewed
 	p.Subject = subject
 	p.Expected = "every machine renews the leases of its endpoints"
 	p.Found = fmt.Sprintf("no renewals for %s; the endpoints are kept and probed, and %d of %d fail",
@@ -174,7 +178,7 @@ func (s Snapshot) refusals() (problems []feature.Problem) {
 		}
 		problems = append(problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "registration-refused",
+			Code:     codeRegistrationRefused,
 			Subject:  fmt.Sprintf("service %s in cluster %s", name, s.Cluster),
 			Affects:  feature.OfService(name),
 			Expected: "every registration of a connected machine is accepted",

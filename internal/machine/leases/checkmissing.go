@@ -9,13 +9,18 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem service-lost (error, warning, and info after an hour): The last program of a service in a cluster has [crashed, or its machine
-// has stopped renewing its lease](machines.md#when-a-service-has-no-endpoint). It is a warning if other clusters serve it.
-//
-// Problem check-never-passed (error, warning, info): A machine [does not register a service](machines.md#when-a-service-has-no-endpoint),
-// because its check has never passed. It is an error if no other endpoint is healthy.
+var (
+	codeServiceLost = problem.Declare("service-lost", problem.Error|problem.Warning|problem.Info, "Service has lost its last instance",
+		"The last program of a service in a cluster has [crashed, or its machine has stopped renewing its "+
+			"lease](machines.md#when-a-service-has-no-endpoint). It is a warning if other clusters serve it. It is information after "+
+			"an hour.")
+	codeCheckNeverPassed = problem.Declare("check-never-passed", problem.Error|problem.Warning|problem.Info, "Health check has never passed",
+		"A machine [does not register a service](machines.md#when-a-service-has-no-endpoint), because its check has never passed. "+
+			"It is an error if no other endpoint is healthy.")
+)
 
 const (
 	// A program may take firstStartWithin to pass its checks, and startWithin while other endpoints serve.
@@ -78,7 +83,7 @@ func lostService(l Loss, cluster string) feature.Problem {
 	const ending = ". If the service is no longer needed, do nothing; this report becomes information after an hour, and ends after a day"
 	p := feature.Problem{
 		Severity: feature.Error,
-		Code:     "service-lost",
+		Code:     codeServiceLost,
 		Subject:  fmt.Sprintf("service %s in cluster %s", l.Service, cluster),
 		Affects:  feature.OfService(l.Service),
 		Expected: "a program serves it, or has been stopped cleanly",
@@ -115,7 +120,7 @@ func (s Snapshot) neverPassed(f *feature.Facts) (problems []feature.Problem) {
 		reported[w.Service] = true
 		problems = append(problems, feature.Problem{
 			Severity: severity,
-			Code:     "check-never-passed",
+			Code:     codeCheckNeverPassed,
 			Subject:  fmt.Sprintf("service %s in cluster %s", w.Service, s.Cluster),
 			Affects:  feature.OfService(w.Service),
 			Expected: "the health check of a program passes soon after its start",

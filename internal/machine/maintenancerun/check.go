@@ -6,11 +6,15 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem all-in-maintenance (error): Every endpoint of a service is in [maintenance](services.md#take-a-server-out-for-maintenance).
-//
-// Problem maintenance-unused (warning): A maintenance selects no endpoint. The machine is down for the work, or has been removed.
+var (
+	codeAllInMaintenance = problem.Declare("all-in-maintenance", problem.Error, "All endpoints are in maintenance",
+		"Every endpoint of a service is in [maintenance](services.md#take-a-server-out-for-maintenance).")
+	codeMaintenanceUnused = problem.Declare("maintenance-unused", problem.Warning, "Maintenance selects no endpoint",
+		"A maintenance selects no endpoint. The machine is down for the work, or has been removed.")
+)
 
 // Snapshot has the entries of one moment.
 type Snapshot struct{ Entries []*maintenance.Entry }
@@ -76,7 +80,7 @@ func examineService(s *catalog.Service, used map[string]bool) []feature.Problem 
 		return nil
 	}
 	return []feature.Problem{{
-		Severity: feature.Error, Code: "all-in-maintenance", Subject: "service " + s.Name.String(), Since: last.Written,
+		Severity: feature.Error, Code: codeAllInMaintenance, Subject: "service " + s.Name.String(), Since: last.Written,
 		Affects:  feature.OfService(s.Name),
 		Expected: "an endpoint in service", Found: fmt.Sprintf("every endpoint is in maintenance, the last one %s", last),
 		Action: "see why with: federator get maintenance " + last.Name + "; when the work is done, run: federator delete maintenance " + last.Name,
@@ -85,7 +89,7 @@ func examineService(s *catalog.Service, used map[string]bool) []feature.Problem 
 
 func unused(e *maintenance.Entry) feature.Problem {
 	return feature.Problem{
-		Severity: feature.Warning, Code: "maintenance-unused", Subject: "maintenance/" + e.Name, Since: e.Written,
+		Severity: feature.Warning, Code: codeMaintenanceUnused, Subject: "maintenance/" + e.Name, Since: e.Written,
 		Expected: "an endpoint that it takes out of service",
 		Found:    fmt.Sprintf("cluster %s has no endpoint %s now, and one that appears gets no traffic", e.Cluster, e.Endpoint),
 		Action: "see why with: federator get maintenance " + e.Name +

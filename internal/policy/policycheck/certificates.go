@@ -11,10 +11,12 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem workload-certificate-invalid (error): In a handshake of `check`, a server that requires mTLS presents a certificate that has
-// expired, is not trusted, or is for an identity that its service does not list.
+var codeWorkloadCertificateInvalid = problem.Declare("workload-certificate-invalid", problem.Error, "Server's certificate is invalid",
+	"In a handshake of `check`, a server that requires mTLS presents a certificate that has expired, is not trusted, or is for "+
+		"an identity that its service does not list.")
 
 // Verifier checks a certificate chain; see [identity.Verifier].
 type Verifier interface {
@@ -82,7 +84,7 @@ func (ports *Ports) checkCertificates() (out []feature.Problem) {
 		p := feature.OverdueCertificate(holder, first.Certificate.Overdue)
 		if f.invalid {
 			p.Severity = feature.Error
-			p.Code = "workload-certificate-invalid"
+			p.Code = codeWorkloadCertificateInvalid
 			p.Expected = "its servers present a certificate that clients accept"
 			p.Found = fmt.Sprintf("the certificate of %s %s, so its clients fail their TLS handshake", holder, first.Certificate.Invalid)
 		}

@@ -19,16 +19,18 @@ import (
 	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problems default-invalid, default-ineffective (error, warning): A [FederationPolicy or NamespacePolicy](access.md#defaults) is invalid,
-// names a region that does not exist, differs between clusters, or has an exemption or a rule that another policy overrules.
-//
-// Problem mtls-not-enforced (warning): A [default](access.md#defaults) requires mTLS, and an exported service has healthy endpoints
-// in this region that have no sidecar and do not use xDS. They accept plaintext.
-//
-// Problem mtls-identities-missing (error): A default makes xDS servers strict, and their service lists no identities, so its clients
-// use plaintext and are refused.
+var (
+	codeDefaultInvalid = problem.Declare("default-invalid", problem.Error, "Default policy is invalid",
+		"A [FederationPolicy or NamespacePolicy](access.md#defaults) is invalid.")
+	codeDefaultIneffective = problem.Declare("default-ineffective", problem.Warning, "Part of a default policy has no effect",
+		"A [FederationPolicy or NamespacePolicy](access.md#defaults) names a region that does not exist, or has an exemption that "+
+			"another policy overrules.")
+	codeMTLSIdentitiesMissing = problem.Declare("mtls-identities-missing", problem.Error, "Service lists no identities for mTLS",
+		"A default makes xDS servers strict, and their service lists no identities, so its clients use plaintext and are refused.")
+)
 
 func defaultStatuses(cond *catalog.Conditions) []access.Status {
 	return egress.DefaultStatuses(cond.Defaults, cond.Regions(), cond.ClusterRegion)
@@ -60,7 +62,7 @@ func checkDefaults(facts *feature.Facts) (out []feature.Problem) {
 	for _, s := range append(defaultStatuses(facts.Conditions), egressStatuses(facts.Conditions, facts.Objects)...) {
 		if s.Acceptance.Reason != traffic.Accepted {
 			out = append(out, feature.Problem{
-				Severity: feature.Error, Code: "default-invalid", Subject: s.Origin.String(),
+				Severity: feature.Error, Code: codeDefaultInvalid, Subject: s.Origin.String(),
 				Expected: "a valid policy",
 				Found:    s.Acceptance.Message,
 				Action:   "correct the policy, or delete it",
@@ -68,7 +70,7 @@ func checkDefaults(facts *feature.Facts) (out []feature.Problem) {
 		}
 		for _, w := range s.Warnings {
 			out = append(out, feature.Problem{
-				Severity: feature.Warning, Code: "default-ineffective", Subject: s.Origin.String(),
+				Severity: feature.Warning, Code: codeDefaultIneffective, Subject: s.Origin.String(),
 				Expected: "all of it takes effect",
 				Found:    w.Message,
 				Action:   "make the policies agree, or remove that part",
@@ -112,7 +114,7 @@ func checkStrictByDefault(servers *serverport.Federation, s *catalog.Service) (o
 	}
 	if len(open) > 0 {
 		out = append(out, feature.Problem{
-			Severity: feature.Warning, Code: "mtls-not-enforced", Subject: "service " + s.Name.String(),
+			Severity: feature.Warning, Code: codeMTLSNotEnforced, Subject: "service " + s.Name.String(),
 			Expected: fmt.Sprintf("every server requires mTLS, as %s says", by),
 			Found:    "these endpoints have no sidecar and do not use xDS, so they accept plaintext: " + list(open),
 			Action:   "give them a sidecar, or list the service in mtls.exempt",
@@ -120,7 +122,7 @@ func checkStrictByDefault(servers *serverport.Federation, s *catalog.Service) (o
 	}
 	if len(unidentified) > 0 {
 		out = append(out, feature.Problem{
-			Severity: feature.Error, Code: "mtls-identities-missing", Subject: "service " + s.Name.String(),
+			Severity: feature.Error, Code: codeMTLSIdentitiesMissing, Subject: "service " + s.Name.String(),
 			Expected: fmt.Sprintf("the identities of its servers, since %s requires mTLS", by),
 			Found:    "its clients use plaintext, and these xDS servers refuse them: " + list(unidentified),
 			Action:   serverport.HowToSetIdentities + "; an exempt service needs servers of its own",

@@ -15,12 +15,16 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/wait"
 )
 
-// Problem mtls-not-enforced (error, warning): A port that requires mTLS answers in plaintext or asks for no client certificate (error),
-// or does not answer a TLS handshake (warning). Each `check` tries handshakes for up to 3 seconds with a random sample of the region's
-// healthy endpoints: up to 16 for each port and cluster, and 1,024 in total.
+var codeMTLSNotEnforced = problem.Declare("mtls-not-enforced", problem.Error|problem.Warning, "mTLS is not enforced",
+	"A port that requires mTLS answers in plaintext or asks for no client certificate (error), or does not answer a TLS "+
+		"handshake (warning). Each `check` tries handshakes for up to 3 seconds with a random sample of the region's healthy "+
+		"endpoints: up to 16 for each port and cluster, and 1,024 in total. It is also a warning if a "+
+		"[default](access.md#defaults) requires mTLS, and an exported service has healthy endpoints in this region that have no "+
+		"sidecar and do not use xDS. They accept plaintext.")
 
 // The limits of the TLS handshakes that one check tries.
 const (
@@ -180,7 +184,7 @@ func (ports *Ports) checkHandshakes() (out []feature.Problem) {
 	}
 	for f, at := range addresses {
 		slices.Sort(at)
-		p := feature.Problem{Severity: feature.Error, Code: "mtls-not-enforced",
+		p := feature.Problem{Severity: feature.Error, Code: codeMTLSNotEnforced,
 			Subject:  fmt.Sprintf("port %d of service %s in cluster %s", f.Port, f.Set.Service, f.Set.Cluster),
 			Expected: "a TLS handshake that asks for a client certificate, since the service requires mTLS",
 			Action: "make the endpoint's port that of a gRPC server with xDS credentials, or of an Envoy with --serve: " +

@@ -18,7 +18,7 @@ func TestANewPolicyKindIsCheckedAsAPolicy(t *testing.T) {
 		Replicas: []*catalog.Replica{{MaxProtocol: 98}},
 	}
 	problems := s.checkRoutes(facts)
-	if len(problems) != 2 || problems[0].Code != "traffic-policy-rejected" || problems[1].Code != "route-old-replica" {
+	if len(problems) != 2 || problems[0].Code != codeTrafficPolicyRejected || problems[1].Code != codeRouteOldReplica {
 		t.Errorf("expected a rejected policy and an old replica, found %+v", problems)
 	}
 }

@@ -10,28 +10,31 @@ import (
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem access-backend-denies (error): The access policies of [a route's backend](access.md#backends-of-routes) allow nobody, so the
-// requests that are routed to it fail.
-//
-// Problem access-dry-run (warning): A [dry run](access.md#dry-runs) would deny a workload that has called the service in the last hour.
-//
-// Problem access-not-enforced (warning): An AccessPolicy governs a service, and a healthy endpoint in this region is not connected to xDS
-// as a server.
-//
-// Problem access-foreign-backend (warning): A service has access policies and routes to [another namespace](access.md#other-namespaces),
-// where they do not apply.
-//
-// Problem mtls-backend-direct-calls (warning): A route's backend is exported and has no mTLS policy. Its servers [require mTLS for the
-// parent](access.md#backends-of-routes), so direct calls fail.
+var (
+	codeAccessBackendDenies = problem.Declare("access-backend-denies", problem.Error, "Route's backend denies all callers",
+		"The access policies of [a route's backend](access.md#backends-of-routes) allow nobody, so the requests that are routed to "+
+			"it fail.")
+	codeAccessDryRun = problem.Declare("access-dry-run", problem.Warning, "Dry run would deny a caller",
+		"A [dry run](access.md#dry-runs) would deny a workload that has called the service in the last hour.")
+	codeAccessNotEnforced = problem.Declare("access-not-enforced", problem.Warning, "Access policy is not enforced",
+		"An AccessPolicy governs a service, and a healthy endpoint in this region is not connected to xDS as a server.")
+	codeAccessForeignBackend = problem.Declare("access-foreign-backend", problem.Warning, "Access policies do not cover a backend",
+		"A service has access policies and routes to [another namespace](access.md#other-namespaces), where they do not apply.")
+	codeMTLSBackendDirectCalls = problem.Declare("mtls-backend-direct-calls", problem.Warning, "Direct calls to a backend fail",
+		"A route's backend is exported and has no mTLS policy. Its servers [require mTLS for the "+
+			"parent](access.md#backends-of-routes), so direct calls fail.")
+)
 
-// Problem mtls-shared-servers (error, warning): An mTLS policy also applies to [the servers of another
-// service](xds.md#services-that-share-an-identity-and-a-port). They reject that service's plaintext clients (error) or some of its
-// allowed callers (warning).
+var codeMTLSSharedServers = problem.Declare("mtls-shared-servers", problem.Error|problem.Warning, "mTLS policy affects another service",
+	"An mTLS policy also applies to [the servers of another service](xds.md#services-that-share-an-identity-and-a-port). They "+
+		"reject that service's plaintext clients (error) or some of its allowed callers (warning).")
 
-// Problem mtls-not-offered (error): A service requires [mTLS](xds.md#mtls), and one of its clusters lists no identity for it.
+var codeMTLSNotOffered = problem.Declare("mtls-not-offered", problem.Error, "Cluster lists no identity for mTLS",
+	"A service requires [mTLS](xds.md#mtls), and one of its clusters lists no identity for it.")
 
 // Ports is what check needs to compare the policies of the servers' ports with the region's servers and callers. Only the
 // replica that an operator asks fills it, so that the region collects this once.
@@ -82,7 +85,7 @@ func (ports *Ports) checkAccess(facts *feature.Facts) (out []feature.Problem) {
 		governed := slices.ContainsFunc(policies, func(o *access.Object) bool { return o.AppliesIn(facts.Region) })
 		if found := serverport.Unenforced(s, facts.Region, xdsServers); governed && found != "" {
 			out = append(out, feature.Problem{
-				Severity: feature.Warning, Code: "access-not-enforced", Subject: "service " + s.Name.String(),
+				Severity: feature.Warning, Code: codeAccessNotEnforced, Subject: "service " + s.Name.String(),
 				Expected: "every server enforces the access policies",
 				Found:    found,
 				Action:   serverport.HowToEnforceAccess,
@@ -113,7 +116,7 @@ func isOrdinaryPort(p catalog.Port) bool {
 // checkForeignBackends reports the backends to which the access policies of a service do not apply.
 func checkForeignBackends(s *catalog.Service) (out []feature.Problem) {
 	for _, link := range serverport.Links(s) {
-		p := feature.Problem{Severity: feature.Warning, Code: "access-foreign-backend",
+		p := feature.Problem{Severity: feature.Warning, Code: codeAccessForeignBackend,
 			Subject:  fmt.Sprintf("service %s, a backend of %s", link.Version.Name, s.Name),
 			Expected: "the parent's access policies apply to all of its requests",
 			Found:    "this backend is in another namespace, so only its own policies decide who may call it",
@@ -142,14 +145,14 @@ func checkBackends(facts *feature.Facts, s *catalog.Service) (out []feature.Prob
 		}
 		subject := fmt.Sprintf("service %s, a backend of %s", backend.Name, s.Name)
 		if link.RejectsDirectCalls(facts.Conditions.MTLS) {
-			add(feature.Problem{Severity: feature.Warning, Code: "mtls-backend-direct-calls", Subject: subject,
+			add(feature.Problem{Severity: feature.Warning, Code: codeMTLSBackendDirectCalls, Subject: subject,
 				Expected: "it requires mTLS, as its parent does",
 				Found:    "its servers require mTLS for the parent, so direct calls to it fail",
 				Action:   "if it has direct callers, run: federator mtls require " + backend.Name.String(),
 				Affects:  feature.OfService(backend.Name)})
 		}
 		if serverport.OfService(backend, link.VersionPort, facts.Conditions, facts.TrustDomain).AllowsNoWorkload() {
-			add(feature.Problem{Severity: feature.Error, Code: "access-backend-denies", Subject: subject,
+			add(feature.Problem{Severity: feature.Error, Code: codeAccessBackendDenies, Subject: subject,
 				Expected: "its own access policies allow the parent's callers",
 				Found:    "they allow nobody, so the requests that are routed to it fail",
 				Action:   "add it to the targetRefs of the parent's AccessPolicy",
@@ -183,7 +186,7 @@ func (ports *Ports) checkDryRuns(facts *feature.Facts, s *catalog.Service) (out 
 			}
 			dryRun := tables[at].ClassOf(call.Caller).DryRun
 			found := feature.Problem{
-				Severity: feature.Warning, Code: "access-dry-run", Subject: fmt.Sprintf("caller %s of %s", call.Caller, s.Name),
+				Severity: feature.Warning, Code: codeAccessDryRun, Subject: fmt.Sprintf("caller %s of %s", call.Caller, s.Name),
 				Expected: "the dry run allows the service's current callers",
 				Found:    fmt.Sprintf("it would deny this caller every request to port %d", p.Number),
 				Action:   "add an allow rule before you remove dryRun, unless that is intended",
@@ -213,7 +216,7 @@ func checkSharedServers(facts *feature.Facts) (out []feature.Problem) {
 			severity = feature.Error
 		}
 		out = append(out, feature.Problem{
-			Severity: severity, Code: "mtls-shared-servers", Subject: fmt.Sprintf("port %d of service %s", f.Port, f.Service),
+			Severity: severity, Code: codeMTLSSharedServers, Subject: fmt.Sprintf("port %d of service %s", f.Port, f.Service),
 			Expected: "servers that only the mTLS policy of this port applies to",
 			Found:    fmt.Sprintf("the policy of %s also applies to servers with %s, so %s", f.Policy, f.Because, f.Effect()),
 			Action: "give this service its own identity or port, or require mTLS with the same callers for both. " +
@@ -228,7 +231,7 @@ func checkIdentities(facts *feature.Facts) (out []feature.Problem) {
 	for _, s := range facts.Services {
 		for _, cluster := range facts.Conditions.MTLS[s.Name.String()].Lacking(s, facts.TrustDomain) {
 			out = append(out, feature.Problem{
-				Severity: feature.Error, Code: "mtls-not-offered", Subject: "service " + s.Name.String() + " in cluster " + cluster,
+				Severity: feature.Error, Code: codeMTLSNotOffered, Subject: "service " + s.Name.String() + " in cluster " + cluster,
 				Expected: "identities of " + facts.TrustDomain + ", since the service requires mTLS",
 				Found:    "no identities, so no xDS client is sent to this cluster",
 				Action:   serverport.HowToSetIdentities,

@@ -10,14 +10,19 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem policy-unreadable (error): A policy needs a newer release.
-//
-// Problems policy-region, policy-unused (warning, info): A policy names unknown regions, or an unknown service.
-//
-// Problem policy-refused (warning): A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because its cluster may not
-// export the service.
+var (
+	codePolicyUnreadable = problem.Declare("policy-unreadable", problem.Error, "Policy needs a newer release",
+		"A policy needs a newer release.")
+	codePolicyRegion = problem.Declare("policy-region", problem.Warning, "Policy names an unknown region",
+		"A policy names unknown regions.")
+	codePolicyUnused = problem.Declare("policy-unused", problem.Info, "Policy names an unknown service",
+		"A policy names an unknown service.")
+	codePolicyRefused = problem.Declare("policy-refused", problem.Warning, "Resolution policy has no effect",
+		"A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because its cluster may not export the service.")
+)
 
 // checkPolicies reports policies that are unreadable or refused, or that name unknown regions or
 // services.
@@ -34,7 +39,7 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 	for _, o := range facts.Living(catalog.KindPolicy) {
 		var p catalog.Policy
 		if err := json.Unmarshal(o.Spec, &p); err != nil {
-			out = append(out, feature.Problem{Severity: feature.Error, Code: "policy-unreadable", Subject: "policy " + o.Name,
+			out = append(out, feature.Problem{Severity: feature.Error, Code: codePolicyUnreadable, Subject: "policy " + o.Name,
 				Expected: "a policy that this release can read",
 				Found:    err.Error(),
 				Action:   "upgrade this replica, or apply the policy again",
@@ -42,14 +47,14 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 			continue
 		}
 		if strays := UnknownRegions(p, known); len(strays) > 0 {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: "policy-region", Subject: "policy " + o.Name,
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyRegion, Subject: "policy " + o.Name,
 				Expected: "regions of the federation",
 				Found:    "unknown: " + strings.Join(strays, ", "),
 				Action:   "correct the region names in the policy, unless these regions will join soon",
 				Affects:  feature.OfServiceNamed(o.Name)})
 		}
 		if !exported[o.Name] {
-			out = append(out, feature.Problem{Severity: feature.Info, Code: "policy-unused", Subject: "policy " + o.Name,
+			out = append(out, feature.Problem{Severity: feature.Info, Code: codePolicyUnused, Subject: "policy " + o.Name,
 				Expected: "a service with this name",
 				Found:    "no cluster exports such a service",
 				Action:   "delete the policy if the service will not be exported again"})
@@ -60,14 +65,14 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 		subject := fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s", p.Namespace, p.Name, p.Cluster)
 		switch strays := UnknownRegions(p.Policy, known); {
 		case p.Standing == catalog.StandsRefused:
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: "policy-refused", Subject: subject,
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyRefused, Subject: subject,
 				Expected: "the cluster is allowed to export " + p.About().String(),
 				Found:    "refused by " + apierror.RulesNamed(p.Rules) + "; the policy has no effect",
 				Action: "delete the ResolutionPolicy, or allow the cluster in one of the export rules for the service: " +
 					"federator get exportrule " + p.Rules[0] + " -o yaml",
 				Affects: feature.OfService(p.About())})
 		case p.Standing == catalog.StandsInForce && len(strays) > 0:
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: "policy-region", Subject: subject,
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyRegion, Subject: subject,
 				Expected: "regions of the federation",
 				Found:    "unknown: " + strings.Join(strays, ", "),
 				Action:   "correct the region names in the policy, unless these regions will join soon",

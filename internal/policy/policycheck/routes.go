@@ -10,22 +10,28 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/token"
 )
 
-// Problems route-rejected, traffic-policy-rejected (warning): A [route](routes.md#precedence) or a TrafficPolicy or TelemetryPolicy has
-// no effect on one of its services. The finding gives the reason.
-//
-// Problems route-shadowed, traffic-policy-shadowed (warning): A rule or a section has no effect, because another one takes precedence, or
-// the collector of a TelemetryPolicy is not exported.
-//
-// Problem route-without-backend (error, warning): A backend of a route cannot be used, or a rule has none. It is an error if requests
-// fail because of it.
-//
-// Problems access-policy-rejected, access-policy-ineffective (error or warning, warning): An AccessPolicy or a cluster's MTLSPolicy is
-// invalid or not in effect, or a part of it does not do what it seems to. An invalid policy denies every request.
-//
-// Problem route-old-replica (error): A replica runs a release that ignores routes, access policies or defaults. Upgrade it.
+var (
+	codeRouteRejected = problem.Declare("route-rejected", problem.Warning, "Route is rejected",
+		"A [route](routes.md#precedence) has no effect on one of its services. The finding gives the reason.")
+	codeTrafficPolicyRejected = problem.Declare("traffic-policy-rejected", problem.Warning, "Traffic policy is rejected",
+		"A TrafficPolicy or TelemetryPolicy has no effect on one of its services. The finding gives the reason.")
+	codeRouteShadowed = problem.Declare("route-shadowed", problem.Warning, "Part of a route has no effect",
+		"A rule has no effect, because another one takes precedence.")
+	codeTrafficPolicyShadowed = problem.Declare("traffic-policy-shadowed", problem.Warning, "Part of a traffic policy has no effect",
+		"A section has no effect, because another one takes precedence, or the collector of a TelemetryPolicy is not exported.")
+	codeRouteWithoutBackend = problem.Declare("route-without-backend", problem.Error|problem.Warning, "Route has no usable backend",
+		"A backend of a route cannot be used, or a rule has none. It is an error if requests fail because of it.")
+	codeAccessPolicyRejected = problem.Declare("access-policy-rejected", problem.Error|problem.Warning, "Access policy is rejected",
+		"An AccessPolicy or a cluster's MTLSPolicy is invalid or not in effect. An invalid policy denies every request.")
+	codeAccessPolicyIneffective = problem.Declare("access-policy-ineffective", problem.Warning, "Part of an access policy has no effect",
+		"A part of an AccessPolicy or of a cluster's MTLSPolicy does not do what it seems to.")
+	codeRouteOldReplica = problem.Declare("route-old-replica", problem.Error, "Old replica ignores routes and policies",
+		"A replica runs a release that ignores routes, access policies or defaults. Upgrade it.")
+)
 
 // checkRoutes reports the routes and policies that do not take effect as they were written.
 func (s *Snapshot) checkRoutes(facts *feature.Facts) []feature.Problem {
@@ -77,15 +83,13 @@ func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) 
 		base.Subject += " for " + s.Service.String()
 		base.Affects = feature.OfService(catalog.ServiceName(s.Service))
 	}
-	rejected := feature.Problem{Code: "route-rejected"}
-	shadowed := feature.Problem{Code: "route-shadowed"}
+	rejected, shadowed := codeRouteRejected, codeRouteShadowed
 	if s.Origin.Kind.Is(traffic.CategoryPolicy) {
-		rejected = feature.Problem{Code: "traffic-policy-rejected"}
-		shadowed = feature.Problem{Code: "traffic-policy-shadowed"}
+		rejected, shadowed = codeTrafficPolicyRejected, codeTrafficPolicyShadowed
 	}
-	add := func(kind feature.Problem, expected, found, action string) {
+	add := func(code problem.Code, expected, found, action string) {
 		p := base
-		p.Code, p.Expected, p.Found, p.Action = kind.Code, expected, found, action+"; "+howToChange(s.Origin)
+		p.Code, p.Expected, p.Found, p.Action = code, expected, found, action+"; "+howToChange(s.Origin)
 		out = append(out, p)
 	}
 	switch s.Acceptance.Reason {
@@ -111,7 +115,7 @@ func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) 
 		found = failure
 	}
 	if found != "" {
-		add(feature.Problem{Code: "route-without-backend"}, "every backend can be used", found,
+		add(codeRouteWithoutBackend, "every backend can be used", found,
 			"export the backend, or correct the route's backendRefs")
 	}
 	return out
@@ -129,7 +133,7 @@ func replicasWithoutRoutes(facts *feature.Facts) (out []feature.Problem) {
 	for _, r := range facts.Replicas {
 		if r.MaxProtocol > 0 && r.MaxProtocol < protocol {
 			out = append(out, feature.Problem{
-				Severity: feature.Error, Code: "route-old-replica", Subject: "replica " + r.Region + "/" + r.Name,
+				Severity: feature.Error, Code: codeRouteOldReplica, Subject: "replica " + r.Region + "/" + r.Name,
 				Expected: fmt.Sprintf("it supports protocol %d, which %s requires", protocol, newest.ObjectKey),
 				Found: fmt.Sprintf("it supports only protocols up to %d, so it ignores that object, "+
 					"or denies every request to the services of such an access policy", r.MaxProtocol),
@@ -140,15 +144,16 @@ func replicasWithoutRoutes(facts *feature.Facts) (out []feature.Problem) {
 	return out
 }
 
-// Problem rate-limit-without-mtls (warning): A TrafficPolicy has [limits by caller or for the region](routes.md#rate-limits), but the
-// service does not require mTLS, so its servers do not enforce them.
+var codeRateLimitWithoutMTLS = problem.Declare("rate-limit-without-mtls", problem.Warning, "Rate limit is not enforced",
+	"A TrafficPolicy has [limits by caller or for the region](routes.md#rate-limits), but the service does not require mTLS, "+
+		"so its servers do not enforce them.")
 
 // callerLimitsWithoutMTLS reports the rate limits by caller, and the regional ones, that no server can enforce.
 func callerLimitsWithoutMTLS(facts *feature.Facts) (out []feature.Problem) {
 	for _, s := range facts.Services {
 		policy := s.Traffic.ServicePolicy()
 		if len(policy.CallerLimits()) > 0 && serverport.MTLSOf(facts.Conditions, s) == nil {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: "rate-limit-without-mtls",
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeRateLimitWithoutMTLS,
 				Subject:  policy.Sources["rateLimits"].String() + " for " + s.Name.String(),
 				Expected: "the service requires mTLS, which identifies its callers",
 				Found:    "it does not, so the regional limits and those by caller have no effect",
@@ -166,7 +171,7 @@ func (s *Snapshot) accessProblems() (out []feature.Problem) {
 			governed.Services = append(governed.Services, catalog.ServiceName(name))
 		}
 		if status.Acceptance.Reason != traffic.Accepted {
-			p := feature.Problem{Severity: feature.Warning, Code: "access-policy-rejected", Subject: status.Origin.String(),
+			p := feature.Problem{Severity: feature.Warning, Code: codeAccessPolicyRejected, Subject: status.Origin.String(),
 				Expected: "it is accepted",
 				Found:    fmt.Sprintf("%s: %s", status.Acceptance.Reason, status.Acceptance.Message),
 				Action:   "fix the cause, or delete the object; " + howToChange(status.Origin),
@@ -181,7 +186,7 @@ func (s *Snapshot) accessProblems() (out []feature.Problem) {
 			warnings = append(warnings, w.Message)
 		}
 		if len(warnings) > 0 {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: "access-policy-ineffective", Subject: status.Origin.String(),
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeAccessPolicyIneffective, Subject: status.Origin.String(),
 				Expected: "all of its rules apply as written",
 				Found:    strings.Join(brief.Most(warnings, 3), "; "),
 				Action:   "correct the policy or the service; " + howToChange(status.Origin),

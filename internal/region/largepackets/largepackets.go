@@ -18,10 +18,12 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/host/sockets"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/wait"
 )
 
-// Problem large-packets-dropped (error): [The path to another replica drops large packets](operations.md#a-path-drops-large-packets).
+var codeLargePacketsDropped = problem.Declare("large-packets-dropped", problem.Error, "Network drops large packets",
+	"[The path to another replica drops large packets](operations.md#a-path-drops-large-packets).")
 
 const (
 	// lookEvery is how often the suspects are listed. A replica is tested if it is a suspect twice in a row.
@@ -169,7 +171,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		regions = append(regions, r.Region)
 	}
 	return []feature.Examination{{Name: "packet sizes between the replicas", Area: feature.Networks, Problems: []feature.Problem{{
-		Severity: feature.Error, Code: "large-packets-dropped", Subject: "replica " + facts.Replica,
+		Severity: feature.Error, Code: codeLargePacketsDropped, Subject: "replica " + facts.Replica,
 		Expected: "the path to every replica carries packets up to the MTU of this machine, or reports its own MTU by ICMP",
 		Found: "the path to " + strings.Join(brief.Most(names, 3), ", ") + " drops large packets; " +
 			"heartbeats and small TCP packets pass, so the ports are open, but no TLS handshake completes",

@@ -7,13 +7,16 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem xds-no-load-reports (info): A service uses [failover on errors](failover.md#failover-on-errors), and an xDS client sends no
-// [load reports](observe.md#load-reports).
-//
-// Problem error-failover (warning): A locality fails too many requests, so [failover on errors](failover.md#failover-on-errors) moves its
-// traffic.
+var (
+	codeXDSNoLoadReports = problem.Declare("xds-no-load-reports", problem.Info, "Client sends no load reports",
+		"A service uses [failover on errors](failover.md#failover-on-errors), and an xDS client sends no [load "+
+			"reports](observe.md#load-reports).")
+	codeErrorFailover = problem.Declare("error-failover", problem.Warning, "Traffic has failed over because of errors",
+		"A locality fails too many requests, so [failover on errors](failover.md#failover-on-errors) moves its traffic.")
+)
 
 // Snapshot is empty, because the services carry their breakers.
 type Snapshot struct{}
@@ -31,7 +34,7 @@ func checkBreakers(f *feature.Facts) (out []feature.Problem) {
 	for _, s := range f.Services {
 		for region, decision := range s.Breakers {
 			for _, b := range decision.Breakers {
-				out = append(out, feature.Problem{Severity: feature.Warning, Code: "error-failover", Since: b.Since,
+				out = append(out, feature.Problem{Severity: feature.Warning, Code: codeErrorFailover, Since: b.Since,
 					Subject:  fmt.Sprintf("service %s in %s, for clients in %s", s.Name, b.Locality, region),
 					Affects:  feature.OfService(s.Name),
 					Expected: "an error rate like that of the other localities",
@@ -45,7 +48,7 @@ func checkBreakers(f *feature.Facts) (out []feature.Problem) {
 	}
 	for _, c := range f.XDSClients {
 		if c.GetLoadReports() == "no" && !isGateway(c.GetIdentity()) {
-			out = append(out, feature.Problem{Severity: feature.Info, Code: "xds-no-load-reports", Subject: fmt.Sprintf("xDS client %s (%s at %s)", c.GetId(), c.GetIdentity(), c.GetAddress()),
+			out = append(out, feature.Problem{Severity: feature.Info, Code: codeXDSNoLoadReports, Subject: fmt.Sprintf("xDS client %s (%s at %s)", c.GetId(), c.GetIdentity(), c.GetAddress()),
 				Expected: "load reports, which failover on errors depends on", Found: fmt.Sprintf("%q sends none, so its errors move no traffic", c.GetUserAgent()),
 				Action: "if it is an Envoy, restart it with a new bootstrap from: federator xds bootstrap --envoy"})
 		}

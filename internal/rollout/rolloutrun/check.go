@@ -7,18 +7,20 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/rollout/canary"
 )
 
-// Problem rollout-running (info): A [rollout](rollouts.md) is open.
-//
-// Problem rollout-stuck (warning): A region has held a rollout for 5 minutes longer than its interval, for example without enough
-// requests.
-//
-// Problem rollout-rolled-back (info): The latest rollout of a service was rolled back or refused in the last hour.
-//
-// Problem active-backend-missing (warning): A service has fallen back to its own endpoints, because its [active
-// backend](rollouts.md#the-active-backend) is not exported.
+var (
+	codeRolloutRunning = problem.Declare("rollout-running", problem.Info, "Rollout is running", "A [rollout](rollouts.md) is open.")
+	codeRolloutStuck   = problem.Declare("rollout-stuck", problem.Warning, "Rollout is stuck",
+		"A region has held a rollout for 5 minutes longer than its interval, for example without enough requests.")
+	codeRolloutRolledBack = problem.Declare("rollout-rolled-back", problem.Info, "Rollout was rolled back",
+		"The latest rollout of a service was rolled back or refused in the last hour.")
+	codeActiveBackendMissing = problem.Declare("active-backend-missing", problem.Warning, "Active backend is missing",
+		"A service has fallen back to its own endpoints, because its [active backend](rollouts.md#the-active-backend) is not "+
+			"exported.")
+)
 
 // stuckAfter is how long a region may hold a rollout, beyond one interval, before check reports it.
 const stuckAfter = 5 * time.Minute
@@ -40,7 +42,7 @@ func (s *Snapshot) Examine(f *feature.Facts) []feature.Examination {
 func (s *Snapshot) checkRollouts(f *feature.Facts) (out []feature.Problem) {
 	for _, h := range s.Histories {
 		if a := h.Active; a.Backend != a.Service && !answers(f, a) {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: "active-backend-missing", Subject: "service " + a.Service.String(),
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeActiveBackendMissing, Subject: "service " + a.Service.String(),
 				Affects:  feature.OfService(catalog.ServiceName(a.Service)),
 				Expected: a.Backend.String() + " answers for it, as rollout " + a.Rollout + " decided",
 				Found:    "no cluster that may export the service exports that backend, so the service has only its own endpoints, if any",
@@ -52,7 +54,7 @@ func (s *Snapshot) checkRollouts(f *feature.Facts) (out []feature.Problem) {
 			case !r.State.Ended():
 				out = append(out, checkOpenRollout(f, r))
 			case latest && (r.State == canary.RolledBack || r.State == canary.Refused) && f.Now.Sub(r.Abort.At) < reportAbortsFor:
-				out = append(out, feature.Problem{Severity: feature.Info, Code: "rollout-rolled-back", Subject: subject, Since: r.Abort.At,
+				out = append(out, feature.Problem{Severity: feature.Info, Code: codeRolloutRolledBack, Subject: subject, Since: r.Abort.At,
 					Affects:  feature.OfService(catalog.ServiceName(r.Service)),
 					Expected: fmt.Sprintf("%s replaces %s", r.To(), r.From),
 					Found:    fmt.Sprintf("%s in region %s: %s", r.State, r.Abort.Region, r.Abort.Reason),
@@ -77,7 +79,7 @@ func checkOpenRollout(f *feature.Facts, r *canary.View) feature.Problem {
 		expected := b.Hold.Code == "" || b.Hold.Code == canary.HoldInterval || b.Hold.Code == canary.HoldPaused ||
 			b.Hold.Code == canary.HoldRegions && r.State != canary.Pending && r.State != canary.Finishing
 		if !expected && !slices.Contains(r.Without, b.Region) && f.Now.Sub(b.Hold.Since) > stuckAfter+time.Duration(r.Spec.Interval) {
-			return feature.Problem{Severity: feature.Warning, Code: "rollout-stuck", Subject: subject, Since: b.Hold.Since,
+			return feature.Problem{Severity: feature.Warning, Code: codeRolloutStuck, Subject: subject, Since: b.Hold.Since,
 				Affects:  feature.OfService(catalog.ServiceName(r.Service)),
 				Expected: "every region advances",
 				Found:    fmt.Sprintf("region %s holds: %s", b.Region, b.Hold.Message),
@@ -85,7 +87,7 @@ func checkOpenRollout(f *feature.Facts, r *canary.View) feature.Problem {
 					"or skip the step with federator rollout promote %[1]s; or end it with federator rollout abort %[1]s", r.ID)}
 		}
 	}
-	return feature.Problem{Severity: feature.Info, Code: "rollout-running", Subject: subject, Since: r.Created,
+	return feature.Problem{Severity: feature.Info, Code: codeRolloutRunning, Subject: subject, Since: r.Created,
 		Expected: "one version answers for the service",
 		Found:    fmt.Sprintf("the rollout of %s to %s is %s", r.Service, r.To(), r.State),
 		Action:   "watch it: federator rollout status " + r.ID}

@@ -17,10 +17,12 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/kube/podsigner"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/laptop"
 )
 
-// Problem meshed: Workloads depend on the replicas that `uninstall` or `unlink` is about to stop.
+var codeMeshed = problem.DeclareForCluster("meshed", problem.Warning, "Workloads depend on the replicas",
+	"Workloads depend on the replicas that `uninstall` or `unlink` is about to stop.")
 
 // dependent is a workload whose pods cannot start without federator.
 type dependent struct {
@@ -113,12 +115,12 @@ func (s *dependentFacts) Examine(facts *installed.Facts) []feature.Examination {
 		steps = append(steps, step)
 	}
 	if len(names) > 0 {
-		e.Note(feature.Warning, "meshed", expected,
+		e.Note(feature.Warning, codeMeshed, expected,
 			fmt.Sprintf("%s; their certificates will expire, and their pods will not start again", brief.List(names, installed.MaxNamed)),
 			"detach them first:\n"+strings.Join(steps, "\n"))
 	}
 	if s.unseen != "" {
-		e.Note(feature.Warning, "meshed", expected, "they cannot all be listed: "+s.unseen,
+		e.Note(feature.Warning, codeMeshed, expected, "they cannot all be listed: "+s.unseen,
 			"detach each meshed workload first, or its pods will not start again: "+facts.Federator("mesh NAME -n NAMESPACE", "--delete"))
 	}
 	return []feature.Examination{e}

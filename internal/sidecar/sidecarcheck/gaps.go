@@ -15,13 +15,14 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/sidecar/capture"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/laptop"
 )
 
-// Problem capture-incomplete: The kernel of some nodes lacks a part of nftables, so their pods' capture rules [lack a
-// protection](providers.md#kernels).
+var codeCaptureIncomplete = problem.DeclareForCluster("capture-incomplete", problem.Warning|problem.Info, "Capture rules are incomplete",
+	"The kernel of some nodes lacks a part of nftables, so their pods' capture rules [lack a protection](providers.md#kernels).")
 
 // maxKernels limits the logs that are read.
 const maxKernels = 10
@@ -86,7 +87,7 @@ func (in *injectionFacts) examineGaps(e *feature.Examination) {
 			if gap.Minor {
 				severity, action = feature.Info, "no action is needed, except to label such pods "+inject.InjectLabel+"="+inject.Disabled
 			}
-			e.Note(severity, "capture-incomplete", "a kernel with "+gap.Lacks+" on node "+brief.List(kernel.nodes, installed.MaxNamed),
+			e.Note(severity, codeCaptureIncomplete, "a kernel with "+gap.Lacks+" on node "+brief.List(kernel.nodes, installed.MaxNamed),
 				"the kernel lacks it, so "+gap.Effect, action)
 		}
 	}

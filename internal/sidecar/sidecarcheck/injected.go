@@ -13,12 +13,14 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/laptop"
 )
 
-// Problem injected: Pods have sidecars, or namespaces ask for them, and `uninstall`, `unlink` or `install --sidecars=false` is about to
-// stop serving them.
+var codeInjected = problem.DeclareForCluster("injected", problem.Warning, "Sidecars are still in use",
+	"Pods have sidecars, or namespaces ask for them, and `uninstall`, `unlink` or `install --sidecars=false` is about to stop "+
+		"serving them.")
 
 // injectedFacts say what would be affected if the replicas no longer served sidecars.
 type injectedFacts struct {
@@ -63,7 +65,7 @@ func labelledNamespaces(ctx context.Context, c *laptop.Cluster) ([]corev1.Namesp
 func (s *injectedFacts) Examine(facts *installed.Facts) []feature.Examination {
 	e := feature.Examination{Name: installed.Check}
 	if namespaces := s.labelled; len(namespaces) > 0 {
-		e.Note(feature.Warning, "injected", "no namespaces that ask for sidecars",
+		e.Note(feature.Warning, codeInjected, "no namespaces that ask for sidecars",
 			"the label "+inject.InjectLabel+" on "+brief.List(namespaces, installed.MaxNamed)+
 				"; their new pods will have no sidecar, and so no mTLS and no access policy, or cannot be created while the webhook remains",
 			facts.Kubectl("label namespace "+strings.Join(namespaces, " ")+" "+inject.InjectLabel+"-"))
@@ -74,14 +76,14 @@ func (s *injectedFacts) Examine(facts *installed.Facts) []feature.Examination {
 		steps = append(steps, facts.In(namespace).KubectlInNamespace("rollout restart deployment,statefulset,daemonset"))
 	}
 	if len(counts) > 0 {
-		e.Note(feature.Warning, "injected", "no pods with a sidecar",
+		e.Note(feature.Warning, codeInjected, "no pods with a sidecar",
 			brief.List(counts, installed.MaxNamed)+
 				"; they will not reach new endpoints, and their calls will fail when their certificates expire",
 			"make strict ports permissive, remove the label "+inject.InjectLabel+", and then replace the pods:\n"+
 				strings.Join(steps[:min(len(steps), installed.MaxProblems)], "\n"))
 	}
 	if s.unseen != "" {
-		e.Note(feature.Warning, "injected", "no pods with a sidecar", "they cannot all be listed: "+s.unseen,
+		e.Note(feature.Warning, codeInjected, "no pods with a sidecar", "they cannot all be listed: "+s.unseen,
 			"replace the pods of "+facts.Kubectl("get pods --all-namespaces -l "+inject.InjectedLabel))
 	}
 	return []feature.Examination{e}

@@ -16,46 +16,50 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/sidecar/inject"
 )
 
-// Problem sidecar: A sidecar of `federator mesh` cannot pull its image, crashes, or does not listen. Or an injected sidecar is not ready,
-// in a pod that is over two minutes old.
-//
-// Problem sidecar-missing: A pod should have a [sidecar](sidecars.md#which-pods-get-a-sidecar), but was created without one. The problem
-// has the restart command.
-//
-// Problem sidecar-label: The label `federator.dev/inject` of a namespace or a pod is neither `enabled` nor `disabled`.
-//
-// Problem sidecar-refused: A Deployment cannot create pods, because the webhook refuses them or cannot be reached, or a policy refuses
-// their sidecar. For other workloads, see their Events.
-//
-// Problem sidecar-old: Another release injected a pod. Its sidecar keeps working, and the problem has the restart command.
-//
-// Problem sidecars-disabled: A namespace has the label `federator.dev/inject=enabled`, but the installation injects no sidecars.
-//
-// Problem sidecars-unknown: Sidecars were not fully checked, because the user of the context lacks a permission, or there are over 5,000
-// pods with or without one.
-//
-// Problem webhook: The webhook that injects sidecars is missing, [cannot be reached](providers.md#the-webhook), has no valid
-// `caBundle`, or has another `failurePolicy` than `Fail`.
-//
-// Problem pod-security: A labelled namespace enforces the baseline or restricted Pod Security Standard, or is on OpenShift. That requires [the CNI
-// DaemonSet](sidecars.md#restricted-namespaces).
-//
-// Problem cni: The CNI DaemonSet is missing, or is not ready on some nodes.
-//
-// Problem network-plugin: Cilium's socket load balancer, or Calico's connect-time load balancer, replaces a Service's address before the
-// sidecar sees it.
-//
-// Problem port-protocol: A Service whose pods have sidecars has a port without a declared protocol, which is forwarded as TCP.
+var (
+	codeSidecar = problem.DeclareForCluster("sidecar", problem.Error|problem.Warning, "Sidecar is not running",
+		"A sidecar of `federator mesh` cannot pull its image, crashes, or does not listen. Or an injected sidecar is not ready, in "+
+			"a pod that is over two minutes old.")
+	codeSidecarMissing = problem.DeclareForCluster("sidecar-missing", problem.Warning, "Pod has no sidecar",
+		"A pod should have a [sidecar](sidecars.md#which-pods-get-a-sidecar), but was created without one. The problem has the "+
+			"restart command.")
+	codeSidecarLabel = problem.DeclareForCluster("sidecar-label", problem.Warning, "Injection label is invalid",
+		"The label `federator.dev/inject` of a namespace or a pod is neither `enabled` nor `disabled`.")
+	codeSidecarRefused = problem.DeclareForCluster("sidecar-refused", problem.Error, "Pods cannot be created",
+		"A Deployment cannot create pods, because the webhook refuses them or cannot be reached, or a policy refuses their "+
+			"sidecar. For other workloads, see their Events.")
+	codeSidecarOld = problem.DeclareForCluster("sidecar-old", problem.Info, "Sidecar is from another release",
+		"Another release injected a pod. Its sidecar keeps working, and the problem has the restart command.")
+	codeSidecarsDisabled = problem.DeclareForCluster("sidecars-disabled", problem.Warning, "Sidecars are disabled",
+		"A namespace has the label `federator.dev/inject=enabled`, but the installation injects no sidecars.")
+	codeSidecarsUnknown = problem.DeclareForCluster("sidecars-unknown", problem.Info, "Sidecars were not fully checked",
+		"Sidecars were not fully checked, because the user of the context lacks a permission, or there are over 5,000 pods with or "+
+			"without one.")
+	codeWebhook = problem.DeclareForCluster("webhook", problem.Error|problem.Warning, "Injection webhook does not work",
+		"The webhook that injects sidecars is missing, [cannot be reached](providers.md#the-webhook), has no valid `caBundle`, or "+
+			"has another `failurePolicy` than `Fail`.")
+	codePodSecurity = problem.DeclareForCluster("pod-security", problem.Error|problem.Warning, "Pod security requires the CNI DaemonSet",
+		"A labelled namespace enforces the baseline or restricted Pod Security Standard, or is on OpenShift. That requires [the "+
+			"CNI DaemonSet](sidecars.md#restricted-namespaces).")
+	codeCNI = problem.DeclareForCluster("cni", problem.Error|problem.Warning, "CNI DaemonSet is not ready",
+		"The CNI DaemonSet is missing, or is not ready on some nodes.")
+	codeNetworkPlugin = problem.DeclareForCluster("network-plugin", problem.Error, "Network plugin bypasses sidecars",
+		"Cilium's socket load balancer, or Calico's connect-time load balancer, replaces a Service's address before the sidecar "+
+			"sees it.")
+	codePortProtocol = problem.DeclareForCluster("port-protocol", problem.Info, "Port has no declared protocol",
+		"A Service whose pods have sidecars has a port without a declared protocol, which is forwarded as TCP.")
+)
 
 // Examine reports what keeps transparent sidecars from being injected, or from seeing their pods' calls.
 func (in *injectionFacts) Examine(facts *installed.Facts) []feature.Examination {
 	e := feature.Examination{Name: Check}
 	if !in.settings.Enabled {
 		if len(in.namespaces) > 0 {
-			e.Note(feature.Warning, "sidecars-disabled",
+			e.Note(feature.Warning, codeSidecarsDisabled,
 				"sidecars for the pods of namespace "+brief.List(namespaceNames(in.namespaces), installed.MaxNamed),
 				"the label "+inject.InjectLabel+" has no effect, because this installation injects no sidecars",
 				facts.ViaChart("sidecars.enabled=true", "run "+facts.Federator("install", "--sidecars")))
@@ -71,7 +75,7 @@ func (in *injectionFacts) Examine(facts *installed.Facts) []feature.Examination 
 	in.examineGaps(&running)
 	in.examinePortProtocols(&running)
 	if in.unseen != nil {
-		running.Note(feature.Info, "sidecars-unknown", "to check the injection of sidecars", in.unseen.Error(),
+		running.Note(feature.Info, codeSidecarsUnknown, "to check the injection of sidecars", in.unseen.Error(),
 			"see "+facts.Kubectl("get pods --all-namespaces -L "+inject.InjectedLabel))
 	}
 	return []feature.Examination{e, in.examineStranded(facts), running}
@@ -87,7 +91,7 @@ func namespaceNames(namespaces []corev1.Namespace) (names []string) {
 func (in *injectionFacts) examineWebhook(e *feature.Examination, facts *installed.Facts) {
 	const name = "MutatingWebhookConfiguration " + inject.ConfigurationName
 	if in.noWebhook {
-		e.Note(feature.Error, "webhook", name, "none, so new pods get no sidecar", facts.Reinstall())
+		e.Note(feature.Error, codeWebhook, name, "none, so new pods get no sidecar", facts.Reinstall())
 	}
 	if in.webhook == nil {
 		return
@@ -96,7 +100,7 @@ func (in *injectionFacts) examineWebhook(e *feature.Examination, facts *installe
 	if slices.ContainsFunc(webhooks, func(w admissionv1.MutatingWebhook) bool {
 		return !hasValidRoot(w.ClientConfig.CABundle, facts.Now)
 	}) {
-		e.Note(feature.Error, "webhook", "a valid CA certificate in each caBundle of "+name,
+		e.Note(feature.Error, codeWebhook, "a valid CA certificate in each caBundle of "+name,
 			"none, so no pod that needs a sidecar can be created",
 			"the replicas write it once the cluster has joined a federation; see "+facts.KubectlInNamespace("logs federator-0")+
 				", and make sure that no other tool resets the field")
@@ -106,7 +110,7 @@ func (in *injectionFacts) examineWebhook(e *feature.Examination, facts *installe
 	for i, w := range webhooks {
 		if w.FailurePolicy != nil && *w.FailurePolicy != admissionv1.Fail {
 			patch := fmt.Sprintf(`'[{"op":"replace","path":"/webhooks/%d/failurePolicy","value":"Fail"}]'`, i)
-			e.Note(feature.Warning, "webhook", "failurePolicy Fail in the webhook "+w.Name,
+			e.Note(feature.Warning, codeWebhook, "failurePolicy Fail in the webhook "+w.Name,
 				string(*w.FailurePolicy)+", so pods start without a sidecar while the replicas are down",
 				facts.Kubectl("patch mutatingwebhookconfiguration "+inject.ConfigurationName+" --type json -p "+patch))
 		}
@@ -124,7 +128,7 @@ func hasValidRoot(bundle []byte, now time.Time) bool {
 
 func (in *injectionFacts) examineCapture(e *feature.Examination, facts *installed.Facts) {
 	if in.socketBalancer != "" {
-		e.Note(feature.Error, "network-plugin", "connections that reach the sidecar with the address of their Service",
+		e.Note(feature.Error, codeNetworkPlugin, "connections that reach the sidecar with the address of their Service",
 			in.socketBalancer+" replaces that address first, so routes and traffic policies do not apply", in.socketBalancerFix)
 	}
 	guarded := slices.DeleteFunc(slices.Clone(in.namespaces), func(n corev1.Namespace) bool {
@@ -135,24 +139,24 @@ func (in *injectionFacts) examineCapture(e *feature.Examination, facts *installe
 		return n.Annotations[inject.UserRangeAnnotation] == ""
 	})
 	if len(constrained) > 0 && len(guarded) == 0 && !in.settings.UsesCNI() {
-		e.Note(feature.Warning, "pod-security", "pods with a sidecar to be admitted in namespace "+
+		e.Note(feature.Warning, codePodSecurity, "pods with a sidecar to be admitted in namespace "+
 			brief.List(namespaceNames(constrained), installed.MaxNamed),
 			"OpenShift refuses the capture mode init, unless their service accounts may use the SCC privileged",
 			facts.ViaChart("sidecars.capture=cni", "run "+facts.Federator("install", "--sidecar-capture cni")))
 	}
 	if len(guarded) > 0 && !in.settings.UsesCNI() {
-		e.Note(feature.Error, "pod-security", "pods with a sidecar to be admitted in namespace "+
+		e.Note(feature.Error, codePodSecurity, "pods with a sidecar to be admitted in namespace "+
 			brief.List(namespaceNames(guarded), installed.MaxNamed),
 			"its Pod Security Standard forbids the capability NET_ADMIN, which the capture mode init needs",
 			facts.ViaChart("sidecars.capture=cni", "run "+facts.Federator("install", "--sidecar-capture cni")))
 	}
 	const expected = "a pod of the DaemonSet " + inject.DaemonSetName + " on every node"
 	if in.noDaemons {
-		e.Note(feature.Error, "cni", expected, "no such DaemonSet, so injected pods cannot start", facts.Reinstall())
+		e.Note(feature.Error, codeCNI, expected, "no such DaemonSet, so injected pods cannot start", facts.Reinstall())
 	}
 	if in.daemons != nil && in.daemons.Status.NumberReady < in.daemons.Status.DesiredNumberScheduled {
 		status := in.daemons.Status
-		e.Note(feature.Warning, "cni", expected,
+		e.Note(feature.Warning, codeCNI, expected,
 			fmt.Sprintf("%d of %d are ready, and injected pods cannot start on the other nodes", status.NumberReady,
 				status.DesiredNumberScheduled),
 			"see "+facts.Kubectl("-n "+inject.DaemonSetNamespace+" describe pods -l app.kubernetes.io/name="+inject.DaemonSetName))
@@ -162,20 +166,20 @@ func (in *injectionFacts) examineCapture(e *feature.Examination, facts *installe
 // examineRequests reports the requests for a sidecar that are ignored or refused.
 func (in *injectionFacts) examineRequests(e *feature.Examination, facts *installed.Facts) {
 	if len(in.mislabelled) > 0 {
-		e.Note(feature.Warning, "sidecar-label", "the value "+inject.Enabled+" or "+inject.Disabled+" in the label "+inject.InjectLabel,
+		e.Note(feature.Warning, codeSidecarLabel, "the value "+inject.Enabled+" or "+inject.Disabled+" in the label "+inject.InjectLabel,
 			"another value, which injects no sidecar, on "+brief.List(in.mislabelled, installed.MaxNamed),
 			"set "+inject.InjectLabel+"="+inject.Enabled+" on the namespace or the pod template, and replace the pods")
 	}
 	for _, r := range in.refused[:min(len(in.refused), installed.MaxProblems)] {
 		restart := facts.In(r.namespace).KubectlInNamespace("rollout restart deployment/" + r.deployment)
-		e.Note(feature.Error, "sidecar-refused", "new pods of Deployment "+r.namespace+"/"+r.deployment+" to be admitted",
+		e.Note(feature.Error, codeSidecarRefused, "new pods of Deployment "+r.namespace+"/"+r.deployment+" to be admitted",
 			fmt.Sprintf("%.600s", r.message), "fix that cause; Kubernetes tries again by itself, or at once after "+restart)
 	}
 }
 
 func (in *injectionFacts) examineMissing(e *feature.Examination, facts *installed.Facts) {
 	eachNamespace(in.missing, func(namespace string, pods []workloadPod) {
-		e.Note(feature.Warning, "sidecar-missing", "a sidecar in "+describePods(pods),
+		e.Note(feature.Warning, codeSidecarMissing, "a sidecar in "+describePods(pods),
 			"none, so mTLS and access policies do not protect it",
 			replacePods(facts.Target, namespace, pods))
 	})
@@ -185,7 +189,7 @@ func (in *injectionFacts) examineInjectedPods(e *feature.Examination, facts *ins
 	stuck := slices.DeleteFunc(slices.Clone(in.injected), func(p workloadPod) bool { return !p.stuck || in.whyStranded(facts, p) != "" })
 	eachNamespace(stuck, func(namespace string, pods []workloadPod) {
 		at := facts.In(namespace)
-		e.Note(feature.Error, "sidecar", "a running sidecar in "+describePods(pods), "it is not ready",
+		e.Note(feature.Error, codeSidecar, "a running sidecar in "+describePods(pods), "it is not ready",
 			"see "+at.KubectlInNamespace("describe pod "+pods[0].name)+
 				", and "+at.KubectlInNamespace("logs "+pods[0].name+" -c "+inject.AgentContainer))
 	})
@@ -195,7 +199,7 @@ func (in *injectionFacts) examineInjectedPods(e *feature.Examination, facts *ins
 	}
 	old := slices.DeleteFunc(slices.Clone(in.injected), func(p workloadPod) bool { return p.release == current })
 	eachNamespace(old, func(namespace string, pods []workloadPod) {
-		e.Note(feature.Info, "sidecar-old", "the sidecar of release "+current+" in "+describePods(pods),
+		e.Note(feature.Info, codeSidecarOld, "the sidecar of release "+current+" in "+describePods(pods),
 			fmt.Sprintf("release %.60q, which keeps working until the pod is replaced", pods[0].release),
 			replacePods(facts.Target, namespace, pods))
 	})
@@ -250,7 +254,7 @@ func (in *injectionFacts) examinePortProtocols(e *feature.Examination) {
 		}
 	}
 	if len(ports) > 0 {
-		e.Note(feature.Info, "port-protocol", "a declared protocol on each port of a Service whose pods have sidecars",
+		e.Note(feature.Info, codePortProtocol, "a declared protocol on each port of a Service whose pods have sidecars",
 			"none on "+brief.List(ports, installed.MaxProblems)+
 				"; without a route or an HTTP access rule, such a port is forwarded as TCP, "+
 				"and has no load balancing or metrics for each request",

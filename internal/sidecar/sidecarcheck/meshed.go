@@ -123,10 +123,10 @@ func (s *sidecarFacts) Examine(facts *installed.Facts) []feature.Examination {
 		if rest := len(workloads) - installed.MaxProblems; i == installed.MaxProblems-1 && rest > 0 {
 			is += fmt.Sprintf("; the sidecars of %d more workloads fail too", rest)
 		}
-		e.Note(b.severity, "sidecar", "a running sidecar in pod "+brief.List(b.pods, 3)+" of namespace "+b.namespace, is, b.action)
+		e.Note(b.severity, codeSidecar, "a running sidecar in pod "+brief.List(b.pods, 3)+" of namespace "+b.namespace, is, b.action)
 	}
 	if s.unseen != "" {
-		e.Note(feature.Info, "sidecars-unknown", "to check the sidecars in all namespaces", s.unseen,
+		e.Note(feature.Info, codeSidecarsUnknown, "to check the sidecars in all namespaces", s.unseen,
 			"see "+facts.Kubectl("get pods --all-namespaces -l "+sidecarLabel))
 	}
 	return []feature.Examination{e}

@@ -7,17 +7,21 @@ import (
 
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem sidecar-stranded: A sidecar cannot reach the replicas: sidecars are disabled, the pod was injected for another cluster, or
-// [its address of the replicas](sidecars.md#reinstalling) cannot be restored. It keeps its last endpoints and policies, and enforces
-// no later change. The problem has the restart command.
-//
-// Problem sidecar-disconnected: A running sidecar is connected to no replica, so it enforces no later change of a policy. That is normal
-// for up to a minute after the replicas have restarted.
+var (
+	codeSidecarStranded = problem.DeclareForCluster("sidecar-stranded", problem.Error, "Sidecar cannot reach the replicas",
+		"A sidecar cannot reach the replicas: sidecars are disabled, the pod was injected for another cluster, or [its address of "+
+			"the replicas](sidecars.md#reinstalling) cannot be restored. It keeps its last endpoints and policies, and enforces no "+
+			"later change. The problem has the restart command.")
+	codeSidecarDisconnected = problem.DeclareForCluster("sidecar-disconnected", problem.Warning, "Sidecar is disconnected",
+		"A running sidecar is connected to no replica, so it enforces no later change of a policy. That is normal for up to a "+
+			"minute after the replicas have restarted.")
+)
 
 // lookAtConnections asks a replica which sidecars are connected in its region.
 func (in *injectionFacts) lookAtConnections(ctx context.Context, c *laptop.Cluster) {
@@ -61,11 +65,11 @@ func (in *injectionFacts) examineStranded(facts *installed.Facts) feature.Examin
 			action = facts.ViaChart("sidecars.enabled=true", "run "+facts.Federator("install", "--sidecars")) +
 				", or replace the pods:\n" + action
 		}
-		e.Note(feature.Error, "sidecar-stranded", "a sidecar that reaches the replicas in "+describePods(pods),
+		e.Note(feature.Error, codeSidecarStranded, "a sidecar that reaches the replicas in "+describePods(pods),
 			in.whyStranded(facts, pods[0])+", so it keeps its last endpoints and policies, and enforces no later change", action)
 	})
 	eachNamespace(disconnected, func(namespace string, pods []workloadPod) {
-		e.Note(feature.Warning, "sidecar-disconnected", "a sidecar that is connected to a replica in "+describePods(pods),
+		e.Note(feature.Warning, codeSidecarDisconnected, "a sidecar that is connected to a replica in "+describePods(pods),
 			"it is not, so it keeps its last endpoints and policies, and enforces no later change",
 			"if the replicas have just restarted, wait a minute; otherwise allow the pod to reach their TCP ports 7443 and 7444, and see "+
 				facts.In(namespace).KubectlInNamespace("logs "+pods[0].name+" -c "+inject.ProxyContainer))

@@ -42,6 +42,6 @@ func (in *injectionFacts) examineWebhookCall(e *feature.Examination, facts *inst
 			"\nif the control plane reaches only nodes, " +
 			facts.ViaChart("sidecars.webhookHostNetwork=true", "run "+facts.Federator("install", "--sidecar-webhook-host-network"))
 	}
-	e.Note(feature.Error, "webhook", "an API server that reaches the webhook",
+	e.Note(feature.Error, codeWebhook, "an API server that reaches the webhook",
 		fmt.Sprintf("it cannot, so no pod that needs a sidecar can be created: %.400s", in.unreachable), action)
 }

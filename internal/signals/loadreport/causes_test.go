@@ -84,7 +84,7 @@ func TestAProblemOfTrafficBeginsAndEndsWithinThirtySeconds(t *testing.T) {
 				}
 				time.Sleep(2 * time.Second)
 				for _, p := range health.CheckTraffic(x.Store.Traffic()) {
-					found += p.Code + " " + p.Found
+					found += p.Code.String() + " " + p.Found
 				}
 				return found
 			}

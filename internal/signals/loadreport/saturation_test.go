@@ -30,7 +30,7 @@ func (n *network) expectProblems(want string) {
 	for name, x := range n.replicas {
 		var codes []string
 		for _, p := range x.Feature().Snapshot().Examine(nil)[0].Problems {
-			codes = append(codes, p.Code)
+			codes = append(codes, p.Code.String())
 		}
 		if fmt.Sprint(codes) != want {
 			n.t.Errorf("%s: expected the problems %s, found %v", name, want, codes)

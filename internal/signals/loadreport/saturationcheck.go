@@ -8,16 +8,19 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/signals"
 )
 
-// Problem requests-hanging (warning): Requests wait for a server that [has stopped answering](observe.md#hanging-servers).
-//
-// Problem breaker-saturated (warning): A client steadily uses 80 % or more of a limit of its [circuit
-// breaker](observe.md#saturation).
-//
-// Problem breaker-overflowing (warning): A [circuit breaker](observe.md#saturation) has refused at least three requests or
-// connections in the last minute, and some of them in the last 20 seconds.
+var (
+	codeRequestsHanging = problem.Declare("requests-hanging", problem.Warning, "Requests are hanging",
+		"Requests wait for a server that [has stopped answering](observe.md#hanging-servers).")
+	codeBreakerSaturated = problem.Declare("breaker-saturated", problem.Warning, "Circuit breaker is nearly full",
+		"A client steadily uses 80 % or more of a limit of its [circuit breaker](observe.md#saturation).")
+	codeBreakerOverflowing = problem.Declare("breaker-overflowing", problem.Warning, "Circuit breaker refuses requests",
+		"A [circuit breaker](observe.md#saturation) has refused at least three requests or connections in the last minute, and "+
+			"some of them in the last 20 seconds.")
+)
 
 const (
 	minOverflows = 3
@@ -130,7 +133,7 @@ func (s *Strain) hanging() feature.Problem {
 	}
 	wait := time.Duration(min(s.Recent.LongestWait/1000, 1<<30)) * time.Second
 	return feature.Problem{
-		Code:     "requests-hanging",
+		Code:     codeRequestsHanging,
 		Expected: "its servers answer the requests that they accept",
 		Found: fmt.Sprintf("its servers%s hang: they accept requests and have stopped answering; "+
 			"requests have been waiting for at least %s, %d of them from one client", where, wait, s.Recent.MostHanging),
@@ -145,7 +148,7 @@ func (s *Strain) overflowing() feature.Problem {
 		found += "; " + s.fullest()
 	}
 	return feature.Problem{
-		Code:     "breaker-overflowing",
+		Code:     codeBreakerOverflowing,
 		Expected: "its callers stay within the limits of its circuit breaker",
 		Found:    found,
 		Action:   s.relief(),
@@ -154,7 +157,7 @@ func (s *Strain) overflowing() feature.Problem {
 
 func (s *Strain) saturated() feature.Problem {
 	return feature.Problem{
-		Code:     "breaker-saturated",
+		Code:     codeBreakerSaturated,
 		Expected: "each caller uses less than 80% of the limits of its circuit breaker",
 		Found:    "its circuit breaker is nearly full: " + s.fullest(),
 		Action:   s.relief(),

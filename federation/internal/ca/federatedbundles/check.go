@@ -3,14 +3,19 @@ package federatedbundles
 import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/spiffe/bundle"
 )
 
-// Problems bundle-stale, bundle-expires (warning, error): No region can fetch the bundle of [another trust
-// domain](identity.md#outages-and-root-rotation), or the bundle's last root expires within 30 days or has expired.
-//
-// Problem bundle-endpoint (warning): A replica's [bundle endpoint](identity.md#serve-your-bundle) cannot listen, or has no valid
-// certificate.
+var (
+	codeBundleStale = problem.Declare("bundle-stale", problem.Warning, "Trust bundle cannot be fetched",
+		"No region can fetch the bundle of [another trust domain](identity.md#outages-and-root-rotation).")
+	codeBundleExpires = problem.Declare("bundle-expires", problem.Error|problem.Warning, "Trust bundle expires soon or has expired",
+		"The last root in the bundle of [another trust domain](identity.md#outages-and-root-rotation) expires within 30 days "+
+			"(warning) or has expired (error).")
+	codeBundleEndpoint = problem.Declare("bundle-endpoint", problem.Warning, "Bundle endpoint is down",
+		"A replica's [bundle endpoint](identity.md#serve-your-bundle) cannot listen, or has no valid certificate.")
+)
 
 // warnAhead is how long before a bundle expires check warns, if the bundle is not being refreshed.
 const warnAhead = 30 * brief.Day
@@ -30,7 +35,7 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 // of this replica.
 func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Problem) {
 	if s.EndpointFault != nil {
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: "bundle-endpoint", Subject: "region " + facts.Region,
+		out = append(out, feature.Problem{Severity: feature.Warning, Code: codeBundleEndpoint, Subject: "region " + facts.Region,
 			Expected: "the bundle endpoint is serving",
 			Found:    s.EndpointFault.Error(),
 			Action:   "check bundleEndpoint in the configuration of this replica",
@@ -42,7 +47,7 @@ func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Proble
 		addAgain := "get the current bundle from the owners of that trust domain, and repeat federator trust-domain add " + f.Name +
 			" --bundle FILE with its other flags"
 		if why != "" {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: "bundle-stale", Subject: subject,
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeBundleStale, Subject: subject,
 				Expected: "a bundle from " + f.Endpoint.URL,
 				Found:    why,
 				Action: "check whether the endpoint is running and reachable; workloads keep the last bundle. " +
@@ -51,7 +56,7 @@ func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Proble
 		}
 		end := f.Bundle.NotAfter()
 		if !end.IsZero() && end.Sub(facts.Now) < warnAhead && (why != "" || f.Endpoint.URL == "" || facts.Now.After(end)) {
-			p := feature.Problem{Severity: feature.Warning, Code: "bundle-expires", Subject: subject,
+			p := feature.Problem{Severity: feature.Warning, Code: codeBundleExpires, Subject: subject,
 				Expected: "a root that is valid for at least 30 more days",
 				Found:    "the last root expires in " + brief.Span(end.Sub(facts.Now)) + ", and no newer bundle is being fetched",
 				Action:   addAgain}

@@ -10,23 +10,30 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problems certificate-missing, certificate-expired (error): A replica has no valid
-// [certificate](operations.md#a-certificate-has-expired-or-expires-soon).
-//
-// Problems certificate-expiring, renewal-failing (warning): A replica has not renewed its
-// [certificate](operations.md#a-certificate-has-expired-or-expires-soon).
-//
-// Problems intermediate-expiring, root-expiring (warning, error): A [CA
-// certificate](operations.md#a-certificate-has-expired-or-expires-soon) expires soon (warning) or has expired (error).
-//
-// Problem pods-unattested (warning): The API server does not review the tokens of [pods](identity.md#in-a-pod), so they get no
-// certificates.
-//
-// Problem pods-unsigned (warning): A [pod certificate](identity.md#from-the-kubelet) or the trust bundle cannot be written, or the
-// region's CA expires within an hour. New pods wait.
+var (
+	codeCertificateMissing = problem.Declare("certificate-missing", problem.Error, "Replica has no certificate",
+		"A replica has no [certificate](operations.md#a-certificate-has-expired-or-expires-soon).")
+	codeCertificateExpired = problem.Declare("certificate-expired", problem.Error, "Replica's certificate has expired",
+		"A replica's [certificate](operations.md#a-certificate-has-expired-or-expires-soon) has expired.")
+	codeCertificateExpiring = problem.Declare("certificate-expiring", problem.Warning, "Replica's certificate expires soon",
+		"A replica has not renewed its [certificate](operations.md#a-certificate-has-expired-or-expires-soon), which expires soon.")
+	codeRenewalFailing = problem.Declare("renewal-failing", problem.Warning, "Certificate renewal fails",
+		"A replica cannot renew its [certificate](operations.md#a-certificate-has-expired-or-expires-soon).")
+	codeIntermediateExpiring = problem.Declare("intermediate-expiring", problem.Error|problem.Warning, "Intermediate CA expires soon or has expired",
+		"A region's [intermediate CA](operations.md#a-certificate-has-expired-or-expires-soon) expires soon (warning) or has "+
+			"expired (error).")
+	codeRootExpiring = problem.Declare("root-expiring", problem.Error|problem.Warning, "Root CA expires soon or has expired",
+		"The [root CA](operations.md#a-certificate-has-expired-or-expires-soon) expires soon (warning) or has expired (error).")
+	codePodsUnattested = problem.Declare("pods-unattested", problem.Warning, "Pod tokens cannot be verified",
+		"The API server does not review the tokens of [pods](identity.md#in-a-pod), so they get no certificates.")
+	codePodsUnsigned = problem.Declare("pods-unsigned", problem.Warning, "Pods get no certificates",
+		"A [pod certificate](identity.md#from-the-kubelet) or the trust bundle cannot be written, or the region's CA expires "+
+			"within an hour. New pods wait.")
+)
 
 // Snapshot is the state of the certificates of a replica, and of those of its cluster's pods, at one moment.
 type Snapshot struct {
@@ -83,41 +90,41 @@ func (s *Snapshot) checkCertificates(facts *feature.Facts) []feature.Problem {
 	switch {
 	case renewal.NotAfter.IsZero():
 		p.Severity = feature.Error
-		p.Code = "certificate-missing"
+		p.Code = codeCertificateMissing
 		p.Found = "the replica has none"
 	case left <= 0:
 		p.Severity = feature.Error
-		p.Code = "certificate-expired"
+		p.Code = codeCertificateExpired
 		p.Found = "expired " + brief.About(-left).String() + " ago"
 		p.Since = renewal.NotAfter
 	case left < renewal.Life/4:
-		p.Severity, p.Code, p.Found = feature.Warning, "certificate-expiring", brief.About(left).String()+" left"
+		p.Severity, p.Code, p.Found = feature.Warning, codeCertificateExpiring, brief.About(left).String()+" left"
 	case renewal.Failures > 0:
 		p.Severity = feature.Warning
-		p.Code = "renewal-failing"
+		p.Code = codeRenewalFailing
 		p.Found = fmt.Sprintf("%d attempts failed, %s left", renewal.Failures, brief.About(left))
 	}
-	if p.Code != "" {
+	if p.Code != (problem.Code{}) {
 		if renewal.LastError != nil {
 			p.Found += ": " + renewal.LastError.Error()
 		}
 		out = append(out, p)
 	}
 	if len(s.Chain) == 3 { // leaf, intermediate, root
-		out = append(out, checkCA(facts, "intermediate", s.Chain[1].NotAfter, s.CA.GetSettings().GetIntermediate().AsDuration()*2/5)...)
-		out = append(out, checkCA(facts, "root", s.Chain[2].NotAfter, s.CA.GetSettings().GetRoot().AsDuration()/5)...)
+		out = append(out, checkCA(facts, codeIntermediateExpiring, "intermediate", s.Chain[1].NotAfter, s.CA.GetSettings().GetIntermediate().AsDuration()*2/5)...)
+		out = append(out, checkCA(facts, codeRootExpiring, "root", s.Chain[2].NotAfter, s.CA.GetSettings().GetRoot().AsDuration()/5)...)
 	}
 	return out
 }
 
-func checkCA(facts *feature.Facts, name string, until time.Time, unusual time.Duration) []feature.Problem {
+func checkCA(facts *feature.Facts, code problem.Code, name string, until time.Time, unusual time.Duration) []feature.Problem {
 	left := until.Sub(facts.Now)
 	notice := min(caNotice, cmp.Or(unusual, caNotice))
 	if left > notice {
 		return nil
 	}
 	p := feature.Problem{
-		Severity: feature.Warning, Code: name + "-expiring", Subject: "the " + name + " certificate of region " + facts.Region,
+		Severity: feature.Warning, Code: code, Subject: "the " + name + " certificate of region " + facts.Region,
 		Expected: "more than " + brief.Span(notice) + " left",
 		Found:    brief.About(left).String() + " left",
 		Action: "run federator ca status, and make sure that the authority region, which renews this certificate, " +
@@ -131,7 +138,7 @@ func checkCA(facts *feature.Facts, name string, until time.Time, unusual time.Du
 // checkPods reports why the pods of this replica's cluster get no certificates.
 func (s *Snapshot) checkPods(facts *feature.Facts) (out []feature.Problem) {
 	if s.PodSigningError != nil {
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: "pods-unsigned", Subject: "pods of cluster " + facts.Cluster,
+		out = append(out, feature.Problem{Severity: feature.Warning, Code: codePodsUnsigned, Subject: "pods of cluster " + facts.Cluster,
 			Expected: "pod certificates and their trust bundle",
 			Found:    s.PodSigningError.Error(),
 			Action:   unsignedRemedy(s.PodSigningError),
@@ -140,7 +147,7 @@ func (s *Snapshot) checkPods(facts *feature.Facts) (out []feature.Problem) {
 	if s.AttestError == nil {
 		return out
 	}
-	return append(out, feature.Problem{Severity: feature.Warning, Code: "pods-unattested", Subject: "pods of cluster " + facts.Cluster,
+	return append(out, feature.Problem{Severity: feature.Warning, Code: codePodsUnattested, Subject: "pods of cluster " + facts.Cluster,
 		Expected: "the API server reviews the service account tokens of pods",
 		Found:    s.AttestError.Error(),
 		Action: "check the API server, and that federator's service account may create TokenReviews; pods retry automatically, " +

@@ -7,20 +7,25 @@ import (
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem rotation-waits (warning, info): [A rotation is waiting](ca.md#a-rotation-waits) for a region, a replica or an outdated client.
-//
-// Problem rotation-paused (info): Rotations were paused with `ca pause`.
-//
-// Problems tainted-in-use, old-pin (warning, info): Workloads or operators have [certificates from a tainted
-// CA](ca.md#what-to-do-after-a-taint), or pin a [tainted root](ca.md#a-key-was-stolen).
-//
-// Problem root-unsigned (warning): The next root needs a certificate from [the upstream CA](ca.md#after-the-first-import).
-//
-// Problem root-missing (error): The authority region was [restored from a backup that is older than the current
-// root](ca.md#old-pins-old-backups-long-stops).
+var (
+	codeRotationWaits = problem.Declare("rotation-waits", problem.Warning|problem.Info, "CA rotation is blocked",
+		"[A rotation is waiting](ca.md#a-rotation-waits) for a region, a replica or an outdated client.")
+	codeRotationPaused = problem.Declare("rotation-paused", problem.Info, "CA rotations are paused",
+		"Rotations were paused with `ca pause`.")
+	codeTaintedInUse = problem.Declare("tainted-in-use", problem.Warning|problem.Info, "Certificates of a tainted CA are in use",
+		"Workloads or operators have [certificates from a tainted CA](ca.md#what-to-do-after-a-taint).")
+	codeOldPin = problem.Declare("old-pin", problem.Warning|problem.Info, "A tainted root is still pinned",
+		"Workloads or operators pin a [tainted root](ca.md#a-key-was-stolen).")
+	codeRootUnsigned = problem.Declare("root-unsigned", problem.Warning, "Next root is not signed",
+		"The next root needs a certificate from [the upstream CA](ca.md#after-the-first-import).")
+	codeRootMissing = problem.Declare("root-missing", problem.Error, "Key of the current root is missing",
+		"The authority region was [restored from a backup that is older than the current "+
+			"root](ca.md#old-pins-old-backups-long-stops).")
+)
 
 // Snapshot is the state of the rotations at one moment.
 type Snapshot struct {
@@ -45,14 +50,14 @@ type advisor struct {
 func (a advisor) checkRotations() (out []feature.Problem) {
 	out = a.checkUpstreamConstraints()
 	if a.Fault != nil {
-		out = append(out, feature.Problem{Severity: feature.Error, Code: "root-missing", Subject: "region " + a.region,
+		out = append(out, feature.Problem{Severity: feature.Error, Code: codeRootMissing, Subject: "region " + a.region,
 			Expected: "the key of the active root",
 			Found:    "an older one, or none",
 			Action:   a.Fault.Error(),
 			Affects:  feature.OfRegion(a.region)})
 	}
 	if a.CA.GetPaused() {
-		out = append(out, feature.Problem{Severity: feature.Info, Code: "rotation-paused", Subject: "rotations",
+		out = append(out, feature.Problem{Severity: feature.Info, Code: codeRotationPaused, Subject: "rotations",
 			Expected: "keys are rotated before they expire",
 			Found:    "paused",
 			Action:   a.inAuthority("federator ca resume")})
@@ -63,7 +68,7 @@ func (a advisor) checkRotations() (out []feature.Problem) {
 		}
 	}
 	for _, w := range a.CA.GetProgress().GetAffected() {
-		p := feature.Problem{Severity: feature.Warning, Code: "tainted-in-use", Subject: "region " + w.GetRegion(),
+		p := feature.Problem{Severity: feature.Warning, Code: codeTaintedInUse, Subject: "region " + w.GetRegion(),
 			Expected: "certificates from a trusted CA",
 			Found:    "certificates from the tainted CA: " + w.GetText(),
 			Affects:  feature.OfRegion(w.GetRegion())}
@@ -74,7 +79,7 @@ func (a advisor) checkRotations() (out []feature.Problem) {
 				"federator operator create NAME --role ROLE. They stay listed until their old certificates expire"
 		}
 		if rotation.Why(w.GetWhy()) == rotation.OldPin {
-			p.Code, p.Expected, p.Found = "old-pin", "no workload pins a tainted root", w.GetText()
+			p.Code, p.Expected, p.Found = codeOldPin, "no workload pins a tainted root", w.GetText()
 			p.Action = "run federator svid trust | kubectl -n NAMESPACE apply -f - now, " +
 				"and again after the tainted root has been removed; new pods fail with the old ConfigMap"
 		}
@@ -113,7 +118,7 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 	if p, ok := a.stalledTaint(w); ok {
 		return p, true
 	}
-	p := feature.Problem{Severity: feature.Warning, Code: "rotation-waits", Subject: "region " + w.GetRegion(),
+	p := feature.Problem{Severity: feature.Warning, Code: codeRotationWaits, Subject: "region " + w.GetRegion(),
 		Expected: "all replicas acknowledge the new key",
 		Found:    w.GetText(),
 		Affects:  feature.OfRegion(w.GetRegion())}
@@ -135,7 +140,7 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 		p.Expected = "clocks that agree"
 		p.Action = "synchronize the clocks of all replicas with NTP; the rotation continues automatically after that"
 	case rotation.Unsigned:
-		p.Code = "root-unsigned"
+		p.Code = codeRootUnsigned
 		p.Subject = "root"
 		p.Expected = "a certificate for the next root from the upstream CA"
 		p.Found = "none, and the current root has none either"
@@ -154,15 +159,15 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 	return p, true
 }
 
-// Problem root-constraints (warning): The upstream CA has [name constraints](ca.md#name-constraints) under which OpenSSL or Java reject
-// workloads.
+var codeRootConstraints = problem.Declare("root-constraints", problem.Warning, "Name constraints reject workloads",
+	"The upstream CA has [name constraints](ca.md#name-constraints) under which OpenSSL or Java reject workloads.")
 
 // checkUpstreamConstraints reports an upstream CA whose name constraints make verifiers reject
 // workloads. Only a chain that release 0.2 imported, and its renewals, can have them.
 func (a advisor) checkUpstreamConstraints() (out []feature.Problem) {
 	for _, k := range a.CA.GetKeys() {
 		if k.GetUpstreamWarning() != "" && k.GetPhase() == string(rotation.Active) {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: "root-constraints", Subject: "root",
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeRootConstraints, Subject: "root",
 				Expected: "an upstream chain under which Go, OpenSSL and Java accept workloads",
 				Found:    k.GetUpstreamWarning(),
 				Action: "programs that trust bundle.pem are not affected. For those that trust only the upstream CA, " +

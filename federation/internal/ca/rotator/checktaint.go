@@ -7,14 +7,19 @@ import (
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/pb"
 )
 
-// Problem taint-waits (error, warning): [A taint is waiting](ca.md#a-taint-waits), and the stolen CA is still trusted. [Workloads stay
-// listed](ca.md#what-to-do-after-a-taint) until their old certificates expire.
-//
-// Problems tainted-replica, tainted-changes (error, info): A replica that [a tainted credential
-// admitted](ca.md#credentials-created-with-a-stolen-ca) is still a member, or changes made with such a credential need a review.
+var (
+	codeTaintWaits = problem.Declare("taint-waits", problem.Error|problem.Warning, "Stolen CA is still trusted",
+		"[A taint is waiting](ca.md#a-taint-waits), and the stolen CA is still trusted. [Workloads stay "+
+			"listed](ca.md#what-to-do-after-a-taint) until their old certificates expire.")
+	codeTaintedReplica = problem.Declare("tainted-replica", problem.Error, "Replica joined with a tainted credential",
+		"A replica that [a tainted credential admitted](ca.md#credentials-created-with-a-stolen-ca) is still a member.")
+	codeTaintedChanges = problem.Declare("tainted-changes", problem.Info, "Changes by a tainted credential need a review",
+		"Changes that were made with [a tainted credential](ca.md#credentials-created-with-a-stolen-ca) need a review.")
+)
 
 // staysListed explains why a finding remains after its remedy. Replicas record only when the
 // certificates that they issued expire, and not whether a workload has replaced its certificate.
@@ -60,7 +65,7 @@ func (a advisor) stalledTaint(w *pb.RotationWait) (feature.Problem, bool) {
 	if rotation.Level(w.GetLevel()) == rotation.Intermediate {
 		risk = "the stolen CA is still trusted, and its holder can act as any operator and as a replica of " + w.GetOf()
 	}
-	p := feature.Problem{Severity: feature.Error, Code: "taint-waits", Subject: "region " + w.GetRegion(),
+	p := feature.Problem{Severity: feature.Error, Code: codeTaintWaits, Subject: "region " + w.GetRegion(),
 		Expected: "the tainted CA is no longer trusted",
 		Found:    w.GetText() + "; " + risk,
 		Affects:  feature.OfRegion(w.GetRegion())}
@@ -100,7 +105,7 @@ func (a advisor) checkTaintedCredentials() (out []feature.Problem) {
 			removeRegion = "; if the intruder controls that region, run " + a.inAuthority("federator region remove "+r.Region+" --force")
 		}
 		out = append(out, feature.Problem{
-			Severity: feature.Error, Code: "tainted-replica", Subject: "replica " + r.Region + "/" + r.Name,
+			Severity: feature.Error, Code: codeTaintedReplica, Subject: "replica " + r.Region + "/" + r.Name,
 			Expected: "no replica that a tainted credential admitted",
 			Found: "it is still a member; it is removed automatically only if its region keeps a quorum of untainted voters and " +
 				"reaches the authority region",
@@ -110,7 +115,7 @@ func (a advisor) checkTaintedCredentials() (out []feature.Problem) {
 			Affects: feature.OfRegion(r.Region)})
 	}
 	if n := a.Tainted.Changes; n > 0 {
-		out = append(out, feature.Problem{Severity: feature.Info, Code: "tainted-changes", Subject: "region " + a.region,
+		out = append(out, feature.Problem{Severity: feature.Info, Code: codeTaintedChanges, Subject: "region " + a.region,
 			Expected: "no changes made with a tainted credential",
 			Found: fmt.Sprintf("%d in the audit trail; tokens, operators and replicas are revoked, "+
 				"and the other changes stay in effect", n),

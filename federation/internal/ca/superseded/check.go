@@ -6,13 +6,17 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/problem"
 )
 
-// Problem decisions-pending (error): A former authority region removed, revoked or admitted something that the
-// [new one](ca.md#a-takeover-during-a-partition) has not repeated within 30 s.
-//
-// Problem revocation-overruled (warning): A removal or revocation is no longer in effect, because
-// [a takeover](ca.md#a-takeover-during-a-partition) has overruled it.
+var (
+	codeDecisionsPending = problem.Declare("decisions-pending", problem.Error, "Former authority's decisions are not applied",
+		"A former authority region removed, revoked or admitted something that the [new one](ca.md#a-takeover-during-a-partition) "+
+			"has not repeated within 30 s.")
+	codeRevocationOverruled = problem.Declare("revocation-overruled", problem.Warning, "Revocation is no longer in effect",
+		"A removal or revocation is no longer in effect, because [a takeover](ca.md#a-takeover-during-a-partition) has overruled "+
+			"it.")
+)
 
 // repeatWithin is how long the authority region may take to repeat the decisions of a superseded list.
 const repeatWithin = 30 * time.Second
@@ -37,7 +41,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		loss := s.Pending[i].Loss
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Error,
-			Code:     "decisions-pending",
+			Code:     codeDecisionsPending,
 			Subject:  "the trust list",
 			Affects:  feature.OfRegion(facts.Region),
 			Expected: "a trust list with the decisions of the former authority region",
@@ -50,7 +54,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 	for _, o := range s.Overruled {
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Warning,
-			Code:     "revocation-overruled",
+			Code:     codeRevocationOverruled,
 			Subject:  "key " + o.KeyID.Short() + " of " + o.Region,
 			Expected: "a key that stays revoked",
 			Found:    fmt.Sprintf("it was revoked (%q), but another region has taken over since, and the key is trusted again", o.Reason),

@@ -1,0 +1,35 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/internal/test/manual"
+)
+
+// The reference is generated here because this program links every package that declares a problem.
+func TestTheReferenceOfProblemsIsCurrent(t *testing.T) {
+	const page = "../../docs/problems.md"
+	manual.Generated(t, page, "replicas", problemTable(problem.OfReplicas()), *update)
+	manual.Generated(t, page, "clusters", problemTable(problem.OfClusters()), *update)
+}
+
+func problemTable(declared []problem.Declaration) string {
+	table := manual.Header("code", "severity", "meaning")
+	for _, d := range declared {
+		table += manual.Row("`"+d.Code+"`", strings.Join(d.Severities.Names(), ", "), d.Meaning)
+	}
+	return table
+}
+
+func TestProblemDeclarationsAreComplete(t *testing.T) {
+	code := regexp.MustCompile(`^[a-z]+(-[a-z]+)*$`)
+	title := regexp.MustCompile("^[^.`]{5,60}$")
+	for _, d := range append(problem.OfReplicas(), problem.OfClusters()...) {
+		if !code.MatchString(d.Code) || d.Severities == 0 || !title.MatchString(d.Title) || !strings.HasSuffix(d.Meaning, ".") {
+			t.Errorf("expected a code in lower case, a severity, a short plain title and a meaning in sentences, found %+v", d)
+		}
+	}
+}
