@@ -257,3 +257,11 @@ func prefixOf(body *ast.BlockStmt, parameter string, known map[string]string) (p
 	})
 	return prefix
 }
+
+// nameOf returns the name of an identifier, and "" for any other expression.
+func nameOf(e ast.Expr) string {
+	if id, ok := e.(*ast.Ident); ok {
+		return id.Name
+	}
+	return ""
+}

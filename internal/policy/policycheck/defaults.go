@@ -26,8 +26,8 @@ var (
 	codeDefaultInvalid = problem.Declare("default-invalid", problem.Error, "Default policy is invalid",
 		"A [FederationPolicy or NamespacePolicy](access.md#defaults) is invalid.")
 	codeDefaultIneffective = problem.Declare("default-ineffective", problem.Warning, "Part of a default policy has no effect",
-		"A [FederationPolicy or NamespacePolicy](access.md#defaults) names a region that does not exist, or has an exemption that "+
-			"another policy overrules.")
+		"A [FederationPolicy or NamespacePolicy](access.md#defaults) names a region that does not exist, differs between clusters, "+
+			"or has an exemption or a rule that another policy overrules.")
 	codeMTLSIdentitiesMissing = problem.Declare("mtls-identities-missing", problem.Error, "Service lists no identities for mTLS",
 		"A default makes xDS servers strict, and their service lists no identities, so its clients use plaintext and are refused.")
 )
