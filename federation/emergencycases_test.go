@@ -172,6 +172,28 @@ func TestEmergencyCases(t *testing.T) {
 				f.awaitAgreement()
 			}
 		}},
+		{"an authority from a copy rotates the root without a region that knows more", []int{1, 1}, func(f *simFederation) {
+			f.takeDiskCopy(f.node(1, 1))
+			for range 3 {
+				f.must(f.rotateCA(f.node(1, 1), "r1"))
+				f.wait(5 * time.Second)
+			}
+			f.split(allPackets, 2)
+			f.putBackDiskCopy(f.regions[0])
+			f.wait(15 * time.Second)
+			f.must(f.rotateCA(f.node(1, 1), ""))
+			f.wait(15 * time.Second)
+		}},
+		{"a write loses to one that its region made before the data was put back", []int{1, 1}, func(f *simFederation) {
+			f.takeDiskCopy(f.node(1, 1))
+			f.applyPolicy(f.node(1, 1), "shop/a")
+			f.applyPolicy(f.node(1, 1), "shop/a")
+			f.wait(2 * time.Second)
+			f.split(allPackets, 2)
+			f.putBackDiskCopy(f.regions[0])
+			f.wait(2 * time.Second)
+			f.applyPolicy(f.node(1, 1), "shop/a")
+		}},
 		{"both sides rotate the gossip key", []int{1, 1}, func(f *simFederation) {
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)

@@ -229,6 +229,9 @@ func (v *View) recordsLostWrite(key catalog.ObjectKey) bool {
 func (v *View) checkWrites() []feature.Problem {
 	var out []feature.Problem
 	for key, lost := range v.Conflicts {
+		if key.Kind == catalog.KindDistances { // the leader measures and writes them again
+			continue
+		}
 		for _, o := range lost {
 			if o.Object.Version.Region == v.Self.Region && v.recordsLostWrite(key) {
 				continue

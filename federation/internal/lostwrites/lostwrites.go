@@ -90,7 +90,9 @@ func wasEdited(s *state.State, w write) bool {
 		history = append(history, state.Overwritten{Object: *current})
 	}
 	return slices.ContainsFunc(history, func(o state.Overwritten) bool {
-		return o.Object.Version.Region == s.About().Region && o.Object.Version.Generation == w.Generation+1
+		// An earlier version of the next generation is from before the region's data was put back from a copy.
+		next := o.Object.Version
+		return next.Region == s.About().Region && next.Generation == w.Generation+1 && next.HLC > w.HLC
 	})
 }
 

@@ -18,7 +18,7 @@ const removalReason = "region %s was removed"
 // DesiredList returns the trust list that follows from the registry and the plan. It lists the roots and the
 // CAs of all member regions, and permanently revokes the CAs that are tainted or belong to a removed region.
 // Earlier revocations are kept. A region that the registry lacks stays listed, because it joined after the
-// backup that the registry was restored from. The sequence number is one above the previous list's.
+// backup that the registry was restored from. The sequence number is above the previous list's.
 func DesiredList(trustDomain string, previous identity.List, regions []*catalog.Region, plan *rotation.Plan, now time.Time) identity.List {
 	next := identity.List{
 		TrustDomain: trustDomain,
@@ -33,6 +33,9 @@ func DesiredList(trustDomain string, previous identity.List, regions []*catalog.
 			next.Roots = append(next.Roots, k.Certificate)
 		}
 		slices.SortFunc(next.Roots, bytes.Compare)
+		if len(plan.Root.Without) > 0 && !slices.EqualFunc(next.Roots, previous.Roots, bytes.Equal) {
+			next.Sequence += rotation.SkipLead
+		}
 	}
 	revoke := func(key identity.KeyID, region, why string) {
 		next.Revoked = withRevocations(next.Revoked, identity.Revocation{KeyID: key, Region: region, Reason: fmt.Sprintf(why, region), At: now.UTC()})

@@ -60,6 +60,9 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 	case o.Level == Root && !p.Spare.Settled():
 		p.Spare.continueWithout(o)
 	}
+	if o.Level == Root && len(o.Without) > 0 {
+		p.Version += SkipLead
+	}
 	p.skipForTaint(lines, o.Without)
 	var said []string
 	goesOn := o.Forces() && slices.ContainsFunc(lines, func(l *KeyHistory) bool { return !l.Settled() })
@@ -119,6 +122,11 @@ func (p *Plan) ordered(o Order) ([]*KeyHistory, error) {
 // TakeoverLead is how much a takeover raises the versions of the plan and the trust list, so that they exceed
 // any version that the former authority region signed but did not deliver.
 const TakeoverLead = 1_000_000
+
+// SkipLead is the same for a rotation of the root that skips regions. If the authority region was restored or put back from a
+// copy, a skipped region may have higher versions. It would then reject the new root, while the authority region rejects those
+// versions for their retired root, and neither could ever learn from the other. A takeover on the other side must still win.
+const SkipLead = 1_000
 
 // ReadySpare returns the spare root that most have acknowledged; nil if there is none.
 func (p *Plan) ReadySpare() *Key { return cmp.Or(p.Spare.Active(), cmp.Or(p.Spare.In(Published)...)) }
