@@ -23,7 +23,7 @@ func TestDefaultStatusesReportOverruledParts(t *testing.T) {
 	}{
 		{"equal copies", exempting, "own", exempting, nil},
 		{"different copies", exempting, "own", strict, []string{"it differs from federationpolicy/own in cluster east-1", "mtls.exempt[0] has no effect"}},
-		{"another policy lacks the exemption", exempting, "old", strict, []string{"mtls.exempt[0] has no effect in cluster east-1"}},
+		{"another policy lacks the exemption", exempting, "old", strict, []string{"mtls.exempt[0] has no effect in the clusters east-1, west-1"}},
 		{"it excepts the namespace", exempting, "old", "{exceptNamespaces: [hooks], mtls: {mode: Strict}}", nil},
 		{
 			"a final policy allows another caller", "{access: {allow: [{callers: [a/x, b/*]}]}}", "final",

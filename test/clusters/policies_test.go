@@ -102,7 +102,7 @@ func (p kubectlPolicy) exercise(west, central policySite) {
 	west.requirePreview(p, false, "delete", p.loose, "--kubernetes", west.name)
 
 	west.Log("tighten")
-	west.requirePreview(p, true, "apply", p.tight) // as for a file in Git, which all clusters get
+	west.requirePreview(p, true, "apply", p.tight, "--force") // as for a file in Git, which all clusters get
 	west.requirePreview(p, !p.addsUp, "apply", p.tight, "--kubernetes", west.name)
 	west.write(p, p.tight)
 	west.awaitCall(p.call, p.addsUp)
@@ -162,7 +162,9 @@ func newPolicySite(t *testing.T, f *federation, c *cluster) policySite {
 	outside.apply(pod, "plain", false, controlplane.WorkloadImage)
 	s := policySite{setup: setup{c.injectedSpace(t, policyNamespace), f}}
 	s.apply(pod, "web", false, controlplane.WorkloadImage)
-	s.apply(pod, "caller", false, controlplane.WorkloadImage)
+	// The test's own requests to the caller are plaintext, and must not be subject to the policies.
+	uncaptured := fmt.Sprintf(`annotations: {federator.dev/exclude-inbound-ports: "%d"}, labels:`, controlplane.WorkloadPort)
+	s.apply(strings.Replace(pod, "labels:", uncaptured, 1), "caller", false, controlplane.WorkloadImage)
 	s.apply("{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{name: http, port: 80, targetPort: %d}]}}",
 		controlplane.WorkloadPort)
 	partner, plain := outside.ready("partner").Status.PodIP, outside.ready("plain").Status.PodIP

@@ -2,6 +2,7 @@ package defaults
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -75,15 +76,25 @@ func (s *Set) overruled(o *Object, clusters map[string]string) (warnings []traff
 		if o.Kind == FederationPolicy {
 			service.Namespace, service.Name, _ = strings.Cut(e.Service, "/")
 		}
+		var strict []string
+		var by traffic.Origin
 		for _, cluster := range places {
 			for _, number := range ports {
 				if d := s.MTLS(Port{clusters[cluster], cluster, service, uint16(number)}); d.Strict {
-					message := fmt.Sprintf("%s has no effect in cluster %s, because %s takes precedence", field, cluster, d.By)
-					warnings = append(warnings, traffic.Condition{Reason: traffic.Conflicted, Message: message})
-					return
+					strict, by = append(strict, cluster), cmp.Or(by, d.By)
+					break
 				}
 			}
 		}
+		if len(strict) == 0 {
+			return
+		}
+		where := "cluster " + strict[0]
+		if len(strict) > 1 {
+			where = "the clusters " + brief.List(strict, maxNamed)
+		}
+		message := fmt.Sprintf("%s has no effect in %s, because %s takes precedence", field, where, by)
+		warnings = append(warnings, traffic.Condition{Reason: traffic.Conflicted, Message: message})
 	}
 	if o.MTLS.Mode == Permissive {
 		examine("mtls.mode", Exemption{})

@@ -140,10 +140,10 @@ func defaultsHandler() objectapi.Handler {
 			}
 		}
 	}
-	return objectapi.Handler{Apply: objectapi.OneByOne(applyDefault), Statuses: statuses}
+	return objectapi.Handler{Apply: objectapi.OneByOne(applyDefault), Statuses: statuses, InTurn: true}
 }
 
-// applyDefault writes a policy, and warns of the parts that have no effect.
+// applyDefault writes a policy, and warns of its parts that have no effect, and of those of other policies that lose theirs.
 func applyDefault(ctx context.Context, s *objectapi.Store, c *objectapi.Change, r *kindspb.ChangeRequest) error {
 	cond := s.Catalog.Conditions()
 	policy := defaults.Decode(string(c.Kind.StoredAs), c.Name, c.Spec)
@@ -153,11 +153,44 @@ func applyDefault(ctx context.Context, s *objectapi.Store, c *objectapi.Change, 
 		}
 	}
 	others := slices.DeleteFunc(slices.Clone(cond.Defaults.All()), func(o *defaults.Object) bool { return o.Origin == policy.Origin })
-	for _, status := range egress.DefaultStatuses(defaults.NewSet(append(others, policy)), cond.Regions(), cond.ClusterRegion) {
+	next := defaults.NewSet(append(others, policy))
+	for _, status := range egress.DefaultStatuses(next, cond.Regions(), cond.ClusterRegion) {
 		if status.Origin == policy.Origin {
 			c.Warnings = problemsOf(status)
 		}
 	}
+	known := map[string]bool{}
+	for _, warning := range overruledParts(s, cond.Defaults, policy.Origin) {
+		known[warning] = true
+	}
+	overruled := slices.DeleteFunc(overruledParts(s, next, policy.Origin), func(warning string) bool { return known[warning] })
+	c.Warnings = append(c.Warnings, brief.Most(overruled, maxOverruled)...)
 	_, err := s.Write(ctx, c.Key(), c.Spec)
 	return err
+}
+
+// maxOverruled limits the warnings about other policies that one default gets.
+const maxOverruled = 10
+
+// overruledParts describes the conflicts that all policies except one would have under some defaults.
+func overruledParts(s *objectapi.Store, set *defaults.Set, except traffic.Origin) (warnings []string) {
+	cond := *s.Catalog.Conditions()
+	cond.Defaults = set
+	statuses := append(defaultStatuses(&cond), egressStatuses(&cond, s.Catalog.Objects())...)
+	sections := access.NewSet(set.Access())
+	for _, o := range cond.Access.All() {
+		regions := cond.Regions()
+		if o.Cluster != "" {
+			regions = []string{cond.ClusterRegion[o.Cluster]}
+		}
+		statuses = append(statuses, access.Status{Origin: o.Origin, Warnings: sections.Overruled(o, regions, s.TrustDomain)})
+	}
+	for _, status := range statuses {
+		for _, w := range status.Warnings {
+			if w.Reason == traffic.Conflicted && status.Origin != except {
+				warnings = append(warnings, status.Origin.String()+": "+w.Message)
+			}
+		}
+	}
+	return warnings
 }

@@ -2,6 +2,7 @@ package localcatalog
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/federator/federator/internal/policy/access"
@@ -38,4 +39,15 @@ func TestDefaultsGovernPodsAndServicesThatAreNotExported(t *testing.T) {
 	w.federate()
 	expect(t, allowed(""), "true")
 	expect(t, w.Egress("shop").Enforced == nil && w.Service(late.Name, "").Traffic == nil, "true")
+}
+
+func TestStatusOfAPolicyNamesAFinalDefaultThatOverrulesIt(t *testing.T) {
+	w := newWorld()
+	w.SetService(aService("shop/web", "10.96.0.1"))
+	origin := traffic.Origin{Kind: access.AccessPolicy, Cluster: cluster, Namespace: "shop", Name: "open"}
+	w.SetObjects(Objects{Access: []*access.Object{access.Decode(origin, []byte(`{"spec": {"allow": [{"callers": ["shop/front"]}]}}`))}})
+	w.federate(byAdmin("federationpolicy", "all", json.RawMessage(`{"final": true, "access": {"allow": [{"callers": ["other/job"]}]}}`)))
+	if got := w.AccessStatuses("td")[0].Warnings; len(got) != 1 || !strings.Contains(got[0].Message, "federationpolicy/all is final") {
+		t.Errorf("the warnings are %v, want one about the final policy", got)
+	}
 }

@@ -15,8 +15,9 @@ import (
 const maxDefaults = 1000
 
 // describeDefaults returns a sentence for each default with a section mtls.
-func describeDefaults(set *defaults.Set) (lines []string) {
-	for _, o := range set.All() {
+func describeDefaults(cond *catalog.Conditions) (lines []string) {
+	statuses := cond.Defaults.Statuses(cond.Regions(), cond.ClusterRegion)
+	for i, o := range cond.Defaults.All() {
 		if o.MTLS == nil {
 			continue
 		}
@@ -41,6 +42,11 @@ func describeDefaults(set *defaults.Set) (lines []string) {
 		}
 		if o.Final {
 			line += "; no other policy can exempt anything"
+		}
+		for _, w := range statuses[i].Warnings {
+			if strings.HasPrefix(w.Message, "mtls.") {
+				line += "; but " + w.Message
+			}
 		}
 		lines = append(lines, line)
 	}

@@ -79,7 +79,7 @@ func (s *Policies) List(r *pb.ListMTLSRequest) (*pb.ListMTLSResponse, error) {
 	part, next, err := objectapi.Page(r.GetPage(), slices.Sorted(maps.Keys(all)), name, describe)
 	out := &pb.ListMTLSResponse{Policies: part, NextPage: next}
 	if next == "" {
-		out.Defaults = describeDefaults(cond.Defaults)
+		out.Defaults = describeDefaults(cond)
 	}
 	return out, err
 }

@@ -265,3 +265,17 @@ func TestAnAgentOfRelease02IsRecognised(t *testing.T) {
 		a.fails(checkout, line, "release 0.2 or older", "Upgrade the agent")
 	}
 }
+
+func TestApplyNamesThePoliciesThatADefaultOverrules(t *testing.T) {
+	exemption := document("FederationPolicy", "lenient", `{access: {allow: [{callers: [shop/web]}]}}`)
+	allowing := document("AccessPolicy", "shop/open", `{allow: [{callers: [shop/web]}]}`)
+	final := document("FederationPolicy", "baseline", `{final: true, access: {defaultDeny: true}}`)
+	const noEffect = "allow[0] has no effect for the caller shop/web"
+
+	a := newAgent(t, builtin.Kinds())
+	a.succeeds(exemption+allowing, "apply --force -f -")
+	a.succeeds(final, "apply --dry-run -f -", "federationpolicy/lenient: "+noEffect, "accesspolicy/shop/open: "+noEffect)
+	for _, inOneFile := range []string{exemption + final, final + exemption} {
+		newAgent(t, builtin.Kinds()).succeeds(inOneFile, "apply --dry-run -f -", noEffect)
+	}
+}
