@@ -289,7 +289,11 @@ func (j *evaluator) effects() []Finding {
 	var out []Finding
 	for _, l := range j.forecast(j.groups()) {
 		if f := l.Factor(); f >= loadWarningFactor && !l.Drilled {
-			out = append(out, Finding{Loads, Warns, "region " + l.Place, 0, fmt.Sprintf("it would get %.1f times its current load of the affected services", f), do[Loads]})
+			found := fmt.Sprintf("it would get %.1f times its current load of the affected services", f)
+			if l.Place == j.d.Scope.Region {
+				found = "the rest of " + found
+			}
+			out = append(out, Finding{Loads, Warns, "region " + l.Place, 0, found, do[Loads]})
 		}
 	}
 	return append(panics, out...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/locality"
 )
 
 // Traffic holds measured requests per second, by service and by the region of the clients.
@@ -15,16 +16,32 @@ type Traffic map[catalog.ServiceName]map[string]float64
 // measured returns the request rate of a service in each region of [evaluator.clients], and their sum.
 func (j *evaluator) measured(service string) (rates []float64, total float64) {
 	name, _ := catalog.ParseServiceName(service) // it is the name of a catalog.Service
+	byRegion := j.w.Traffic[name]
+	if demand := j.declared[name]; demand != nil {
+		byRegion = demand
+	}
 	for _, region := range j.clients {
-		rate := j.w.Traffic[name][region]
+		rate := byRegion[region]
 		rates, total = append(rates, rate), total+rate
 	}
 	return rates, total
 }
 
+// noteDeclaredDemand keeps the whole demand of a service whose policy declares some that no client reports.
+func (j *evaluator) noteDeclaredDemand(s *catalog.Service) {
+	if policy, _ := j.before.Policy(s.Name); policy.Capacity == nil || len(policy.Capacity.UnreportedDemand) == 0 {
+		return
+	}
+	byRegion := map[string]float64{}
+	for _, d := range locality.DemandOf(s, j.before) {
+		byRegion[d.Client.Region] += float64(d.RequestsPerSecond)
+	}
+	j.declared[s.Name] = byRegion
+}
+
 // measuredServices returns how many of the groups' services have measured traffic, and its rate.
 func (j *evaluator) measuredServices(groups []Group) (count int, perSecond float64) {
-	if len(j.w.Traffic) == 0 {
+	if len(j.w.Traffic)+len(j.declared) == 0 {
 		return 0, 0
 	}
 	for i := range groups {
@@ -87,11 +104,16 @@ func weightedLoad(clients []Client, weights []float64) []Load {
 }
 
 // trafficAssumption says what the loads of a plan rest on.
-func (p *Plan) trafficAssumption() string {
+func (p *Plan) trafficAssumption(someDeclared bool) string {
 	if p.Measured == 0 {
 		return "clients in every region send the same amount of traffic to every service"
 	}
-	text := fmt.Sprintf("all traffic is distributed like the %.1f requests per second that xDS clients report for %s", p.RequestsPerSecond, brief.Count(p.Measured, "service"))
+	source := "xDS clients report"
+	if someDeclared {
+		source += " or policies declare"
+	}
+	text := fmt.Sprintf("all traffic is distributed like the %.1f requests per second that %s for %s",
+		p.RequestsPerSecond, source, brief.Count(p.Measured, "service"))
 	if p.Measured < p.Concerned {
 		text += ", and each other service gets their average, equally from every region"
 	}

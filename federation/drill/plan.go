@@ -96,7 +96,7 @@ func MakePlan(w World, d catalog.Drill) Plan {
 	p.Groups = j.groups()
 	p.Load = j.forecast(p.Groups)
 	p.Measured, p.RequestsPerSecond = j.measuredServices(p.Groups)
-	p.Assumptions = p.assumptions()
+	p.Assumptions = p.assumptions(len(j.declared) > 0)
 	if w.Conditions.Topology.Separate() && d.Kind != catalog.DrillFault {
 		p.Assumptions = append(p.Assumptions, "the gateways of other networks work, and clients can use gateways; a client that uses only DNS never leaves its network")
 	}
@@ -108,11 +108,11 @@ func MakePlan(w World, d catalog.Drill) Plan {
 	return p
 }
 
-func (p *Plan) assumptions() []string {
+func (p *Plan) assumptions(someDeclared bool) []string {
 	if p.Kind == catalog.DrillFault {
 		return []string{"only proxyless gRPC clients and Envoy's HTTP port inject faults; DNS, kube-proxy and TCP clients are not affected"}
 	}
-	out := []string{p.trafficAssumption(), "the health of all endpoints stays the same, and recovering capacity has ramped up"}
+	out := []string{p.trafficAssumption(someDeclared), "the health of all endpoints stays the same, and recovering capacity has ramped up"}
 	if p.Kind == catalog.DrillIsolate {
 		return append(out, "the endpoints of the isolated region keep answering the probes of other regions")
 	}
@@ -138,12 +138,14 @@ type evaluator struct {
 	clients        []string
 	alike          map[string]*effect // by signature
 	order          []*effect
+	declared       Traffic
 	count          int
 	buf            []byte
 }
 
 func newEvaluator(w *World, d catalog.Drill) *evaluator {
 	j := &evaluator{w: w, d: d, before: w.without(d.ID), during: w.during(d, d.Forced), forced: w.during(d, true), clients: w.Conditions.Regions(), alike: map[string]*effect{}}
+	j.declared = Traffic{}
 	if d.Kind == catalog.DrillIsolate {
 		j.during, j.inside = isolated(j.before, d.Scope.Region)
 	}
@@ -174,6 +176,7 @@ func (j *evaluator) concerns(s *catalog.Service) bool {
 
 func (j *evaluator) add(s *catalog.Service) {
 	j.count++
+	j.noteDeclaredDemand(s)
 	j.buf = signature(j.buf[:0], j.before, j.d.Scope, s)
 	v := j.alike[string(j.buf)]
 	if v == nil {

@@ -103,13 +103,13 @@ blocks nothing-left service shop/a: it would leave nothing that may serve, so th
   from asia-east: us-west(drilled) 50->0 us-west 50->100
   from eu-central: us-west(drilled) 50->0 us-west 50->100
   from us-west: us-west(drilled) 50->0 us-west 50->100
-warns load region us-west: it would get 2.0 times its current load of the affected services
+warns load region us-west: the rest of it would get 2.0 times its current load of the affected services
 `},
 		{"a cluster", newWorld(served("a", "us-west/a/us-west-1", "us-west/a/us-west-2")), cluster, `shop/a x1: us-west(drilled) 50->0 us-west 50->100
   from asia-east: us-west(drilled) 50->0 us-west 50->100
   from eu-central: us-west(drilled) 50->0 us-west 50->100
   from us-west: us-west(drilled) 50->0 us-west 50->100
-warns load region us-west: it would get 2.0 times its current load of the affected services
+warns load region us-west: the rest of it would get 2.0 times its current load of the affected services
 `},
 		{"too few regions left", newWorld(both("a")).safety("default", catalog.Safety{MinRegions: 2}), evacuation("us-west"), `shop/a x1: us-west(drilled) 66->66 eu-central 33->33 set aside
   from asia-east: us-west(drilled) 100->100

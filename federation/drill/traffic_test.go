@@ -135,3 +135,13 @@ func TestAFaultDrillHasNoLateAnswers(t *testing.T) {
 		t.Errorf("answers are meant to point to the scope of a fault, but found %+v", totals)
 	}
 }
+
+func TestPlanWeightsLoadsByDeclaredDemand(t *testing.T) {
+	capacity := &catalog.Capacity{RequestsPerEndpoint: 1000, UnreportedDemand: map[string]uint32{"us-west": 600, "eu-central": 200}}
+	w := newWorld(served("cart", "asia-east", "eu-central", "us-west")).
+		policy("shop/cart", catalog.Policy{RegionOrder: []string{"eu-central"}, Capacity: capacity})
+	want := []Load{{"us-west", true, 750_000, 0}, {"eu-central", false, 250_000, 1_000_000}}
+	if got := MakePlan(w, evacuation("us-west")).Load; !slices.Equal(got, want) {
+		t.Errorf("the loads are %v, want %v", got, want)
+	}
+}
