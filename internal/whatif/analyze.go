@@ -150,6 +150,15 @@ func Analyze(w World, places []catalog.Scope, only catalog.ServiceName) *whatifp
 		}
 	}
 	out.Unknown = w.unknown(out, idle, traffic)
+	var down []string
+	for _, s := range services {
+		if f := footprintOf(s, w.Conditions, catalog.Scope{}); f.outside && len(f.remaining) == 0 {
+			down = append(down, s.Name.String())
+		}
+	}
+	if len(down) > 0 {
+		out.Unknown = slices.Insert(out.Unknown, 0, "the verdicts leave out what is already down: "+brief.List(down, 5)+"; see federator check")
+	}
 	return out
 }
 

@@ -336,3 +336,12 @@ func BenchmarkLargeFederation(b *testing.B) {
 		})
 	}
 }
+
+func TestAnalyzeNamesAServiceThatIsAlreadyDown(t *testing.T) {
+	w := newWorld(service("cart", sizes{"west/a": 2}), service("checkout", sizes{"west/a": 2}))
+	w.Conditions.Policies = map[string]catalog.Policy{"shop/cart": {FailoverRegions: []string{"mars"}}}
+	const want = "the verdicts leave out what is already down: shop/cart; see federator check"
+	if got := Analyze(w, Places(w.Conditions), catalog.ServiceName{}).GetUnknown(); got[0] != want {
+		t.Errorf("the notes are %q, want first %q", got, want)
+	}
+}

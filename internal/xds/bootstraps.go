@@ -28,7 +28,7 @@ func (c *client) notableBootstrap(node *corev3.Node) *Bootstrap {
 		return nil
 	}
 	b := &Bootstrap{Identity: c.Identity, Node: c.node, Address: c.Address, NoSignals: !c.Signals}
-	b.IsOld = ir.BootstrapVersionOf(node) < ir.SaturationBootstrap // nothing since then is worth a restart
+	b.IsOld = ir.BootstrapVersionOf(node) < ir.SaturationBootstrap                                                  // nothing since then is worth a restart
 	b.OutOfMemory, _ = time.Parse(time.RFC3339, node.GetMetadata().GetFields()[ir.OutOfMemoryKey].GetStringValue()) // usually absent
 	if !b.IsOld && b.OutOfMemory.IsZero() {
 		return nil

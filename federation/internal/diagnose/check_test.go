@@ -330,6 +330,9 @@ func writeTroubles() []problemCase {
 		{"a policy names an unknown region", func(v *View) {
 			v.Objects = []*catalog.Object{object(catalog.KindPolicy, "default", catalog.Policy{RegionOrder: []string{"mars", "us-west"}})}
 		}, "warning policy-region policy default", "mars"},
+		{"a policy lets only another region serve", func(v *View) {
+			v.Conditions.Policies = map[string]catalog.Policy{"default": {FailoverRegions: []string{"mars"}}}
+		}, "error policy-excludes-all service shop/checkout", "lets only mars serve"},
 		{"a policy is of no service", func(v *View) {
 			v.Objects = []*catalog.Object{object(catalog.KindPolicy, "shop/gone", catalog.Policy{})}
 		}, "info policy-unused policy shop/gone", "no cluster exports such"},

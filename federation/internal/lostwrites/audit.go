@@ -27,15 +27,19 @@ type Loss struct {
 }
 
 // record writes the audit entry of a lost write, unless an earlier leader has.
-func (t *Tracker) record(ctx context.Context, r replacedWrite) error {
+func (t *Tracker) record(ctx context.Context, r replacedWrite, winnerAnswered bool) error {
 	what := "version"
 	if r.Object.Deleted {
 		what = "deletion"
 	}
 	written := time.Unix(0, r.Object.Version.HLC).UTC().Format("2006-01-02 15:04:05.000")
+	by := "a concurrent write"
+	if !winnerAnswered && !r.isSurelyLost() {
+		by = fmt.Sprintf("a later write of region %s, which cannot be asked whether it knew that one", r.winner.Version.Region)
+	}
 	loss := Loss{
 		Object:      r.Object.ObjectKey.String(),
-		Description: fmt.Sprintf("the %s written in region %s by %s at %s UTC was overwritten by a concurrent write", what, r.Object.Version.Region, r.Object.Actor, written),
+		Description: fmt.Sprintf("the %s written in region %s by %s at %s UTC was overwritten by %s", what, r.Object.Version.Region, r.Object.Actor, written, by),
 	}
 	if slices.ContainsFunc(t.losses.update(t.Region), func(l Loss) bool { return l.Object == loss.Object && l.Description == loss.Description }) {
 		return nil

@@ -152,7 +152,7 @@ func (t *Tracker) judge(ctx context.Context) error {
 			errs = []error{answers.err}
 			continue
 		default:
-			if err := t.record(ctx, r); err != nil {
+			if err := t.record(ctx, r, answers.answered[r.winner.Version.Region]); err != nil {
 				return err
 			}
 		}
@@ -167,6 +167,8 @@ func (t *Tracker) judge(ctx context.Context) error {
 // answers is what the other regions have said about some writes.
 type answers struct {
 	edited map[write]bool
+	// answered has the regions that have answered, and the local one.
+	answered map[string]bool
 	// outdated is set if a region runs a release that cannot answer, and err if one is unreachable.
 	outdated bool
 	err      error
@@ -178,7 +180,7 @@ func (t *Tracker) askRegions(ctx context.Context, replaced []replacedWrite) answ
 		w := r.id()
 		request.Versions = append(request.Versions, &writespb.Version{Kind: string(w.Kind), Name: w.Name, Generation: w.Generation, Hlc: w.HLC, Region: w.Region})
 	}
-	all := answers{edited: map[write]bool{}}
+	all := answers{edited: map[write]bool{}, answered: map[string]bool{t.Members.Self.Region: true}}
 	failed := map[string]bool{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -189,6 +191,7 @@ func (t *Tracker) askRegions(ctx context.Context, replaced []replacedWrite) answ
 			})
 			mu.Lock()
 			defer mu.Unlock()
+			all.answered[region] = err == nil
 			if status.Code(err) == codes.Unimplemented {
 				all.outdated = true
 			} else if err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -219,6 +220,10 @@ func (s Policies) policyWarnings(name string, p catalog.Policy) []string {
 	var out []string
 	if strays := policycheck.UnknownRegions(p, s.Known.Regions()); len(strays) > 0 {
 		out = append(out, fmt.Sprintf("not a region of the federation: %s; the policy applies to it once it joins", strings.Join(strays, ", ")))
+	}
+	isKnown := func(region string) bool { return slices.Contains(s.Known.Regions(), region) }
+	if len(p.FailoverRegions) > 0 && !slices.ContainsFunc(p.FailoverRegions, isKnown) {
+		out = append(out, "failoverRegions has no region of the federation, so clients get no endpoint from now on")
 	}
 	if p.Safety != nil {
 		out = append(out, s.safetyWarnings(*p.Safety)...)

@@ -23,10 +23,12 @@ import (
 
 func convertSpec(k *kind, spec any) *item {
 	c := converter{
-		cluster:     "west",
-		local:       true,
-		exportOf:    func(catalog.ServiceName) exportState { return exportState{exported: true, optedIn: true} },
-		prepareMTLS: func(catalog.ObjectKey, catalog.ServiceName, access.MTLS) access.StoredMTLS { return access.StoredMTLS{} },
+		cluster:  "west",
+		local:    true,
+		exportOf: func(catalog.ServiceName) exportState { return exportState{exported: true, optedIn: true} },
+		prepareMTLS: func(catalog.ObjectKey, catalog.ServiceName, access.MTLS) access.StoredMTLS {
+			return access.StoredMTLS{}
+		},
 	}
 	object := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 	object.SetName("web")

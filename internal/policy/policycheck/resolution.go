@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/locality"
 )
 
 var (
@@ -18,6 +19,8 @@ var (
 		"A policy needs a newer release.")
 	codePolicyRegion = problem.Declare("policy-region", problem.Warning, "Policy names an unknown region",
 		"A policy names unknown regions.")
+	codePolicyExcludesAll = problem.Declare("policy-excludes-all", problem.Error, "Policy excludes every endpoint of a service",
+		"A service has endpoints, but none in the `failoverRegions` of its policy, so clients get none.")
 	codePolicyUnused = problem.Declare("policy-unused", problem.Info, "Policy names an unknown service",
 		"A policy names an unknown service.")
 	codePolicyRefused = problem.Declare("policy-refused", problem.Warning, "Resolution policy has no effect",
@@ -35,7 +38,7 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 	for _, s := range facts.Services {
 		exported[s.Name.String()] = true
 	}
-	var out []feature.Problem
+	out := checkFailoverRegions(facts)
 	for _, o := range facts.Living(catalog.KindPolicy) {
 		var p catalog.Policy
 		if err := json.Unmarshal(o.Spec, &p); err != nil {
@@ -78,6 +81,32 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 				Action:   "correct the region names in the policy, unless these regions will join soon",
 				Affects:  feature.OfService(p.About())})
 		}
+	}
+	return out
+}
+
+// checkFailoverRegions reports the services that run only where their policy lets nothing serve.
+func checkFailoverRegions(facts *feature.Facts) (out []feature.Problem) {
+	for _, s := range facts.Services {
+		policy, name := facts.Conditions.Policy(s.Name)
+		if len(policy.FailoverRegions) == 0 {
+			continue
+		}
+		var regions []string
+		for _, b := range locality.AllBackends(s) {
+			if b.Set != nil && len(b.Set.Endpoints) > 0 {
+				regions = append(regions, b.Region)
+			}
+		}
+		if len(regions) == 0 || slices.ContainsFunc(regions, func(r string) bool { return slices.Contains(policy.FailoverRegions, r) }) {
+			continue
+		}
+		out = append(out, feature.Problem{Severity: feature.Error, Code: codePolicyExcludesAll, Subject: "service " + s.Name.String(),
+			Expected: "endpoints in a region that may serve",
+			Found: fmt.Sprintf("clients get no endpoint: it runs in %s, and policy %s lets only %s serve",
+				strings.Join(slices.Compact(slices.Sorted(slices.Values(regions))), ", "), name, strings.Join(policy.FailoverRegions, ", ")),
+			Action:  "correct failoverRegions in that policy, or run the service in one of those regions",
+			Affects: feature.OfService(s.Name)})
 	}
 	return out
 }

@@ -159,6 +159,9 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 		if plan != nil {
 			plan.Groups, plan.Unlisted = nil, 0 // --dry-run shows them
 			printEvacuationPlan(p, plan)
+			if f.percent < 100 && len(plan.Findings) > 0 {
+				p.Line("these findings are about moving all of the traffic, and not only %v %%", f.percent)
+			}
 			p.Gap()
 		}
 		showStarted(p, e)
