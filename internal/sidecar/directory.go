@@ -34,6 +34,8 @@ type Directory interface {
 	Service(name catalog.ServiceName, consumer string) *catalog.Service
 	// IPv4Of returns the IPv4 address of the dual-stack pod or Service that has an IPv6 address. Otherwise it is invalid.
 	IPv4Of(address netip.Addr) netip.Addr
+	// RunsAt reports whether a pod has an address, and is not terminating.
+	RunsAt(pod PodName, address netip.Addr) bool
 	// Nearby returns up to limit addresses that the programs of a namespace are likely to call: the API server
 	// first, and then the TCP ports of the namespace's Services.
 	Nearby(namespace string, limit int) []netip.AddrPort
@@ -84,6 +86,8 @@ type Destination struct {
 	Port    uint16
 	// Consumer is the caller's namespace if it has routes of its own for a [LocalService], and is otherwise empty.
 	Consumer string
+	// NoSuchPort is true for a [Direct] address of a Service that does not declare Port.
+	NoSuchPort bool
 	// Pod is set for the address of a pod.
 	Pod PodName
 	// Servers are the sorted NAMESPACE/ACCOUNT of the sidecars behind a [Direct] address. They are nil if

@@ -24,6 +24,7 @@ const (
 	BrokenResponse    Cause = "broken-response"
 	Timeout           Cause = "timeout"
 	NoAnswer          Cause = "no-answer"
+	DeadlineExceeded  Cause = "deadline-exceeded"
 	CircuitBreaker    Cause = "circuit-breaker"
 	NoEndpoint        Cause = "no-endpoint"
 	MissingBackend    Cause = "missing-backend"
@@ -35,6 +36,15 @@ const (
 	AuthUnavailable   Cause = "auth-unavailable"
 	LimitUnavailable  Cause = "limiter-unavailable"
 	ProxyError        Cause = "proxy-error"
+)
+
+// The causes of errors on the caller's side. Their traffic has the kind [CallerFault].
+const (
+	UnknownName    Cause = "unknown-name"
+	UnknownPort    Cause = "unknown-port"
+	InvalidRequest Cause = "invalid-request"
+	WrongProtocol  Cause = "wrong-protocol"
+	CallerProxy    Cause = "caller-proxy"
 )
 
 // The causes for which the mesh refuses traffic. Those that begin with "edge" are a gateway's answers to its visitors.
@@ -52,9 +62,15 @@ const (
 
 // The causes that are neither errors nor refusals.
 const (
-	CallerLeft Cause = "caller-left"
-	NoRoute    Cause = "no-route"
+	CallerLeft  Cause = "caller-left"
+	NoRoute     Cause = "no-route"
+	Cancelled   Cause = "cancelled"
+	NobodySpoke Cause = "nobody-spoke"
 )
+
+// UnknownNames is the service of the caller's namespace under which the calls to names that do not exist count. The name is in
+// the Rule of their key.
+const UnknownNames = "unknown-names"
 
 // Outside is the name under which the connections that an egress policy denies count, as those to an external service of the
 // caller's namespace. No real one can be told from their address.
@@ -80,6 +96,7 @@ var meanings = map[Cause]string{
 	BrokenResponse:    "the response broke off",
 	Timeout:           "the timeout of a route or a policy expired",
 	NoAnswer:          "the server had not answered when the caller gave up",
+	DeadlineExceeded:  "the caller's deadline expired before the response had ended",
 	CircuitBreaker:    "the circuit breaker overflowed",
 	NoEndpoint:        "there is no healthy endpoint",
 	MissingBackend:    "the route's backend is missing or invalid",
@@ -92,6 +109,12 @@ var meanings = map[Cause]string{
 	LimitUnavailable:  "no replica answered for a regional rate limit that fails closed",
 	ProxyError:        "Envoy ended the request for another reason",
 
+	UnknownName:    "the caller asked for a name that leads to no service",
+	UnknownPort:    "the caller asked for a port that the service does not have",
+	InvalidRequest: "the caller's own Envoy rejected what it sent, such as TLS or another protocol on a port that declares HTTP",
+	WrongProtocol:  "the caller used a version of HTTP that the port does not speak",
+	CallerProxy:    "the caller's own Envoy was paused or overloaded",
+
 	Denied:              "denied by an access policy",
 	RateLimited:         "over a rate limit",
 	EgressDenied:        "denied by an egress policy",
@@ -101,8 +124,10 @@ var meanings = map[Cause]string{
 	EdgeRateLimited:     "over a rate limit of the gateway",
 	PlaintextRefused:    "refused because the port requires mTLS and the caller uses plaintext, or its own TLS",
 
-	CallerLeft: "the caller left before the answer",
-	NoRoute:    "no route matches the request",
+	CallerLeft:  "the caller left before the answer",
+	NoRoute:     "no route matches the request",
+	Cancelled:   "the caller left before the end of the response, as it must if that is an endless stream",
+	NobodySpoke: "the connection waited and ended without a byte from either side",
 }
 
 // Meaning explains a cause in a few words. It is empty for an unknown one.
@@ -121,5 +146,15 @@ func (c Cause) IsAtEdge() bool {
 	return c == EdgeUnauthenticated || c == EdgeDenied || c == EdgeAuthDenied || c == EdgeRateLimited
 }
 
-// IsError reports whether the traffic counts among the errors of its service.
-func (c Cause) IsError() bool { return c != "" && c != CallerLeft && c != NoRoute && !c.IsRefusal() }
+// IsError reports whether the traffic counts among the errors.
+func (c Cause) IsError() bool {
+	return c != "" && c != CallerLeft && c != NoRoute && !c.IsUnfinished() && !c.IsRefusal()
+}
+
+// IsUnfinished reports whether only the caller knows if it got what it wanted.
+func (c Cause) IsUnfinished() bool { return c == Cancelled || c == NobodySpoke }
+
+// IsCallerFault reports whether the error says nothing about the servers.
+func (c Cause) IsCallerFault() bool {
+	return c == UnknownName || c == UnknownPort || c == InvalidRequest || c == WrongProtocol || c == CallerProxy
+}

@@ -19,6 +19,9 @@ const (
 	External Kind = "external"
 	// Gateway is an ingress gateway, for its answers that belong to no service.
 	Gateway Kind = "gateway"
+	// CallerFault has the calls to a destination of any kind that failed on the caller's side. They are kept apart, so that
+	// they affect neither the health of a service nor any decision about it.
+	CallerFault Kind = "caller-fault"
 )
 
 // Protocol says whether Envoy saw requests or only connections.
@@ -59,7 +62,8 @@ type Key struct {
 	Proxyless bool
 
 	Cause Cause
-	// Rule names the policy and the rule that refused the traffic, as far as they are known.
+	// Rule names the policy and the rule that refused the traffic, as far as they are known. For a [CallerFault] it has
+	// what the caller asked for.
 	Rule string
 	// Route names the rule of a route that matched. Only the rows of [Report.Routes] have it.
 	Route string
@@ -150,6 +154,8 @@ type Report struct {
 	Saturation   []SaturationRow
 	// Routes count some of the same requests again, by the rule of their route.
 	Routes []Row
+	// Late is true if the Envoy was paused when the report was due.
+	Late bool
 	// Ignored counts the entries with an unknown destination or an impossible value.
 	Ignored int
 	// Dropped counts the requests and connections for which the Envoy itself had no series left.

@@ -24,6 +24,7 @@ type client struct {
 	server *Server
 	number uint64
 	from   netip.AddrPort
+	conn   *watchedConn
 	since  time.Time
 	delta  bool
 	inbox  *inbox
@@ -126,6 +127,9 @@ func (c *client) readFirst(r request) error {
 	}
 	c.warnOfMissingFallback(r.node)
 	err = c.readNode(r.node)
+	if sidecar, ok := c.role.(*sidecarRole); ok { // no true sidecar asks for the list
+		sidecar.close()
+	}
 	c.role = list
 	return err
 }
@@ -140,7 +144,7 @@ func (c *client) readNode(node *corev3.Node) error {
 	c.declaredLocality = catalog.Locality{Region: brief.Clip(node.GetLocality().GetRegion(), 64, ""), Zone: brief.Clip(node.GetLocality().GetZone(), 64, "")}
 	c.Signals = node.GetMetadata().GetFields()[ir.SignalsMetadataKey].GetBoolValue()
 	c.Saturation = ir.BootstrapVersionOf(node) >= ir.SaturationBootstrap
-	c.CountsOwnTLS = ir.BootstrapVersionOf(node) >= ir.OwnTLSBootstrap
+	c.CallerFaults = ir.BootstrapVersionOf(node) >= ir.CallerFaultsBootstrap
 	role, translator, err := c.chooseRole(node)
 	if err != nil {
 		return err

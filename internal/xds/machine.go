@@ -3,7 +3,9 @@ package xds
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
@@ -13,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/api/meshpb"
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/sidecarxds"
+	"github.com/federator/federator/internal/signals/envoystats"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -63,4 +66,34 @@ func (n nameService) Resolve(ctx context.Context, r *meshpb.ResolveRequest) (*me
 		out.Address = address.String()
 	}
 	return out, nil
+}
+
+// maxUnknownNames limits one report.
+const maxUnknownNames = 32
+
+func (n nameService) ReportUnknown(ctx context.Context, r *meshpb.ReportUnknownRequest) (*meshpb.ReportUnknownResponse, error) {
+	s, sender, now := n.server, authOf(ctx), time.Now()
+	if len(r.GetNames()) > maxUnknownNames {
+		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d names, found %d", maxUnknownNames, len(r.GetNames()))
+	}
+	if !sender.signals.AllowN(now, minSignalsCost) || !n.pace.AllowN(now, len(r.GetNames())) {
+		return nil, status.Errorf(codes.ResourceExhausted, "replica %s gets too many reports", s.Self.Name)
+	}
+	var lookups []envoystats.Lookup
+	for _, name := range r.GetNames() {
+		l := envoystats.Lookup{Count: name.GetLookups(), Existed: name.GetExisted()}
+		if name.GetName() != "" {
+			l.Name = name.GetName() + "." + s.Zone
+		}
+		if strings.Count(name.GetName(), ".") == 2 && strings.HasSuffix(name.GetName(), ".svc") {
+			l.Service = ir.ServiceOfTarget(name.GetName())
+		}
+		// With the search domain svc.ZONE, a lookup of example.com that fails everywhere asks for a service in the namespace com.
+		inNamespace := func(other *catalog.Service) bool { return other.Name.Namespace == l.Service.Namespace }
+		if !name.GetSearched() || slices.ContainsFunc(s.Catalog.Services(), inNamespace) {
+			lookups = append(lookups, l)
+		}
+	}
+	s.Signals(s.signals.ReadLookups(lookups, CallerOf(ctx).String(), s.regionOfSender(ctx, sender.conn), now))
+	return &meshpb.ReportUnknownResponse{}, nil
 }

@@ -43,6 +43,7 @@ import (
 	"github.com/federator/federator/internal/signals/tap"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/internal/xds/presence"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/throttle"
@@ -86,6 +87,8 @@ type Server struct {
 	Plaintext *sidecarxds.PlaintextLog
 	// Taps samples the requests that its Envoys see.
 	Taps *tap.Hub
+	// Sidecars knows those that have lost their stream.
+	Sidecars presence.Table
 
 	view     *ir.View
 	machines *machinecatalog.Catalog
@@ -134,6 +137,7 @@ func New(c Config) *Server {
 	refusals := cause.NewLog(c.Log)
 	s.Signals = func(r signals.Report) {
 		refusals.Note(r, time.Now())
+		s.Taps.ReceiveSignals(r, time.Now())
 		if c.Signals != nil {
 			c.Signals(r)
 		}
@@ -313,6 +317,8 @@ type authInfo struct {
 	conn Conn
 	// signals limits the golden signals of the connection.
 	signals *rate.Limiter
+	// watched is conn as gRPC uses it.
+	watched *watchedConn
 }
 
 func (authInfo) AuthType() string { return "mtls" }
@@ -320,16 +326,19 @@ func (authInfo) AuthType() string { return "mtls" }
 func (connCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if conn, ok := raw.(Conn); ok {
 		if _, known := conn.Peer(); known {
-			return raw, authInfo{conn, newSignalsLimiter()}, nil
+			watched := &watchedConn{Conn: conn}
+			return watched, authInfo{conn, newSignalsLimiter(), watched}, nil
 		}
 	}
 	return nil, nil, errors.New("expected a connection with an authenticated peer")
 }
 
-func connOf(ctx context.Context) Conn {
+func authOf(ctx context.Context) authInfo {
 	p, _ := peer.FromContext(ctx)
-	return p.AuthInfo.(authInfo).conn
+	return p.AuthInfo.(authInfo)
 }
+
+func connOf(ctx context.Context) Conn { return authOf(ctx).conn }
 
 // CallerOf returns the identity of the workload that has made a call to a service of [Config.Register].
 func CallerOf(ctx context.Context) identity.ID {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -13,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/internal/xds/presence"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/peering/pb"
 )
@@ -28,11 +30,15 @@ type sidecarRole struct {
 	node *sidecar.Node
 	// destinations are the names of the addresses that it has.
 	destinations map[string]bool
+	// ended tells [Server.Sidecars] of the end of the stream.
+	ended func(dropped bool, now time.Time)
 }
 
-func newSidecarRole(c *client, node *sidecar.Node) *sidecarRole {
-	return &sidecarRole{basicRole: basicRole{c}, node: node, destinations: map[string]bool{}}
+func newSidecarRole(c *client, node *sidecar.Node, who presence.Sidecar) *sidecarRole {
+	return &sidecarRole{basicRole: basicRole{c}, node: node, destinations: map[string]bool{}, ended: c.server.Sidecars.Open(who, time.Now())}
 }
+
+func (c *sidecarRole) close() { c.ended(c.conn.wasDropped(), time.Now()) }
 
 // becomeSidecar gives a stream the role of the sidecar of a pod.
 func (c *client) becomeSidecar(metadata *structpb.Value) (role, translate.Translator, error) {
@@ -42,7 +48,7 @@ func (c *client) becomeSidecar(metadata *structpb.Value) (role, translate.Transl
 	case err != nil:
 		return nil, nil, status.Errorf(codes.InvalidArgument, "node.metadata.%s: %.300s; restart the pod to get a new bootstrap", sidecar.MetadataKey, err)
 	case node.Machine != nil:
-		return newSidecarRole(c, node), c.machineTranslator(node), nil
+		return newSidecarRole(c, node, c.machinePresence(node)), c.machineTranslator(node), nil
 	case s.Local == nil:
 		return nil, nil, status.Errorf(codes.FailedPrecondition, "replica %s does not serve sidecars; enable them with \"federator install --context CLUSTER --sidecars\"", s.Self.Name)
 	case !s.Local.Ready():
@@ -56,7 +62,7 @@ func (c *client) becomeSidecar(metadata *structpb.Value) (role, translate.Transl
 	if want := identity.WorkloadID(s.TrustDomain, namespace, pod.Account).String(); c.Identity != want {
 		return nil, nil, status.Errorf(codes.PermissionDenied, "the sidecar of pod %s/%s must have the identity %s, but has %s", namespace, node.Pod, want, c.Identity)
 	}
-	return newSidecarRole(c, node), sidecarxds.New(node, namespace, s.Self.Cluster), nil
+	return newSidecarRole(c, node, c.podPresence(node)), sidecarxds.New(node, namespace, s.Self.Cluster), nil
 }
 
 func (c *sidecarRole) handle(k translate.Kind, r request) (routine bool, err error) {

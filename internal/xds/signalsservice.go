@@ -19,6 +19,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/envoystats"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -88,11 +89,25 @@ func (s *Server) receiveSignals(ctx context.Context, encoded []byte) error {
 	if err != nil {
 		report = signals.Report{Caller: id.String(), Ignored: 1}
 	}
+	sender.watched.blamePause(&report)
 	entries := len(report.Rows) + len(report.Routes) + len(report.Saturation) + report.Ignored
 	if s.Signals != nil && (entries > 0 || report.Dropped+report.DroppedRoutes > 0) {
 		s.Signals(report)
 	}
 	return err
+}
+
+// blamePause applies [envoystats.BlamePause] to a late report of the connection, and to those that follow it. c may be nil.
+func (c *watchedConn) blamePause(report *signals.Report) {
+	if c == nil {
+		return
+	}
+	if report.Late {
+		c.late.Store(new(time.Now()))
+	}
+	if late := c.late.Load(); late != nil && time.Since(*late) < envoystats.PauseEffect {
+		envoystats.BlamePause(report)
+	}
 }
 
 // regionOfSender places an Envoy as its xDS stream is placed.

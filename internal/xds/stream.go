@@ -72,6 +72,7 @@ func (s *Server) serve(ctx context.Context, delta bool, receive func() (request,
 	if err != nil {
 		return err
 	}
+	c.conn = authOf(ctx).watched
 	defer s.removeClient(c)
 	// Only the return of this function interrupts a Recv, so it cannot wait for the reader.
 	over := make(chan error, 1)

@@ -8,6 +8,9 @@
 //   - top, its statuses, tap, the page and the metrics agree with the client on the failures;
 //   - the problems and the alerts clear after the repair.
 //
+// In the table of callers' faults the servers are healthy. Each broken call must be counted once, on the side that caused it, and
+// no view may say anything false. FEDERATOR_SEED draws other names, ports, deadlines and servers.
+//
 // In the calm situations of the second table, nothing may be reported. CI runs the rows that are marked as a sample.
 // Run all as root on Linux with "make e2e SUITE=incidents FULL=1".
 package incidents

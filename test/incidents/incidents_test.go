@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -31,7 +32,7 @@ type incident struct {
 	cause, subject string
 	// counted says how the failed calls are counted. It is zero if they pass nothing that reports traffic.
 	counted counting
-	// vanishes is true if the name of the service stops resolving. A call that fails there reaches no Envoy.
+	// vanishes is true if the name of the service stops resolving. Concurrent calls share a lookup, which counts once.
 	vanishes bool
 	// mayMiss is the number of failed calls that may be in no report.
 	mayMiss int
@@ -41,22 +42,26 @@ type incident struct {
 
 func TestEveryOutageIsNamed(t *testing.T) {
 	t.Parallel()
-	playIncidents(t, incidents, world.Region{Name: "west"})
+	playIncidents(t, incidents, sampleOfCallerFaults(), world.Region{Name: "west"})
 }
 
 func TestAnOutageBetweenNetworksIsNamed(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
-	playIncidents(t, acrossNetworks, world.Region{Name: "west", Network: "west", Gateways: 1}, world.Region{Name: "east", Network: "east"})
+	playIncidents(t, acrossNetworks, nil, world.Region{Name: "west", Network: "west", Gateways: 1}, world.Region{Name: "east", Network: "east"})
 }
 
-func playIncidents(t *testing.T, table []incident, regions ...world.Region) {
+func playIncidents(t *testing.T, table []incident, ofCallers []callerFault, regions ...world.Region) {
 	rows := slices.DeleteFunc(slices.Clone(table), func(row incident) bool { return !row.sample && !suite.Full.Selected() })
 	var names []string
 	for _, row := range rows {
 		names = append(names, row.name)
 	}
-	newStage(t, regions...).playAll(t, names, func(i int, s *scene) { rows[i].play(s) })
+	shared := newStage(t, regions...)
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	beside.Go(func() { shared.playCallerFaults(t, ofCallers) })
+	shared.playAll(t, names, func(i int, s *scene) { rows[i].play(s) })
 }
 
 func (row incident) play(s *scene) {

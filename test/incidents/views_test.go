@@ -96,13 +96,13 @@ func (s *scene) awaitReports(counted counting) {
 // compareCounts expects every view to show exactly the failures that the client has had since a tally.
 func (s *scene) compareCounts(row incident, before tally, outcomes load.Outcomes) {
 	s.Helper()
-	want := 0
+	want := len(outcomes.Failures())
 	for _, o := range outcomes.Failures() {
-		if !row.vanishes || !strings.Contains(o.Err.Error(), "no such host") {
-			want++
+		if row.vanishes && strings.Contains(o.Err.Error(), "no such host") {
+			row.mayMiss++
 		}
 	}
-	s.Logf("%d of %d calls failed, %d of them after the lookup", len(outcomes.Failures()), len(outcomes), want)
+	s.Logf("%d of %d calls failed", want, len(outcomes))
 	if row.counted == uncounted {
 		return
 	}

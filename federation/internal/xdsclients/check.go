@@ -9,8 +9,9 @@ import (
 )
 
 var codeXDSClientLost = problem.Declare("xds-client-lost", problem.Warning|problem.Info, "xDS client has not reconnected",
-	"A client has not connected to another replica since its own [left the region](operations.md#replace-a-replica). The "+
-		"report ends when it does, or after a day. It is information after an hour.")
+	"A sidecar [has lost its connection](observe.md#faults-of-the-caller) to the replicas, or a client has not connected to another "+
+		"replica since its own [left the region](operations.md#replace-a-replica). It keeps its last endpoints and policies. The "+
+		"report becomes information if the client may have stopped.")
 
 const (
 	// reportAfter is how long a client may take to find another replica.

@@ -4,11 +4,15 @@ import (
 	"crypto/x509"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/federator/federator/federation/internal/xdsclients"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/presencepb"
 	"github.com/federator/federator/internal/feature"
 )
 
@@ -95,7 +99,12 @@ func (c *certificates) current(now time.Time) (out xdsclients.Certificates) {
 
 // Feature gives check the clients with outdated certificates or bootstraps.
 func (p *Server) Feature() feature.Feature {
-	return feature.Feature{Snapshot: func() feature.Snapshot { return lazySnapshot{p} }}
+	return feature.Feature{
+		Snapshot: func() feature.Snapshot { return lazySnapshot{p} },
+		Register: func(r grpc.ServiceRegistrar) {
+			presencepb.RegisterPresenceServer(r, presenceService{table: &p.Sidecars})
+		},
+	}
 }
 
 // lazySnapshot reads the clients only when it is examined, because the status does not need them.
@@ -106,5 +115,6 @@ func (l lazySnapshot) Examine(facts *feature.Facts) []feature.Examination {
 	for _, b := range l.server.NotableBootstraps() {
 		bootstraps = append(bootstraps, xdsclients.Bootstrap(b))
 	}
-	return append(l.server.certificates.current(time.Now()).Examine(facts), bootstraps.Examine(facts)...)
+	lost := xdsclients.LostSidecars(l.server.Sidecars.Lost())
+	return slices.Concat(l.server.certificates.current(time.Now()).Examine(facts), bootstraps.Examine(facts), lost.Examine(facts))
 }

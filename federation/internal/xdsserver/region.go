@@ -118,6 +118,14 @@ type answer[A any] struct {
 
 // askSiblings asks all at once, and returns their answers by name.
 func askSiblings[Q, A any](ctx context.Context, p *Server, method func(pb.SiblingsClient, context.Context, Q, ...grpc.CallOption) (A, error), question Q) []answer[A] {
+	return askSiblingsWith(ctx, p, pb.NewSiblingsClient, method, question)
+}
+
+// askSiblingsWith is [askSiblings] for any service.
+func askSiblingsWith[C, Q, A any](
+	ctx context.Context, p *Server, newClient func(grpc.ClientConnInterface) C,
+	method func(C, context.Context, Q, ...grpc.CallOption) (A, error), question Q,
+) []answer[A] {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	siblings := p.Members.Siblings()
@@ -131,7 +139,7 @@ func askSiblings[Q, A any](ctx context.Context, p *Server, method func(pb.Siblin
 			conn, err := p.Peers.Client(sibling)
 			a.replica, a.err = sibling.Name, err
 			if err == nil {
-				a.said, a.err = method(pb.NewSiblingsClient(conn), ctx, question)
+				a.said, a.err = method(newClient(conn), ctx, question)
 			}
 		})
 	}

@@ -77,6 +77,7 @@ func (p *Server) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	missing := p.updateFacts(p.Members.Others())
 	g.Go(func() error { return p.followRegion(ctx, missing) })
+	g.Go(func() error { return p.reviewSidecars(ctx) })
 	open := p.listen()
 	for open == nil && wait.For(ctx, reopenEvery) {
 		open = p.listen()

@@ -270,7 +270,9 @@ type UnknownName struct {
 	// How often the program has looked it up since the previous report.
 	Lookups uint32 `protobuf:"varint,2,opt,name=lookups,proto3" json:"lookups,omitempty"`
 	// The name ends in a search domain of the machine, so the program may have meant a host outside the federation.
-	Searched      bool `protobuf:"varint,3,opt,name=searched,proto3" json:"searched,omitempty"`
+	Searched bool `protobuf:"varint,3,opt,name=searched,proto3" json:"searched,omitempty"`
+	// The program has resolved the name before.
+	Existed       bool `protobuf:"varint,4,opt,name=existed,proto3" json:"existed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -322,6 +324,13 @@ func (x *UnknownName) GetLookups() uint32 {
 func (x *UnknownName) GetSearched() bool {
 	if x != nil {
 		return x.Searched
+	}
+	return false
+}
+
+func (x *UnknownName) GetExisted() bool {
+	if x != nil {
+		return x.Existed
 	}
 	return false
 }
@@ -379,11 +388,12 @@ const file_federator_mesh_v1_mesh_proto_rawDesc = "" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\"L\n" +
 	"\x14ReportUnknownRequest\x124\n" +
-	"\x05names\x18\x01 \x03(\v2\x1e.federator.mesh.v1.UnknownNameR\x05names\"W\n" +
+	"\x05names\x18\x01 \x03(\v2\x1e.federator.mesh.v1.UnknownNameR\x05names\"q\n" +
 	"\vUnknownName\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\alookups\x18\x02 \x01(\rR\alookups\x12\x1a\n" +
-	"\bsearched\x18\x03 \x01(\bR\bsearched\"\x17\n" +
+	"\bsearched\x18\x03 \x01(\bR\bsearched\x12\x18\n" +
+	"\aexisted\x18\x04 \x01(\bR\aexisted\"\x17\n" +
 	"\x15ReportUnknownResponse2\x92\x02\n" +
 	"\x05Names\x12S\n" +
 	"\bDescribe\x12\".federator.mesh.v1.DescribeRequest\x1a#.federator.mesh.v1.DescribeResponse\x12P\n" +

@@ -51,7 +51,7 @@ func Samples(loads loadreport.Rows, golden []signals.Row) []Sample {
 	}
 	for _, r := range golden {
 		// A gateway's refusals depend on its visitors. A refusal of plaintext is counted by the server.
-		if r.Kind == signals.Gateway || r.Cause.IsAtEdge() || r.Cause == signals.PlaintextRefused {
+		if r.Kind == signals.Gateway || r.Kind == signals.CallerFault || r.Cause.IsAtEdge() || r.Cause == signals.PlaintextRefused {
 			continue
 		}
 		s := Sample{

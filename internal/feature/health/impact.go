@@ -15,6 +15,7 @@ var hurtsFrom = map[string]string{
 	"access-policy-rejected":       feature.Error,
 	"all-in-maintenance":           feature.Error,
 	"breaker-overflowing":          feature.Warning,
+	"caller-fault":                 feature.Warning,
 	"calls-denied":                 feature.Warning,
 	"calls-rate-limited":           feature.Warning,
 	"check-never-passed":           feature.Error,

@@ -26,13 +26,15 @@ var nextSteps = map[signals.Cause]string{
 	signals.TLSFailed: "check that the server speaks TLS on this port; see the handshake's error: federator tap NAMESPACE/NAME --failed",
 	signals.Reset: "check whether the program crashes or does not listen behind its sidecar, and read its log; see which requests fail: " +
 		"federator tap NAMESPACE/NAME --failed",
-	signals.Closed: "check whether the program crashes, is at its limit of connections or does not listen behind its sidecar, at: " +
-		"federator endpoints NAMESPACE/NAME",
+	signals.Closed: "check whether the program crashes, is at its limit of connections or does not listen behind its sidecar, " +
+		"and that the caller speaks its protocol, at: federator endpoints NAMESPACE/NAME",
 	signals.BrokenResponse: "look for a crash or a write timeout in the server's log; see which requests break off: " +
 		"federator tap NAMESPACE/NAME --failed",
 	signals.Timeout: "make the server faster, or raise the timeout; see which policy or route sets it: " +
 		"federator resolve NAMESPACE/NAME --path /",
 	signals.NoAnswer: "find out what the server is waiting for; see which requests hang: federator tap NAMESPACE/NAME --failed",
+	signals.DeadlineExceeded: "find out why the server is slow to end its streams, or give the callers a longer deadline; see which calls expire: " +
+		"federator tap NAMESPACE/NAME --failed",
 	signals.CallerLeft: "check whether the server hangs, or the callers' timeout is too short; see how long they wait: " +
 		"federator tap NAMESPACE/NAME --failed",
 	signals.NoEndpoint:     "start a server, or repair its health check; see: federator endpoints NAMESPACE/NAME",

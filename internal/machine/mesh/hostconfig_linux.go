@@ -27,6 +27,16 @@ func nameservers(text string) (servers []netip.Addr) {
 	return servers
 }
 
+// searchDomains returns those in the text of resolv.conf. The last line that has any decides.
+func searchDomains(text string) (domains []string) {
+	for line := range strings.Lines(text) {
+		if fields := strings.Fields(line); len(fields) > 1 && (fields[0] == "search" || fields[0] == "domain") {
+			domains = fields[1:]
+		}
+	}
+	return domains
+}
+
 // hostSources returns where the text of nsswitch.conf looks for addresses.
 func hostSources(text string) []string {
 	for line := range strings.Lines(text) {

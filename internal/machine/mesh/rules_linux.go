@@ -28,6 +28,7 @@ func (s *Sidecar) keepRules(node sidecar.Node, names *resolver.Resolver) error {
 	var captured capture.ProgramCapture
 	review := func() error {
 		text, _ := os.ReadFile(nameserversFile) // without it, resolvers use their default
+		names.SetSearchDomains(searchDomains(string(text)))
 		next := rules
 		next.Nameservers = nameservers(string(text))
 		next.Address = s.address()

@@ -238,6 +238,7 @@ func (s *Sidecar) answerQueries(ctx context.Context, to *replicas, node sidecar.
 	if err != nil {
 		return nil, fmt.Errorf("reach a replica's xDS port: %w", err)
 	}
+	s.loops.Go(func() { names.ReportUnknown(s.ctx) })
 	for _, address := range loopbackAddresses() {
 		server, err := resolver.Listen(netip.AddrPortFrom(address, s.slot.dnsPort()))
 		if err != nil {

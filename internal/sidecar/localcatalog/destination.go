@@ -137,7 +137,7 @@ func (c *Catalog) Destination(at netip.AddrPort, namespace string) sidecar.Desti
 			return d
 		}
 		name := catalog.ServiceName{Namespace: s.Name.Namespace, Name: cmp.Or(s.Imports, s.Name.Name)}
-		return sidecar.Destination{Kind: sidecar.Direct, Service: name, Port: at.Port()}
+		return sidecar.Destination{Kind: sidecar.Direct, Service: name, Port: at.Port(), NoSuchPort: true}
 	}
 	if p := c.podAt(address); p != nil {
 		d := sidecar.Destination{Kind: sidecar.Direct, Pod: p.PodName}

@@ -221,3 +221,11 @@ func (c *Catalog) Pod(namespace, name string) *sidecar.Pod {
 	}
 	return nil
 }
+
+// RunsAt implements [sidecar.Directory].
+func (c *Catalog) RunsAt(name sidecar.PodName, address netip.Addr) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	p := c.pods[name]
+	return p != nil && !p.Terminating && slices.Contains(p.Addresses, address)
+}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -21,6 +22,10 @@ import (
 
 // destinationStats is the name under which the clusters of all addresses share their statistics.
 const destinationStats = "destination"
+
+// noSuchPortTimeout limits each attempt to connect to a port that a Service does not declare. Most nodes drop these packets,
+// and Envoy counts the connection only when it gives up.
+const noSuchPortTimeout = time.Second
 
 // destination is an address that the programs of a namespace dial.
 type destination struct {
@@ -94,8 +99,8 @@ func (d destination) resolve(v *ir.View, m *translate.Memo) (sidecar.Destination
 // destinationClustersBuilder builds the cluster of an address, and the clusters that it leads to.
 type destinationClustersBuilder struct {
 	destination
-	zone, secrets       string
-	signals, saturation bool
+	zone, secrets                     string
+	signals, saturation, callerFaults bool
 }
 
 func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
@@ -115,6 +120,10 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 		}
 		return nil
 	})
+	lacksPort := found.NoSuchPort || found.Kind == sidecar.FederatedService && v.Service(found.Service) != nil
+	if s == nil && lacksPort && b.callerFaults {
+		target = envoy.UnknownPortMetadata(found.Service, found.Port)
+	}
 	if s == nil || found.Kind == sidecar.Direct && !hasListener {
 		return []*translate.Resource{b.withoutService(v, found, target)}
 	}
@@ -143,6 +152,9 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 	if hasListener {
 		c = envoy.WithSmallBuffer(envoy.InternalCluster(b.name))
 	}
+	if b.callerFaults {
+		c.Metadata = envoy.WithDialedTarget(c.GetMetadata(), s.Cluster(port))
+	}
 	c.AltStatName = destinationStats
 	own := translate.Encode(b.name, c)
 	own.Clusters, own.HasListener, own.HasRoutes = names, hasListener, s.CarriesHTTP(port)
@@ -159,6 +171,9 @@ func (b destinationClustersBuilder) withoutService(v *ir.View, found sidecar.Des
 	}
 	c := withSmallBuffers(passThrough(b.name, destinationStats))
 	c.Metadata = target
+	if found.NoSuchPort && b.callerFaults {
+		c.ConnectTimeout = durationpb.New(noSuchPortTimeout)
+	}
 	if found.Kind == sidecar.Direct && b.machine == nil && v.Local.Directory.IPv4Of(b.address().Addr()).IsValid() {
 		leadTo(c, b.address())
 		v.Local.AddIPv4Fallbacks(c.GetLoadAssignment().GetEndpoints())

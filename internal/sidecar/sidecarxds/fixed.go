@@ -50,7 +50,7 @@ func (b fixedListenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate
 	ports := b.server.ports(v, m)
 	fromNetwork := inboundListener(b.families, b.ports.inbound, ports, b.secrets, v.TrustDomain)
 	if b.server.observer.ExplainsConnections() {
-		envoy.CountPlaintext(fromNetwork, dialedAddress, b.server.observer.CountsOwnTLS)
+		envoy.CountPlaintext(fromNetwork, dialedAddress, b.server.observer.CallerFaults)
 	}
 	inbound := translate.Encode(inboundName, b.buffers.limit(fromNetwork, envoy.NetworkWindow))
 	inbound.MTLS = true

@@ -61,6 +61,7 @@ func onDemandChain(observer envoy.Observer) *listenerv3.FilterChain {
 	proxy := envoy.TCPProxy(meshChain)
 	proxy.OnDemand = &tcpv3.TcpProxy_OnDemand{OdcdsConfig: translate.OverADS(), Timeout: durationpb.New(onDemandTimeout)}
 	observer.CountConnections(proxy, envoy.TargetOfCluster, false)
+	observer.CountDialingFaults(proxy)
 	chooseCluster := setState(envoy.FilterState("envoy.tcp_proxy.cluster", ir.DestinationPrefix+dialedAddress))
 	return &listenerv3.FilterChain{Name: meshChain, Filters: slices.Insert(envoy.NetworkFilters(proxy), 0, chooseCluster)}
 }

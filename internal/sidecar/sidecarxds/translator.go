@@ -126,7 +126,7 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 		})
 	case k == translate.CDS && ir.IsDestination(name):
 		return translate.Shared(destinationClustersBuilder{
-			destination: dialed, zone: c.Zone, secrets: t.secrets, signals: c.Signals, saturation: c.Saturation,
+			destination: dialed, zone: c.Zone, secrets: t.secrets, signals: c.Signals, saturation: c.Saturation, callerFaults: c.CallerFaults,
 		})
 	case k == translate.LDS && ir.IsDestination(name):
 		return translate.Shared(destinationListenerBuilder{destination: dialed, observer: observer, buffers: t.buffers})

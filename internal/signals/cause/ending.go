@@ -35,6 +35,10 @@ type Ending struct {
 	External   bool
 	// OwnAnswer is true if an ingress gateway has found no backend to send the request to.
 	OwnAnswer bool
+	// AtGateway is true for an ingress gateway. The mistakes of its visitors are routine.
+	AtGateway bool
+	// Expired is true for a gRPC call whose response had begun, and that had no status but CANCELLED at its deadline; see [ir.HasExpired].
+	Expired bool
 }
 
 // Patience returns after how long a caller that leaves without an answer has been failed by the server. The deadlines of programs
@@ -83,6 +87,8 @@ func (e *Ending) Cause() signals.Cause {
 		return signals.CallerLeft
 	case e.Class == "":
 		return e.withoutResponse()
+	case e.Expired && (e.hasFlag("DC", "DR", "UR") || code == codes.Canceled): // the server's timer may expire first
+		return signals.DeadlineExceeded
 	case e.Class < "4" && code == codes.OK:
 		return e.afterSuccess()
 	case e.Mark == ir.FixedMark && (e.Reason == ir.DirectReason || e.Reason == ir.ForbiddenReason):
@@ -94,7 +100,11 @@ func (e *Ending) Cause() signals.Cause {
 	if own := cmp.Or(e.ofServersEnvoy(), e.ofFilter(), e.ofRouter()); own != "" {
 		return own
 	}
-	switch {
+	switch own := e.Reason == ir.OtherReason && !e.AtGateway; {
+	case own && e.hasFlag("OM"):
+		return signals.CallerProxy
+	case own && (e.hasFlag("DPE") || !e.Connected && e.Class < "5"):
+		return signals.InvalidRequest
 	case e.Class >= "5" && e.Reason == ir.OtherReason:
 		return signals.ProxyError
 	case e.Class >= "5":
@@ -117,6 +127,8 @@ func (e *Ending) withoutResponse() signals.Cause {
 	switch {
 	case !e.hasFlag("DC", "DR", "DPE"):
 		return cmp.Or(e.ofRouter(), signals.ProxyError)
+	case e.hasFlag("DPE") && !e.AtGateway:
+		return signals.InvalidRequest
 	case !e.WaitedLong:
 		return signals.CallerLeft
 	case e.Connected:
@@ -155,6 +167,8 @@ func (e *Ending) afterSuccess() signals.Cause {
 		return signals.Timeout
 	case e.hasFlag("UC", "UR", "UPE"):
 		return signals.BrokenResponse
+	case e.hasFlag("DC", "DR") && !e.AtGateway:
+		return signals.Cancelled
 	}
 	return ""
 }

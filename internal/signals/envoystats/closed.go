@@ -11,7 +11,7 @@ import (
 // The counters of its cluster do: Envoy destroys a connection locally when the client is the last to close, and sees it
 // destroyed remotely when the server is. An Envoy whose bootstrap does not send them shows only the resets.
 
-// silentConnections are those of one series of [ir.ClosedField].
+// silentConnections are those of one series of [ir.ClosedField] or [ir.NobodySpokeField].
 type silentConnections struct {
 	series series
 	n      uint64
@@ -21,7 +21,9 @@ type silentConnections struct {
 func (m *reading) countSilent(c *clusterTraffic) {
 	var all uint64
 	for _, silent := range c.silent {
-		all += silent.n
+		if silent.series.kind == ir.ClosedField {
+			all += silent.n
+		}
 	}
 	// A reset is among the remote ones too. Each of the others may have been a silent connection that its client ended.
 	closedByServer := min(c.destroyedLocally, all-min(all, c.destroyedRemotely))
@@ -32,7 +34,10 @@ func (m *reading) countSilent(c *clusterTraffic) {
 			continue
 		}
 		n := silent.n
-		v := m.verdictOf(s, &cause.Ending{}, signals.Closed)
+		v := verdict{cause: signals.NobodySpoke}
+		if s.kind == ir.ClosedField {
+			v = m.verdictOf(s, &cause.Ending{}, signals.Closed)
+		}
 		if s.reason != ir.ResetReason && v.cause == signals.Closed {
 			n = min(n, closedByServer)
 			closedByServer -= n

@@ -105,7 +105,7 @@ func (m *reading) readFailed(s *series, n uint64) bool {
 	switch s.kind {
 	case ir.PlaintextField:
 		return m.readPlaintext(s, n)
-	case ir.ClosedField:
+	case ir.ClosedField, ir.NobodySpokeField:
 		c := m.cluster(s.target)
 		c.silent = append(c.silent, silentConnections{*s, n})
 		return true

@@ -84,6 +84,7 @@ type destinations struct {
 	swept time.Time
 
 	denied recentDenials
+	asked  askedTexts
 }
 
 type foundDestination struct {

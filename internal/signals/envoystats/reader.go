@@ -33,7 +33,9 @@ type Reader struct {
 
 // NewReader returns a reader that accepts the destinations of a view, and the answers and rules of gateways.
 func NewReader(v *ir.View, gateways *ingress.Reporters) *Reader {
-	return &Reader{destinations{view: v, found: map[destination]foundDestination{}}, gateways}
+	r := &Reader{destinations{view: v, found: map[destination]foundDestination{}}, gateways}
+	r.destinations.asked.byCaller = map[string]map[string]time.Time{}
+	return r
 }
 
 // reading is the state while one message is read.
@@ -59,10 +61,9 @@ type reading struct {
 	strict  map[netip.AddrPort]strictService
 }
 
-// Read returns the report of an encoded ExportMetricsServiceRequest from an authenticated caller, which is a SPIFFE ID.
-func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
-	expected := min(len(message)/histogramBytes+1, maxExpectedRows)
-	m := &reading{
+// newReading has room for an expected number of rows.
+func (r *Reader) newReading(caller, clientRegion string, now time.Time, expected int) *reading {
+	return &reading{
 		Report:       signals.Report{Caller: caller, ClientRegion: clientRegion, Rows: make([]signals.Row, 0, expected)},
 		destinations: &r.destinations,
 		now:          now,
@@ -73,7 +74,13 @@ func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time
 		pools:        map[string]pool{},
 		denials:      map[cause.Call]denial{},
 	}
+}
+
+// Read returns the report of an encoded ExportMetricsServiceRequest from an authenticated caller, which is a SPIFFE ID.
+func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
+	m := r.newReading(caller, clientRegion, now, min(len(message)/histogramBytes+1, maxExpectedRows))
 	err := eachMetric(message, func(one metric) {
+		m.Late = m.Late || one.isLate() && m.gateway == nil
 		if !m.read(&one) {
 			m.Ignored++
 		}
@@ -110,6 +117,10 @@ func (m *reading) read(one *metric) bool {
 		}
 		return ok
 	}
+	if target, found := strings.CutPrefix(name, failedPrefix); found &&
+		(strings.HasPrefix(target, ir.UnknownHostPrefix) || strings.HasPrefix(target, ir.UnknownPortPrefix)) {
+		return m.readUnknown(target, one)
+	}
 	s, ok := parseSeries(name)
 	switch {
 	case !ok:
@@ -140,6 +151,9 @@ func (m *reading) row(s *series, protocol signals.Protocol, v verdict) (int, boo
 	}
 	if !ok {
 		return 0, false
+	}
+	if v.cause.IsCallerFault() {
+		return m.rowOf(callerFault(d.service), protocol, "", v), true
 	}
 	return m.rowOf(d, protocol, s.encryption(), v), true
 }
@@ -178,6 +192,7 @@ func (m *reading) readRequests(s *series, histogram *metric) bool {
 		unit = time.Millisecond
 	}
 	e := s.ending()
+	e.AtGateway = m.gateway != nil
 	patience := cause.Patience(m.Caller)
 	row := -1
 	for bucket := range histogram.values.len() {

@@ -63,11 +63,11 @@ func TestEachOutcomeHasOneClass(t *testing.T) {
 	for outcome, want := range map[string]string{
 		"1||UC":                             ": 2xx=3",
 		"2||-":                              ": 2xx=3",
-		"2||DC":                             ": 2xx=3",
+		"2||DC":                             " [cancelled]: 2xx=3",
 		"2||DI,UC":                          " [broken-response]: 2xx=3 errors=3",
 		"2||UT":                             " [timeout]: 2xx=3 errors=3",
 		"2|0|-":                             ": 2xx=3",
-		"2|2|DR":                            ": 2xx=3",
+		"2|2|DR":                            " [cancelled]: 2xx=3",
 		"2|2|-":                             " [grpc-error]: 2xx=3 grpc=3 errors=3",
 		"2|2|UR":                            " [broken-response]: 2xx=3 grpc=3 errors=3",
 		"2|14|UH":                           " [no-endpoint]: 2xx=3 grpc=3 errors=3",

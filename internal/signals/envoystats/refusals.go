@@ -65,8 +65,16 @@ func (r *recentDenials) orRecent(call cause.Call, current denial, now time.Time)
 	return current
 }
 
-// verdictOf completes the cause of a series with what the policies say.
+// verdictOf completes the cause of a series with what the policies and the port say.
 func (m *reading) verdictOf(s *series, e *cause.Ending, c signals.Cause) verdict {
+	v := m.verdictOfPolicies(s, e, c)
+	if mistake := cause.WrongProtocol(m.destinations.view, v.cause, s.item(ir.ClusterItem), s.protocol); mistake != "" {
+		return verdict{signals.WrongProtocol, mistake}
+	}
+	return v
+}
+
+func (m *reading) verdictOfPolicies(s *series, e *cause.Ending, c signals.Cause) verdict {
 	if c == signals.UnresolvedName && s.destination().hasEgressGateway(m.destinations.view) { // the sidecar resolves nothing
 		return verdict{cause: signals.NoEndpoint}
 	}

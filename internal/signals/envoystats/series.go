@@ -57,7 +57,10 @@ func parseSeries(name string) (s series, ok bool) {
 	return s, ok
 }
 
-const reasonInfix = "." + ir.ReasonTag + "."
+const (
+	reasonInfix  = "." + ir.ReasonTag + "."
+	failedPrefix = ir.SignalsScope + "." + ir.FailedConnections + "." + ir.SignalsTag + "."
+)
 
 func (s *series) hasRequests() bool {
 	return s.statistic == ir.AnsweredRequests || s.statistic == ir.OtherRequests
@@ -92,7 +95,7 @@ func (s *series) destination() (d destination) {
 // encryption is unknown unless Envoy had a connection to an endpoint.
 func (s *series) encryption() signals.Encryption {
 	switch {
-	case s.statistic == ir.FailedConnections && s.kind != ir.ClosedField || s.hasRequests() && s.protocol == "":
+	case s.statistic == ir.FailedConnections && s.kind != ir.ClosedField && s.kind != ir.NobodySpokeField || s.hasRequests() && s.protocol == "":
 		return ""
 	case s.tls != "":
 		return signals.Encrypted
@@ -122,6 +125,7 @@ func (s *series) ending() *cause.Ending {
 		EdgeLimits: s.item(ir.LimitGuard) != "",
 		External:   ir.IsExternal(s.target),
 		OwnAnswer:  ir.IsOwnAnswer(s.target),
+		Expired:    s.statistic == ir.OtherRequests && s.status == "2",
 	}
 }
 
@@ -138,7 +142,7 @@ func countRequests(row *signals.Row, e *cause.Ending, n uint64) {
 		row.NoResponse += n
 	case e.Class == "1":
 		row.Status2xx += n
-	case e.Class == "2" && (cause.BlamesCaller(code) || row.Cause == signals.NoRoute), e.Class == "4":
+	case e.Class == "2" && (cause.BlamesCaller(code) && row.Cause != signals.DeadlineExceeded || row.Cause == signals.NoRoute), e.Class == "4":
 		row.Status4xx += n
 	case e.Class == "2":
 		row.Status2xx += n
@@ -152,10 +156,10 @@ func countRequests(row *signals.Row, e *cause.Ending, n uint64) {
 	}
 }
 
-// countFailed adds n connections that have failed, or that the mesh has refused.
+// countFailed adds n connections that have failed, that the mesh has refused, or on which nobody spoke.
 func countFailed(row *signals.Row, n uint64) {
 	row.Connections += n
-	if !row.Cause.IsRefusal() {
+	if !row.Cause.IsRefusal() && !row.Cause.IsUnfinished() {
 		row.Failures += n
 	}
 }

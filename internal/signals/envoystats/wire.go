@@ -19,6 +19,7 @@ const (
 	resourcesField, scopesField, metricsField       = 1, 2, 2
 	nameField, gaugeField, sumField, histogramField = 1, 5, 7, 9
 	pointsField, temporalityField                   = 1, 2
+	startField, endField                            = 2, 3
 	// valueField has the integer of a gauge or a sum, or the counts of a histogram.
 	valueField, boundsField = 6, 7
 
@@ -34,6 +35,8 @@ type metric struct {
 	points  int
 	// values and bounds are those of the last point.
 	values, bounds words
+	// start and end are those of its period, in nanoseconds.
+	start, end uint64
 }
 
 // words are packed values of 64 bits.
@@ -116,6 +119,12 @@ func (m *metric) readDataField(number protowire.Number, content []byte) error {
 
 func (m *metric) readPointField(number protowire.Number, content []byte) error {
 	switch number {
+	case startField, endField:
+		if len(content) == 8 && number == startField {
+			m.start = words(content).uint(0)
+		} else if len(content) == 8 {
+			m.end = words(content).uint(0)
+		}
 	case valueField:
 		m.values = content
 	case boundsField:

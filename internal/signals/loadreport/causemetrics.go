@@ -38,7 +38,9 @@ func causeLabels(k signals.Key) (named, unnamed, rest signals.Key) {
 	unnamed.Service = k.Service
 	named = unnamed
 	named.Caller = loadKeyOf(k).Caller
-	named.Rule = k.Rule
+	if k.Cause.IsRefusal() { // failures have no such label, and what a caller has asked for must not become one
+		named.Rule = k.Rule
+	}
 	return named, unnamed, rest
 }
 

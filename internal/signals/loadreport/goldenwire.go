@@ -23,6 +23,8 @@ func clientKindOf(destination signals.Kind) ClientKind {
 		return External
 	case signals.Gateway:
 		return Gateway
+	case signals.CallerFault:
+		return CallerFault
 	}
 	return ""
 }

@@ -20,6 +20,9 @@ func (s *Store) Traffic() map[health.Destination]health.Traffic {
 func (s *Store) TrafficAgainst(expected func(catalog.ServiceName) health.Expectation) map[health.Destination]health.Traffic {
 	merged := map[health.Destination]*Rates{}
 	for to, rates := range s.Totals() {
+		if to.Kind == signals.CallerFault {
+			continue
+		}
 		key := health.Destination{Name: to.Service, External: to.Kind == signals.External, Gateway: to.Kind == signals.Gateway}
 		if other := merged[key]; other != nil {
 			sum := &Rates{} // the totals are shared

@@ -16,7 +16,8 @@ const troubleWindow = 20 * time.Second
 // recentTraffic returns the traffic of the last [troubleWindow] to a destination, with its outcomes.
 func (s *Store) recentTraffic(to health.Destination) *health.Recent {
 	selected := selection{service: to.Name, accept: func(k Key) bool {
-		return k.Kind != Mirror && k.Service == to.Name && (k.Kind == Gateway) == to.Gateway && (k.Kind == External) == to.External
+		return k.Kind != Mirror && k.Kind != CallerFault && k.Service == to.Name &&
+			(k.Kind == Gateway) == to.Gateway && (k.Kind == External) == to.External
 	}}
 	placeOf := func(k Key) Key {
 		if k.Cause == "" && k.Kind != GRPC {

@@ -30,11 +30,13 @@ const (
 	External ClientKind = "external"
 	// Gateway is an ingress gateway that answers by itself, for no service.
 	Gateway ClientKind = "gateway"
+	// CallerFault is an Envoy whose calls have failed on its own side.
+	CallerFault ClientKind = "caller-fault"
 )
 
 // CallsFederation reports whether the kind's requests are those of real callers to federated services.
 func (k ClientKind) CallsFederation() bool {
-	return k != Mirror && k != Local && k != External && k != Gateway
+	return k != Mirror && k != Local && k != External && k != Gateway && k != CallerFault
 }
 
 func (k ClientKind) countsRequests() bool {
@@ -50,6 +52,8 @@ func (k ClientKind) destination() signals.Kind {
 		return signals.External
 	case Gateway:
 		return signals.Gateway
+	case CallerFault:
+		return signals.CallerFault
 	}
 	return signals.Federated
 }

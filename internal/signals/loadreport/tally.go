@@ -12,6 +12,8 @@ type tally struct {
 	proxylessRequests, proxylessErrors        uint64
 	// rejected have a 4xx status from the server.
 	rejected, rejectedInPlaintext uint64
+	// unfinished are the requests and connections whose cause [signals.Cause.IsUnfinished]. mute are the connections among them.
+	unfinished, mute uint64
 	// tries and failedTries are the part of Envoys without golden signals.
 	tries, failedTries uint64
 }
@@ -39,6 +41,9 @@ func (t *tally) addGolden(k *signals.Key, c *signals.Counts) {
 		t.refusedConnections += c.Connections
 	case k.Cause == signals.CallerLeft:
 		t.abandoned += c.Requests()
+	case k.Cause.IsUnfinished():
+		t.unfinished += c.Requests() + c.Connections
+		t.mute += c.Connections
 	case k.Cause == "":
 		t.rejected += c.Status4xx
 		if k.Encryption == signals.Plaintext {
@@ -59,6 +64,8 @@ func (t *tally) add(o tally) {
 	t.proxylessErrors += o.proxylessErrors
 	t.rejected += o.rejected
 	t.rejectedInPlaintext += o.rejectedInPlaintext
+	t.unfinished += o.unfinished
+	t.mute += o.mute
 	t.tries += o.tries
 	t.failedTries += o.failedTries
 }

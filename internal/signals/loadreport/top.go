@@ -54,7 +54,7 @@ func (x *Exchange) selectionOf(f *loadpb.Key) (selection, error) {
 	}
 	destination := signals.Kind(f.GetDestinationKind())
 	if destination != "" && clientKindOf(destination) == "" {
-		return selection{}, apierror.Invalid("kind of destination %.80q: expected federated, local or external", destination)
+		return selection{}, apierror.Invalid("kind of destination %.80q: expected federated, local, external, gateway or caller-fault", destination)
 	}
 	caller, _ := catalog.SPIFFEID(x.TrustDomain, f.GetCaller())
 	accept := func(k Key) bool {
@@ -122,7 +122,7 @@ func (x *Exchange) Top(ctx context.Context, r *loadpb.TopRequest) (*loadpb.TopRe
 	}
 	selected.saturation = false // causes and the reasons for an empty answer are about finished requests
 	out.Rows, out.Omitted = topRows(groups, int(min(cmp.Or(r.GetLimit(), maxTopRows), maxTopRows)), order)
-	if total.Errors+total.Refused+total.Failures+total.RefusedConnections > 0 {
+	if total.Errors+total.Refused+total.Failures+total.RefusedConnections > 0 || total.counts.unfinished > 0 {
 		out.Causes = x.causes(selected, window)
 	}
 	if len(groups) == 0 {
@@ -131,12 +131,17 @@ func (x *Exchange) Top(ctx context.Context, r *loadpb.TopRequest) (*loadpb.TopRe
 	return out, nil
 }
 
-// causes returns the most frequent errors and refusals among the selected traffic.
+// causes returns the most frequent errors and refusals among the selected traffic, and then the unfinished calls.
 func (x *Exchange) causes(selected selection, window time.Duration) []*loadpb.TopRow {
 	accept := selected.accept
-	selected.accept = func(k Key) bool { return (k.Cause.IsError() || k.Cause.IsRefusal()) && accept(k) }
+	selected.accept = func(k Key) bool {
+		return (k.Cause.IsError() || k.Cause.IsRefusal() || k.Cause.IsUnfinished()) && accept(k)
+	}
 	groupOf, _ := groupingOf([]string{"service", "caller", "cause", "rule"})
-	rows, _ := topRows(groupRates(x.Store, selected, window, groupOf), maxCauseRows, busiestFirst)
+	unfinishedLast := func(a, b *Rates) int {
+		return cmp.Or(cmp.Compare(min(a.counts.unfinished, 1), min(b.counts.unfinished, 1)), busiestFirst(a, b))
+	}
+	rows, _ := topRows(groupRates(x.Store, selected, window, groupOf), maxCauseRows, unfinishedLast)
 	return rows
 }
 

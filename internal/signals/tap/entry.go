@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"iter"
+	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -157,6 +159,9 @@ func (e *entry) ending(r *tappb.Request) *cause.Ending {
 	if r.GetStatus() > 0 {
 		ending.Class = e[ir.TapStatus][:1]
 	}
+	_, deadline, _ := strings.Cut(d.flags, ir.DeadlineItem+"=")
+	hasNoStatus := d.webStatus == "" && slices.Contains([]string{"", "1", "2"}, ending.GRPCStatus) // CANCELLED or UNKNOWN
+	ending.Expired = r.GetStatus() == http.StatusOK && hasNoStatus && ir.HasExpired(deadline, e.duration())
 	return ending
 }
 

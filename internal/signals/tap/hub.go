@@ -148,11 +148,15 @@ func (h *Hub) count(entries int) uint32 {
 	return rate
 }
 
+func (h *Hub) running() []*session {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Collect(maps.Keys(h.sessions))
+}
+
 // Receive takes a message of OpenTelemetry's log service from an Envoy with an identity.
 func (h *Hub) Receive(identity string, message []byte) {
-	h.mu.Lock()
-	sessions := slices.Collect(maps.Keys(h.sessions))
-	h.mu.Unlock()
+	sessions := h.running()
 	if len(sessions) == 0 {
 		return
 	}

@@ -119,6 +119,9 @@ func (s *session) start() *tappb.Start {
 			start.CarriesHttp = start.CarriesHttp || slices.ContainsFunc(service.Ports, service.CarriesHTTP)
 		}
 	}
+	if s.service.Name == signals.UnknownNames {
+		start.Exists, start.CarriesHttp = true, true
+	}
 	isTapped := func(e *external.Service) bool {
 		return s.taps(catalog.ServiceName{Namespace: e.Namespace, Name: e.Name})
 	}
@@ -208,6 +211,7 @@ func (s *session) offer(identity string, e *entry) {
 		return
 	}
 	ending := e.ending(r)
+	ending.AtGateway = s.gateways.GatewayOf(identity) != nil
 	r.Cause = string(ending.Cause())
 	if r.GetSide() == Server {
 		r.Cause = string(e.causeAtServer(ending))
@@ -215,17 +219,22 @@ func (s *session) offer(identity string, e *entry) {
 	if !s.matches(r) {
 		return
 	}
-	if len(s.pending.Requests) >= s.limit.Burst() || !s.limit.Allow() {
+	if !s.hasRoom() {
 		s.pending.Omitted++
 		return
 	}
 	r.Service, r.Version = called.String(), to.version.String()
 	s.nameRule(r, e, ending, called, to)
+	if !ending.AtGateway && cause.WrongProtocol(s.view, signals.Cause(r.GetCause()), e[ir.TapCluster], e.details().protocol) != "" {
+		r.Cause = string(signals.WrongProtocol)
+	}
 	if r.DeniedBy != "" {
 		r.Failure = ""
 	}
 	s.pending.Requests = append(s.pending.Requests, r)
 }
+
+func (s *session) hasRoom() bool { return len(s.pending.Requests) < s.limit.Burst() && s.limit.Allow() }
 
 // nameRule says which rule has refused a request, if one has.
 func (s *session) nameRule(r *tappb.Request, e *entry, ending *cause.Ending, called catalog.ServiceName, to server) {

@@ -12,10 +12,10 @@ const OutOfMemoryKey = "federator.out_of_memory"
 const (
 	SignalsBootstrap    = 1
 	SaturationBootstrap = 2
-	// OwnTLSBootstrap sends nothing new. It marks the Envoys that can get other filter chains without losing connections.
-	OwnTLSBootstrap = 3
+	// CallerFaultsBootstrap sends nothing new. It marks the Envoys that can get other filter chains without losing connections.
+	CallerFaultsBootstrap = 3
 	// BootstrapVersion is the one that this release prints.
-	BootstrapVersion = OwnTLSBootstrap
+	BootstrapVersion = CallerFaultsBootstrap
 )
 
 // BootstrapVersionOf returns the version of the bootstrap of a sidecar, an ingress gateway or an explicit Envoy.

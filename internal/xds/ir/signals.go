@@ -32,7 +32,8 @@ const SignalsScope, SignalsTag, SignalsSeparator = "golden", "of", "|"
 const (
 	// AnsweredRequests is a histogram of the microseconds until the headers of the response.
 	AnsweredRequests = "answered"
-	// OtherRequests is a histogram of the milliseconds for which a request without a response, or an upgraded one, lasted.
+	// OtherRequests is a histogram of the milliseconds for which a request without a response, an upgraded one, or an expired
+	// one lasted.
 	OtherRequests = "other"
 	// OpenedConnections and FailedConnections are counters, and OpenConnections is a gauge.
 	OpenedConnections, FailedConnections, OpenConnections = "opened", "failed", "open"

@@ -47,7 +47,7 @@ func (c *goldenCase) buildSidecar(t *testing.T, view *ir.View, translator *sidec
 	client := translate.Client{Zone: "clusterset.local", Identity: identity, Place: catalog.Locality{Region: xdsserver.Region, Zone: c.Zone}}
 	client.Signals = c.Signals
 	client.Saturation = c.Signals && c.bootstrap != "0.4.0"
-	client.CountsOwnTLS = client.Saturation && c.bootstrap != "0.5.0"
+	client.CallerFaults = client.Saturation && c.bootstrap != "0.5.0"
 	build := func(k translate.Kind, names []string) (out []*translate.Resource) {
 		byName := map[string]*translate.Resource{}
 		for _, name := range names {

@@ -36,8 +36,8 @@ type Client struct {
 	Signals bool
 	// Saturation is true if the bootstrap also sends retries, ejections and the gauges of circuit breakers.
 	Saturation bool
-	// CountsOwnTLS is true if a strict port also counts the callers that it refuses for their own TLS.
-	CountsOwnTLS bool
+	// CallerFaults is true if Envoy also counts unknown names and ports, expired deadlines, and callers' own TLS on a strict port.
+	CallerFaults bool
 }
 
 // AsServer returns the client as a server.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -47,7 +48,7 @@ func TestEnvoyAcceptsEveryResult(t *testing.T) {
 		text, err := json.Marshal(r.printed)
 		check(t, err)
 		// Envoy 1.40 crashes after a successful validation if access logs share their statistics. It does not when it serves.
-		text = bytes.ReplaceAll(text, []byte(`,"sharing_name":"golden"`), nil)
+		text = regexp.MustCompile(`,"sharing_name":"[-a-z]+"`).ReplaceAll(text, nil)
 		config := filepath.Join(dir, "envoy.json")
 		check(t, os.WriteFile(config, bytes.ReplaceAll(text, []byte(xdsenvoy.DefaultSVID), []byte(dir)), 0o600))
 		if err := testenvoy.Validate(t, config); err != nil {

@@ -185,7 +185,7 @@ func tapLine(r *tappb.Request, withService bool) string {
 	if r.GetVersion() != r.GetService() {
 		notes = append(notes, "version "+r.GetVersion())
 	}
-	if c := signals.Cause(r.GetCause()); c.IsError() && c != signals.ServerError && c != signals.GRPCError {
+	if c := signals.Cause(r.GetCause()); c.IsUnfinished() || c.IsError() && c != signals.ServerError && c != signals.GRPCError {
 		notes = append(notes, r.GetCause())
 	}
 	if failure := cmp.Or(r.GetTransportFailure(), r.GetFailure()); failure != "" {

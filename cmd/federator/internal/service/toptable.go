@@ -36,7 +36,7 @@ var topColumns = []topColumn{
 // have the same name. It adds no space, so that the cell stays one word.
 func withKind(name string, k *loadpb.Key) string {
 	switch kind := k.GetDestinationKind(); {
-	case kind == "local", kind == "gateway", kind == "external" && k.GetRegion() != "external":
+	case kind == "local", kind == "gateway", kind == "caller-fault", kind == "external" && k.GetRegion() != "external":
 		return name + "(" + kind + ")"
 	}
 	return name
@@ -147,6 +147,9 @@ func causeNotes(causes []*loadpb.TopRow) (notes []string) {
 		note := "Failing: "
 		if cause.IsRefusal() {
 			note = "Refused: "
+		}
+		if cause.IsUnfinished() {
+			note = "Unfinished: "
 		}
 		note += rateCell(max(0.1, row.GetRequestsPerSecond()+row.GetTcp().GetConnectionsPerSecond())) + "/s"
 		if k.GetCaller() != "" {

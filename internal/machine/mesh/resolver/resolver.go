@@ -37,6 +37,7 @@ const (
 type Resolver struct {
 	replica  meshpb.NamesClient
 	services *services
+	unknown  unknownNames
 	// zone has a dot at each end.
 	zone        string
 	replicaDNS  atomic.Pointer[string]
@@ -54,6 +55,7 @@ func New(ctx context.Context, replica meshpb.NamesClient, key uint64, log *slog.
 	r := &Resolver{replica: replica, services: newServices(replica, key, log), zone: "." + dns.CanonicalName(about.GetZone())}
 	r.replicaDNS.Store(new(about.GetDnsAddress()))
 	r.nameservers.Store(new([]string))
+	r.unknown.arrived, r.unknown.counts = make(chan struct{}, 1), map[unknownName]uint32{}
 	return r, nil
 }
 
@@ -68,26 +70,44 @@ func (r *Resolver) SetNameservers(addresses []netip.Addr, port uint16) {
 
 // answer returns the response to a query that arrived over "udp" or "tcp". It is nil if there is none: the program
 // then sees the same timeout as without a sidecar. background starts work that may outlast the call.
-func (r *Resolver) answer(ctx context.Context, network string, query []byte, background func(func())) []byte {
+func (r *Resolver) answer(ctx context.Context, network string, query []byte, background func(func())) (response []byte) {
 	var parsed dns.Msg
 	if parsed.Unpack(query) != nil || parsed.Response || parsed.Opcode != dns.OpcodeQuery || len(parsed.Question) != 1 {
 		return r.askNameservers(ctx, network, query)
 	}
 	question := parsed.Question[0]
-	inZone, ok := strings.CutSuffix("."+strings.ToLower(question.Name), r.zone)
+	full := strings.ToLower(question.Name)
+	defer func() {
+		if hasCode(response, dns.RcodeSuccess) {
+			r.unknown.found(full)
+		}
+	}()
+	inZone, ok := strings.CutSuffix("."+full, r.zone)
 	if !ok || question.Qclass != dns.ClassINET {
 		return r.askNameservers(ctx, network, query)
 	}
 	name, isService := serviceName(inZone)
 	if !isService || question.Qtype != dns.TypeA && question.Qtype != dns.TypeAAAA {
-		return r.askReplica(ctx, network, query)
+		response = r.askReplica(ctx, network, query)
+		// Longer names are those of single endpoints and regions, which come and go.
+		if question.Qtype == dns.TypeA && strings.Count(inZone, ".") <= 3 && hasCode(response, dns.RcodeNameError) {
+			r.unknown.missing(full, inZone, false, time.Now())
+		}
+		return response
 	}
 	found, err := r.services.find(ctx, name, background)
 	if err == nil && found.exists && !found.address.IsValid() {
 		return r.askReplica(ctx, network, query)
 	}
+	if err == nil && !found.exists && question.Qtype == dns.TypeA { // a lookup usually asks for AAAA as well
+		r.unknown.missing(full, inZone, found.existed, time.Now())
+	}
 	packed, _ := respond(&parsed, found, err).Pack() // the question was just unpacked
 	return packed
+}
+
+func hasCode(response []byte, code int) bool {
+	return len(response) >= headerBytes && int(response[3]&0xF) == code
 }
 
 // serviceName reads .SERVICE.NAMESPACE.svc.

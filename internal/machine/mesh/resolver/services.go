@@ -24,9 +24,10 @@ const (
 
 // service is what a replica has said about a name. The address is invalid if the program must call the endpoints themselves.
 type service struct {
-	exists  bool
-	address netip.Addr
-	asked   time.Time
+	// existed stays true when the service vanishes.
+	exists, existed bool
+	address         netip.Addr
+	asked           time.Time
 }
 
 // services caches the replicas' answers. A service that was found once is answered at once from then on, and for as
@@ -85,6 +86,7 @@ func (s *services) ask(ctx context.Context, name catalog.ServiceName) (service, 
 			}
 		}
 	}
+	found.existed = found.exists || s.known[name].existed
 	if _, cached := s.known[name]; cached || len(s.known) < maxServices {
 		s.known[name] = found
 	}

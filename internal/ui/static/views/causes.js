@@ -8,7 +8,8 @@ import {serviceLink, status, table} from '../widgets.js';
 const keyColumns = {
   Caller: (page, {caller, cause}) => caller ? h('span.name', callerName(caller, page.overview.status.trustDomain))
     : h('span.soft', cause === 'plaintext-refused' ? 'no identity' : 'in another region'),
-  Service: (_, {service, destinationKind}) => destinationKind === 'gateway' ? h('a', {href: '/ingress'}, service) : serviceLink(service),
+  Service: (_, {service, destinationKind}) => destinationKind === 'gateway' ? h('a', {href: '/ingress'}, service)
+    : service.endsWith('/unknown-names') ? h('span.name', service) : serviceLink(service),
 };
 
 // causeTable takes rows of top that are grouped by cause and rule, and by the columns that are named.

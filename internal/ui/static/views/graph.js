@@ -43,7 +43,7 @@ const idOf = key => `${key.caller} ${key.service} ${key.destinationKind}`;
 
 // edgesOf returns an edge for each caller and service, the busiest first.
 function edgesOf(page) {
-  const isCall = row => volume(row) > 0 && row.key.destinationKind !== 'gateway'; // the Ingress view has a gateway's own answers
+  const isCall = row => volume(row) > 0 && !['gateway', 'caller-fault'].includes(row.key.destinationKind); // these reach no service
   const rows = (page.topics.top?.data?.rows ?? []).filter(row => isCall(row) && page.overview);
   const byLocality = Map.groupBy(page.topics.breakdown?.data?.rows ?? [], row => idOf(row.key));
   const federated = new Set(rows.filter(row => row.key.destinationKind === 'federated').map(row => row.key.service));

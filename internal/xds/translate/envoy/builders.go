@@ -21,10 +21,11 @@ type instance struct {
 	zone, region string
 	signals      bool
 	saturation   bool
+	callerFaults bool
 }
 
 func (a *instance) observer() Observer {
-	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals, Saturation: a.saturation}
+	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals, Saturation: a.saturation, CallerFaults: a.callerFaults}
 }
 
 func revisionOf(s *ir.Service) uint64 { return s.Revision }
@@ -158,6 +159,7 @@ type listenersBuilder struct {
 	server       ir.Workload
 	signals      bool
 	saturation   bool
+	callerFaults bool
 }
 
 func (b listenersBuilder) Topics() []ir.Topic {
@@ -168,6 +170,7 @@ func (b listenersBuilder) Topics() []ir.Topic {
 func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) (out []*translate.Resource) {
 	a := &instance{
 		Workload: b.server, view: v, proxy: new(b.ports.Value()), zone: b.zone, region: b.region, signals: b.signals, saturation: b.saturation,
+		callerFaults: b.callerFaults,
 	}
 	if a.proxy.Listen.IsValid() {
 		out = append(out, a.httpListener())

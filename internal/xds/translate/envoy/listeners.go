@@ -81,6 +81,7 @@ func envoyListener(name string, at netip.AddrPort, chains []*listenerv3.FilterCh
 func (a *instance) httpListener() *translate.Resource {
 	m := ClientHTTPManager(HTTPName)
 	a.observer().CountRequests(m, TargetOfHost)
+	a.observer().countUnknownHosts(m)
 	return envoyListener(HTTPName, a.proxy.Listen, translate.Chain(m, nil))
 }
 

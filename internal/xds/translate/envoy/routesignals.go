@@ -26,9 +26,9 @@ func (a Observer) CountGatewayRequests(m *hcmv3.HttpConnectionManager) {
 	if !a.Signals {
 		return
 	}
-	ofServices := requestSeries{target: gatewayTarget, endpoint: endpointNameField, atGateway: true}
+	ofServices := requestSeries{target: gatewayTarget, endpoint: endpointNameField, atGateway: true, callerFaults: a.CallerFaults}
 	m.AccessLog = append(m.AccessLog, ofServices.logs(sharedScope(ir.SignalsScope, maxSeries))...)
-	tapCalls(m, gatewayTarget)
+	a.tapCalls(m, gatewayTarget)
 	// An earlier bootstrap gives up on a message after 250 ms, so those for the rules could displace those for the services.
 	if !a.Saturation {
 		return

@@ -70,12 +70,12 @@ func Forbidding(message string) []*listenerv3.Filter {
 type Observer struct {
 	Identity, Region string
 	// These are those of [translate.Client].
-	Signals, Saturation, CountsOwnTLS bool
+	Signals, Saturation, CallerFaults bool
 }
 
 // ObserverOf returns a client as an observer.
 func ObserverOf(c translate.Client) Observer {
-	return Observer{Identity: c.Identity, Region: c.Place.Region, Signals: c.Signals, Saturation: c.Saturation, CountsOwnTLS: c.CountsOwnTLS}
+	return Observer{Identity: c.Identity, Region: c.Place.Region, Signals: c.Signals, Saturation: c.Saturation, CallerFaults: c.CallerFaults}
 }
 
 // DialedFilters returns the filters for the connections to a port of a service, or nil if they need none besides a

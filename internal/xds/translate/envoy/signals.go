@@ -22,7 +22,7 @@ import (
 
 // The golden signals come from access logs that write no line, and update a statistic instead. Unlike the statistics
 // of a cluster, they see a request once after all its retries, know the endpoint of the last attempt, and do not see
-// mirrors. Package ir describes their names. No field has text from a request.
+// mirrors. Package ir describes their names. No field has text from a request, except in callerfaults.go.
 
 // The format strings for the target of a filter that serves several services.
 const (
@@ -62,15 +62,15 @@ func (a Observer) countRequests(m *hcmv3.HttpConnectionManager, target, endpoint
 	if !a.Signals {
 		return
 	}
-	counted := requestSeries{target: target, endpoint: endpoint, items: routeItem}
+	counted := requestSeries{target: target, endpoint: endpoint, items: routeItem, callerFaults: a.CallerFaults}
 	m.AccessLog = append(m.AccessLog, counted.logs(sharedScope(ir.SignalsScope, maxSeries))...)
-	tapCalls(m, target)
+	a.tapCalls(m, target)
 }
 
 // requestSeries has the format strings in which the series of requests differ. items follow the flags.
 type requestSeries struct {
 	target, endpoint, protocolPrefix, items string
-	atGateway                               bool
+	atGateway, callerFaults                 bool
 }
 
 // logs returns the access logs of which exactly one counts each request.
@@ -85,6 +85,9 @@ func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
 	// Only the responses that may be failures pay for finding their cause.
 	withCause := slices.Clone(fields)
 	withCause[len(fields)-1] += causeItems(s.atGateway)
+	if s.callerFaults && !s.atGateway {
+		withCause[len(fields)-1] += "," + ir.ClusterItem + "=" + ClusterAsTarget
+	}
 	reasons := ir.Reasons
 	if s.atGateway {
 		reasons = ir.GatewayReasons
@@ -93,10 +96,15 @@ func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
 	responded := statusIs(accesslogv3.ComparisonFilter_GE, 200)
 	succeeded := both(statusIs(accesslogv3.ComparisonFilter_LE, 399), failedInHeaders(false))
 	failed := either(statusIs(accesslogv3.ComparisonFilter_GE, 400), failedInHeaders(true))
+	unanswered := statusIs(accesslogv3.ComparisonFilter_LE, 199)
+	if s.callerFaults {
+		succeeded = both(succeeded, expired(false))
+		unanswered = either(unanswered, both(expired(true), failedInHeaders(false)))
+	}
 	return []*accesslogv3.AccessLog{
 		scopedLog(scope, both(responded, succeeded), answered(series(ir.AnsweredRequests, fields))),
 		scopedLog(scope, both(responded, failed), answered(explained)),
-		scopedLog(scope, statusIs(accesslogv3.ComparisonFilter_LE, 199), other),
+		scopedLog(scope, unanswered, other),
 	}
 }
 

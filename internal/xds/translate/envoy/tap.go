@@ -22,12 +22,18 @@ import (
 // log service have the query string and some headers.
 
 // tapCalls adds the log to a filter of the calling side. target is that of [Observer.CountRequests].
-func tapCalls(m *hcmv3.HttpConnectionManager, target string) {
+func (a Observer) tapCalls(m *hcmv3.HttpConnectionManager, target string) {
 	key := ir.SharedTapKey
 	if !strings.HasPrefix(target, "%") {
 		key = ir.TapKey(ir.ServiceOfTarget(target))
 	}
+	details := ""
+	if a.CallerFaults {
+		const flags = "%RESPONSE_FLAGS%"
+		details = strings.Replace(requestDetails(), flags, flags+","+ir.DeadlineItem+"=%REQ("+ir.DeadlineHeader+"):10%", 1)
+	}
 	m.AccessLog = append(m.AccessLog, tapLog(key, [ir.TapLines]string{
+		ir.TapDetails:  details,
 		ir.TapTarget:   target,
 		ir.TapCluster:  ClusterAsTarget,
 		ir.TapEndpoint: endpointField,
@@ -56,6 +62,11 @@ func (p ServedPolicy) tap(l *listenerv3.Listener) {
 	}
 }
 
+// requestDetails returns the line [ir.TapDetails] of a request.
+func requestDetails() string {
+	return "%RESPONSE_CODE_DETAILS%" + tapDetails("%UPSTREAM_TRANSPORT_FAILURE_REASON%")
+}
+
 // tapDetails returns the end of the line [ir.TapDetails].
 func tapDetails(transportFailure string) string {
 	parts := []string{"%RESPONSE_FLAGS%", "%UPSTREAM_PROTOCOL%", answerValue(ir.MarkItem), answerValue(ir.WebStatusItem), transportFailure}
@@ -70,7 +81,7 @@ func tapLog(key string, lines [ir.TapLines]string) *accesslogv3.AccessLog {
 	lines[ir.TapStatus] = "%RESPONSE_CODE%"
 	lines[ir.TapGRPCStatus] = "%GRPC_STATUS_NUMBER%"
 	if lines[ir.TapDetails] == "" {
-		lines[ir.TapDetails] = "%RESPONSE_CODE_DETAILS%" + tapDetails("%UPSTREAM_TRANSPORT_FAILURE_REASON%")
+		lines[ir.TapDetails] = requestDetails()
 	}
 	lines[ir.TapMethod] = "%REQ(:METHOD):32%"
 	lines[ir.TapPath] = "%PATH(NQ:ORIG_OR_PATH):1024%"

@@ -74,6 +74,7 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 		server.Identity = c.Identity // which its access logs name
 		return translate.Shared(listenersBuilder{
 			ports: t.ports, zone: c.Zone, region: c.Place.Region, server: server, signals: c.Signals, saturation: c.Saturation,
+			callerFaults: c.CallerFaults,
 		})
 	case k == translate.RDS && name == HTTPName:
 		return translate.Shared(routesBuilder{ports: t.ports, caller: calling})

@@ -154,10 +154,24 @@ listeners:
                         - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
                         - and_filter:
                             filters:
-                              - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
-                              - metadata_filter:
-                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
-                                  match_if_key_not_found: true
+                              - and_filter:
+                                  filters:
+                                    - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                                    - metadata_filter:
+                                        matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                        match_if_key_not_found: true
+                              - or_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: false}}}
+                                    - or_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED], exclude: true}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: '!(response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms'')))'
+                                                cel_config: {enable_string_functions: true}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -200,7 +214,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: checkout.shop.local|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%
+                              value_format: checkout.shop.local|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,cluster=%UPSTREAM_CLUSTER_RAW%
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -455,7 +469,27 @@ listeners:
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
-                  filter: {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                  filter:
+                    or_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                        - and_filter:
+                            filters:
+                              - and_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: true}}}
+                                    - and_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED]}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: 'response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms''))'
+                                                cel_config: {enable_string_functions: true}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                  match_if_key_not_found: true
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -496,7 +530,7 @@ listeners:
                         %DURATION%
                         %RESPONSE_CODE%
                         %GRPC_STATUS_NUMBER%
-                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
+                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS%,deadline=%REQ(grpc-timeout):10% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
                         %METADATA(ROUTE:federator.guards)%
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
@@ -674,10 +708,24 @@ listeners:
                         - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
                         - and_filter:
                             filters:
-                              - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
-                              - metadata_filter:
-                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
-                                  match_if_key_not_found: true
+                              - and_filter:
+                                  filters:
+                                    - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                                    - metadata_filter:
+                                        matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                        match_if_key_not_found: true
+                              - or_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: false}}}
+                                    - or_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED], exclude: true}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: '!(response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms'')))'
+                                                cel_config: {enable_string_functions: true}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -720,7 +768,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%
+                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,cluster=%UPSTREAM_CLUSTER_RAW%
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -975,7 +1023,27 @@ listeners:
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
-                  filter: {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                  filter:
+                    or_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                        - and_filter:
+                            filters:
+                              - and_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: true}}}
+                                    - and_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED]}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: 'response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms''))'
+                                                cel_config: {enable_string_functions: true}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                  match_if_key_not_found: true
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1016,7 +1084,7 @@ listeners:
                         %DURATION%
                         %RESPONSE_CODE%
                         %GRPC_STATUS_NUMBER%
-                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
+                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS%,deadline=%REQ(grpc-timeout):10% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
                         %METADATA(ROUTE:federator.guards)%
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
@@ -2199,6 +2267,101 @@ listeners:
                                       '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
                                       drop_stat: {}
                         value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - or_filter:
+                            filters:
+                              - {response_flag_filter: {}}
+                              - {duration_filter: {comparison: {op: GE, value: {default_value: 900}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 64
+                      max_gauges: 64
+                      max_histograms: 64
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden-unknown
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - {name: of, value_format: '%CLUSTER_METADATA(federator:unknown_port)%'}
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %CLUSTER_METADATA(federator:unknown_port)%
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 unknown/port/}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: other}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
+                        value_fixed: "1"
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - {log_type_filter: {types: [TcpConnectionEnd]}}
+                        - and_filter:
+                            filters:
+                              - {duration_filter: {comparison: {op: GE, value: {default_value: 900}}}}
+                              - {duration_filter: {comparison: {op: LE, value: {default_value: 61000}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - name: of
+                              value_format: '%CLUSTER_METADATA(federator:dialed)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|mute'
+                            - name: WHY
+                              value_format: <%BYTES_SENT% %BYTES_RECEIVED% %RESPONSE_FLAGS%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 0 ->}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
+                        value_fixed: "1"
               max_connect_attempts: 6
               access_log_options: {flush_access_log_on_connected: true}
               check_drain_close: true
@@ -2610,6 +2773,7 @@ clusters:
           max_pending_requests: 2147483647
           max_requests: 2147483647
           max_retries: 2147483647
+    metadata: {filter_metadata: {federator: {dialed: 'checkout.shop.local:8080'}}}
   - name: dst/10.96.0.3:5432
     alt_stat_name: destination
     cluster_type:
@@ -2624,7 +2788,8 @@ clusters:
           max_pending_requests: 2147483647
           max_requests: 2147483647
           max_retries: 2147483647
-    metadata: {filter_metadata: {federator: {target: 'db.shop.local:5432'}}}
+    metadata:
+      filter_metadata: {federator: {dialed: 'db.shop.local:5432', target: 'db.shop.local:5432'}}
   - name: dst/10.96.1.1:8080
     alt_stat_name: destination
     connect_timeout: 2s
@@ -2641,6 +2806,7 @@ clusters:
           max_pending_requests: 2147483647
           max_requests: 2147483647
           max_retries: 2147483647
+    metadata: {filter_metadata: {federator: {dialed: 'checkout.shop:8080'}}}
   - name: dst/10.96.9.9:80
     alt_stat_name: destination
     type: ORIGINAL_DST

@@ -204,10 +204,24 @@ listeners:
                         - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
                         - and_filter:
                             filters:
-                              - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
-                              - metadata_filter:
-                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
-                                  match_if_key_not_found: true
+                              - and_filter:
+                                  filters:
+                                    - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                                    - metadata_filter:
+                                        matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                        match_if_key_not_found: true
+                              - or_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: false}}}
+                                    - or_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED], exclude: true}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: '!(response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms'')))'
+                                                cel_config: {enable_string_functions: true}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -250,7 +264,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: checkout.shop|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%
+                              value_format: checkout.shop|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,cluster=%UPSTREAM_CLUSTER_RAW%
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -505,7 +519,27 @@ listeners:
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
-                  filter: {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                  filter:
+                    or_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                        - and_filter:
+                            filters:
+                              - and_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: true}}}
+                                    - and_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED]}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: 'response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms''))'
+                                                cel_config: {enable_string_functions: true}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                  match_if_key_not_found: true
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -546,7 +580,7 @@ listeners:
                         %DURATION%
                         %RESPONSE_CODE%
                         %GRPC_STATUS_NUMBER%
-                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
+                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS%,deadline=%REQ(grpc-timeout):10% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
                         %METADATA(ROUTE:federator.guards)%
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
@@ -727,10 +761,24 @@ listeners:
                         - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
                         - and_filter:
                             filters:
-                              - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
-                              - metadata_filter:
-                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
-                                  match_if_key_not_found: true
+                              - and_filter:
+                                  filters:
+                                    - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                                    - metadata_filter:
+                                        matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                        match_if_key_not_found: true
+                              - or_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: false}}}
+                                    - or_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED], exclude: true}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: '!(response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms'')))'
+                                                cel_config: {enable_string_functions: true}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -773,7 +821,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: '%METADATA(VIRTUAL_HOST:federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%'
+                              value_format: '%METADATA(VIRTUAL_HOST:federator:target)%|%UPSTREAM_METADATA(federator:at)%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,cluster=%UPSTREAM_CLUSTER_RAW%'
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -1028,7 +1076,27 @@ listeners:
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
-                  filter: {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                  filter:
+                    or_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                        - and_filter:
+                            filters:
+                              - and_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: true}}}
+                                    - and_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED]}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: 'response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms''))'
+                                                cel_config: {enable_string_functions: true}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                  match_if_key_not_found: true
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1069,11 +1137,51 @@ listeners:
                         %DURATION%
                         %RESPONSE_CODE%
                         %GRPC_STATUS_NUMBER%
-                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
+                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS%,deadline=%REQ(grpc-timeout):10% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
                         %METADATA(ROUTE:federator.guards)%
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
                     log_name: tap
+                - name: signals
+                  filter: {status_code_filter: {comparison: {value: {default_value: 404}}}}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 64
+                      max_gauges: 64
+                      max_histograms: 64
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden-unknown
+                    counters:
+                      - stat:
+                          name: failed
+                          tags:
+                            - {name: of, value_format: 'unknown/host/%REQ(:AUTHORITY):160%'}
+                            - name: WHY
+                              value_format: <%METADATA(VIRTUAL_HOST:federator:target)%>
+                              rules:
+                                matcher_list:
+                                  matchers:
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <>}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: other}
+                                on_no_match:
+                                  action:
+                                    name: word
+                                    typed_config:
+                                      '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                      drop_stat: {}
+                        value_fixed: "1"
               generate_request_id: false
               forward_client_cert_details: ALWAYS_FORWARD_ONLY
               proxy_100_continue: true

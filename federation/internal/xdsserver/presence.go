@@ -1,0 +1,66 @@
+package xdsserver
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/internal/api/presencepb"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/internal/xds/presence"
+)
+
+const reviewSidecarsEvery = 2 * time.Second
+
+// reviewSidecars looks for the lost sidecars of this replica until ctx ends.
+func (p *Server) reviewSidecars(ctx context.Context) error {
+	for wait.Poll(ctx, reviewSidecarsEvery) {
+		p.Sidecars.Review(time.Now(), func(keys []string) (map[string]time.Duration, bool) { return p.findElsewhere(ctx, keys) })
+	}
+	return nil
+}
+
+// findElsewhere implements [presence.Ask]. The answer is complete if most replicas share it, since otherwise this one may be
+// what is cut off. A replica of an earlier release may have any sidecar.
+func (p *Server) findElsewhere(ctx context.Context, keys []string) (ages map[string]time.Duration, complete bool) {
+	answers := askSiblingsWith(ctx, p, presencepb.NewPresenceClient, presencepb.PresenceClient.Find, &presencepb.FindRequest{Keys: keys})
+	ages = map[string]time.Duration{}
+	agreeing, hasOld := 1, false
+	for _, a := range answers {
+		hasOld = hasOld || status.Code(a.err) == codes.Unimplemented
+		if a.err == nil {
+			agreeing++
+		}
+		for key, age := range a.said.GetAges() {
+			if least, found := ages[key]; !found || age.AsDuration() < least {
+				ages[key] = age.AsDuration()
+			}
+		}
+	}
+	if hasOld { // it will not remember them after its upgrade either
+		for _, key := range keys {
+			ages[key] = 0
+		}
+	}
+	return ages, 2*agreeing > len(answers)+1
+}
+
+// presenceService answers the other replicas of the region.
+type presenceService struct {
+	presencepb.UnimplementedPresenceServer
+	table *presence.Table
+}
+
+func (s presenceService) Find(_ context.Context, r *presencepb.FindRequest) (*presencepb.FindResponse, error) {
+	if n := len(r.GetKeys()); n > presence.MaxKeys {
+		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d keys, found %d", presence.MaxKeys, n)
+	}
+	out := &presencepb.FindResponse{Ages: map[string]*durationpb.Duration{}}
+	for key, age := range s.table.Ages(r.GetKeys(), time.Now()) {
+		out.Ages[key] = durationpb.New(age)
+	}
+	return out, nil
+}
