@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/grants"
+	"github.com/federator/federator/internal/endpointhistory"
 	"github.com/federator/federator/internal/evacuation"
 	"github.com/federator/federator/internal/failback"
 	"github.com/federator/federator/internal/feature"
@@ -27,8 +28,10 @@ import (
 	"github.com/federator/federator/internal/machine/maintenancerun"
 	"github.com/federator/federator/internal/region/largepackets"
 	"github.com/federator/federator/internal/region/leadership"
+	"github.com/federator/federator/internal/region/pauses"
 	"github.com/federator/federator/internal/rollout/errorfailover"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
+	"github.com/federator/federator/internal/signals/endpointload"
 	"github.com/federator/federator/internal/signals/loadreport"
 	"github.com/federator/federator/internal/whatif"
 	"github.com/federator/federator/peering/port"
@@ -50,6 +53,9 @@ func (r *Replica) listFeatures() []feature.Feature {
 		eastwest.Feature(r.gatewayRegistrar(), &eastwest.Leader{Monitor: r.gateways, Raft: r.region, Regions: r.members.Regions, Log: r.log}),
 		lanes.Feature(lanes.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Others: r.members.Others, Log: r.log}),
 		r.load.Feature(),
+		(&endpointload.Exchange{Counter: r.xds.EndpointLoad, Members: r.members, Peers: r.peers, Alive: r.gossip.Alive}).Feature(),
+		endpointhistory.New(r.clock.Now()).Feature(r.catalog, r.clock.Now),
+		new(pauses.Detector).Feature(r.info.Replica, r.region, r.log),
 		r.demand.Feature(),
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
 		r.drills.Feature(r.clock.Guard),

@@ -53,7 +53,9 @@ func (s *Server) examine(ctx context.Context, handshakeInterval time.Duration) *
 			ports.Calls = s.RecentCalls()
 		}
 	}
+	v.Investigate(ctx)
 	e := v.Examine(reports)
+	v.FindCauses(ctx, e, reports)
 	e.Began = began
 	return e
 }

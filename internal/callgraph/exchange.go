@@ -49,9 +49,12 @@ type Exchange struct {
 	madeAt time.Time
 }
 
-// Feature returns the service that the other regions call.
+// Feature returns the service that the other regions call, and the calls for check.
 func (x *Exchange) Feature() feature.Feature {
-	return feature.Feature{Register: func(r grpc.ServiceRegistrar) { whatifpb.RegisterCallGraphServer(r, x) }}
+	return feature.Feature{
+		Register: func(r grpc.ServiceRegistrar) { whatifpb.RegisterCallGraphServer(r, x) },
+		Snapshot: func() feature.Snapshot { return callSource{x} },
+	}
 }
 
 // ListCalls implements [whatifpb.CallGraphServer]. The answer names callers, which only a trusted region may learn.

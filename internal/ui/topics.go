@@ -59,6 +59,8 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 		return streamed(a, livepb.Live_WatchMaintenance_FullMethodName, &livepb.MaintenanceRequest{}, &livepb.Maintenance{}, parameters, 0)
 	case "top", "breakdown", "flows", "causes", "routes": // a view can group the same traffic in several ways
 		return polled(a, loadpb.Load_Top_FullMethodName, &loadpb.TopRequest{}, &loadpb.TopResponse{}, parameters, topPause(parameters))
+	case "endpointLoad":
+		return polled(a, loadpb.EndpointLoad_List_FullMethodName, &loadpb.EndpointsRequest{}, &loadpb.EndpointsResponse{}, parameters, 3*time.Second)
 	case "history":
 		return polled(a, loadpb.Load_History_FullMethodName, &loadpb.HistoryRequest{}, &loadpb.HistoryResponse{}, parameters, 5*time.Second)
 	case "whatif":

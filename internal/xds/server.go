@@ -38,6 +38,7 @@ import (
 	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/signals/cause"
+	"github.com/federator/federator/internal/signals/endpointload"
 	"github.com/federator/federator/internal/signals/envoystats"
 	"github.com/federator/federator/internal/signals/lrs"
 	"github.com/federator/federator/internal/signals/tap"
@@ -89,6 +90,8 @@ type Server struct {
 	Taps *tap.Hub
 	// Sidecars knows those that have lost their stream.
 	Sidecars presence.Table
+	// EndpointLoad counts the requests of its Envoys to single endpoints.
+	EndpointLoad *endpointload.Counter
 
 	view     *ir.View
 	machines *machinecatalog.Catalog
@@ -133,6 +136,7 @@ func New(c Config) *Server {
 	reporters := &ingress.Reporters{Directory: c.Ingress}
 	s.Taps = tap.NewHub(tap.Config{View: v, Gateways: reporters, Region: c.Self.Region, Changed: s.tapsChanged, Envoys: s.countTappable})
 	s.loads = lrs.New(v, c.Zone, s.report)
+	s.EndpointLoad = s.loads.Endpoints
 	s.signals = envoystats.NewReader(v, reporters)
 	refusals := cause.NewLog(c.Log)
 	s.Signals = func(r signals.Report) {

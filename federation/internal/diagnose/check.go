@@ -38,6 +38,7 @@ func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 			finder[p.Code.String()] = e.Name // for the line that stands for those left out
 		}
 	}
+	v.excuseStarting(found)
 	slices.SortStableFunc(found, func(a, b feature.Problem) int {
 		byRank := cmp.Compare(health.Rank(a.Severity, a.Code.String()), health.Rank(b.Severity, b.Code.String()))
 		return cmp.Or(byRank, strings.Compare(a.Code.String(), b.Code.String()), strings.Compare(a.Subject, b.Subject))

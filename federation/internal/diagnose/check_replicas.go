@@ -68,6 +68,7 @@ func limitSize(problems []*pb.Problem, limit int, subject string) []*pb.Problem 
 func (v *View) Examine(reports []Report) *health.Examination {
 	own, unabridged := v.checkAll()
 	out := &health.Examination{Check: merge(v.Self, own, reports), Traffic: v.Traffic, Clusters: map[string]string{}}
+	out.Starting = v.startingServices()
 	for _, p := range unabridged {
 		out.Unabridged = append(out.Unabridged, p.Proto(""))
 	}

@@ -28,8 +28,8 @@ var (
 		"A cluster exports a service without endpoints, as after a scale to zero.")
 	codeHealthUnknown = problem.Declare("health-unknown", problem.Warning, "Endpoint health is unknown",
 		"None of a service's endpoints has a result 20 s after its first health check was due.")
-	codeNoHealthyEndpoint = problem.Declare("no-healthy-endpoint", problem.Error, "No endpoint is healthy",
-		"A service has no healthy endpoint in any region.")
+	codeNoHealthyEndpoint = problem.Declare("no-healthy-endpoint", problem.Error|problem.Info, "No endpoint is healthy",
+		"A service has no healthy endpoint in any region. It is information while [a new service](observe.md#health) starts.")
 	codeNoHealthyEndpointInRegion = problem.Declare("no-healthy-endpoint-in-region", problem.Warning, "No endpoint in a region is healthy",
 		"All endpoints of a service in one region are unhealthy. Other regions serve its clients.")
 )
@@ -164,7 +164,7 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 	switch {
 	case total == counts[catalog.Draining]: // which stop on purpose
 	case counts[catalog.Healthy]+counts[catalog.Degraded] > 0:
-		out = append(out, v.deadRegions(s, checkErrors)...)
+		out = slices.Concat(out, v.deadRegions(s, checkErrors), v.unhealthyEndpoints(s, checkErrors))
 	case counts[catalog.Unknown]+counts[catalog.Draining] == total:
 		return out, true
 	default:

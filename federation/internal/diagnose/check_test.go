@@ -52,7 +52,7 @@ func healthyView() *View {
 			v.Clusters = append(v.Clusters, ClusterView{Region: region, Cluster: catalog.Cluster{Name: name, HealthOwner: name}})
 		}
 	}
-	v.Services = []*catalog.Service{serviceOf("checkout", catalog.Healthy, catalog.Unhealthy)}
+	v.Services = []*catalog.Service{serviceOf("checkout", catalog.Healthy, catalog.Healthy)}
 	return v
 }
 
@@ -310,7 +310,7 @@ func serviceTroubles() []problemCase {
 		{"an xDS client misspells its target", func(v *View) {
 			v.xds().XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{{Unknown: []string{"chekout.shop"}}}}}}
 		}, "info xds-unknown xDS client a/1 (ID at AT)", "chekout.shop"},
-		{"degraded is enough", put(serviceOf("checkout", catalog.Degraded)), "", ""},
+		{"degraded is enough", put(serviceOf("checkout", catalog.Degraded)), "info endpoint-unhealthy service shop/checkout", "is degraded"},
 	}
 }
 

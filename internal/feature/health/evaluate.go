@@ -100,18 +100,25 @@ func (r *Result) addServices(in Input) map[string]endpoints {
 	// The federation gets one reason for each level, so that a failed cluster does not crowd out other reasons.
 	var first [Unhealthy + 1]Reason
 	var count [Unhealthy + 1]int
+	var parts []endpoints
 	for _, s := range in.Services {
 		var all endpoints
+		parts = parts[:0]
 		for i := range s.Backends {
-			b := &s.Backends[i]
-			own := endpointsOf(b, in.Conditions)
-			all = all.plus(own)
-			byCluster[b.Set.Cluster] = byCluster[b.Set.Cluster].plus(own)
+			parts = append(parts, endpointsOf(&s.Backends[i], in.Conditions))
+			all = all.plus(parts[i])
 		}
 		h := r.services[s.Name]
 		reason := all.judge()
-		if all.total == 0 { // a scale to zero is no fault of the federation
+		isStarting := reason.Level == Unhealthy && r.Examination.isStarting(s)
+		for i := 0; i < len(parts) && !isStarting; i++ {
+			cluster := s.Backends[i].Set.Cluster
+			byCluster[cluster] = byCluster[cluster].plus(parts[i])
+		}
+		if all.total == 0 { // neither a scale to zero nor a first start is a fault of the federation
 			reason = Reason{Level: Unknown, Text: "it has no endpoints"}
+		} else if isStarting {
+			reason = Reason{Level: Unknown, Text: "it is new, and no endpoint is healthy yet"}
 		} else if reason.Level > h.Level { // otherwise a problem has told the federation already
 			if count[reason.Level] == 0 {
 				name := s.Name.String()

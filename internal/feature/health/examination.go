@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
@@ -20,6 +21,16 @@ type Examination struct {
 	Clusters map[string]string
 	// Traffic is what the problems about failing requests and connections rest on.
 	Traffic map[Destination]Traffic
+	// Starting has the new services that have never served, and have no callers.
+	Starting map[catalog.ServiceName]bool
+}
+
+// isStarting reports whether a service without a serving endpoint is new. It may be newer than the examination.
+func (e *Examination) isStarting(s *catalog.Service) bool {
+	if e.Began.IsZero() {
+		return false
+	}
+	return e.Starting[s.Name] || !slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return !b.Set.CreatedAt.After(e.Began) })
 }
 
 // Destination is something that clients call. A service need not be exported.

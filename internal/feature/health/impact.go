@@ -20,6 +20,7 @@ var hurtsFrom = map[string]string{
 	"calls-rate-limited":           feature.Warning,
 	"check-never-passed":           feature.Error,
 	"connections-failing":          feature.Warning,
+	"endpoint-failing":             feature.Warning,
 	"external-host-unresolved":     feature.Warning,
 	"gateway-unadvertised":         feature.Error,
 	"host-name-unresolved":         feature.Error,
@@ -58,7 +59,11 @@ func hurts(severity, code string) bool {
 }
 
 // Rank is lower for a problem that needs attention sooner. Those that hurt users come first, and then the severity decides.
+// A replica that keeps being paused comes even before those, because nothing else that it finds is certain.
 func Rank(severity, code string) int {
+	if code == pausedCode && severity == feature.Warning {
+		return -1
+	}
 	severities := []string{feature.Error, feature.Warning, feature.Info}
 	rank := slices.Index(severities, severity)
 	if !hurts(severity, code) {

@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -184,9 +185,10 @@ func TestProblemsThatHurtUsersComeFirst(t *testing.T) {
 	}
 }
 
-func TestEveryCodeThatHurtsUsersExists(t *testing.T) {
+func TestEveryCodeThatHealthNamesExists(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/problems.md")
-	for code := range hurtsFrom {
+	named := slices.Concat(timeoutCodes, raftCodes, lostRegionCodes, placeCodes, endpointCodes, serverCodes, symptomCodes, []string{pausedCode})
+	for _, code := range slices.AppendSeq(named, maps.Keys(hurtsFrom)) {
 		if !strings.Contains(string(page), "`"+code+"`") {
 			t.Errorf("docs/problems.md does not list %s (%v)", code, err)
 		}

@@ -19,7 +19,7 @@ var (
 			"an hour.")
 	codeCheckNeverPassed = problem.Declare("check-never-passed", problem.Error|problem.Warning|problem.Info, "Health check has never passed",
 		"A machine [does not register a service](machines.md#when-a-service-has-no-endpoint), because its check has never passed. "+
-			"It is an error if no other endpoint is healthy.")
+			"It is an error if no other endpoint is healthy, unless the service is new.")
 )
 
 const (

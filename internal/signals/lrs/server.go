@@ -16,6 +16,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/endpointload"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -78,6 +79,8 @@ type Server struct {
 	zone string // of DNS
 	// reported is called for each report that has entries. It must not block.
 	reported func(Report)
+	// Endpoints has the counts of single endpoints.
+	Endpoints *endpointload.Counter
 
 	destinations destinations
 	pacer        reportPacer
@@ -89,6 +92,7 @@ func New(v *ir.View, zone string, reported func(Report)) *Server {
 		view:         v,
 		zone:         zone,
 		reported:     reported,
+		Endpoints:    endpointload.NewCounter(v),
 		destinations: destinations{found: map[Destination]foundDestination{}},
 		pacer:        reportPacer{callers: map[string]*reportingCaller{}},
 	}
@@ -125,12 +129,16 @@ type reporter struct {
 	unanswered *unanswered // nil for gRPC
 	// failing says that its last report had errors.
 	failing atomic.Bool
+	// byEndpoint says that it must report each endpoint, because it has called a watched service. Only an Envoy can.
+	byEndpoint      atomic.Bool
+	byEndpointUntil time.Time
+	detailChanged   chan struct{}
 }
 
 // Serve runs a stream whose first message has been read. readers gets a goroutine that ends after serve has returned.
 func (s *Server) Serve(stream lrsv3.LoadReportingService_StreamLoadStatsServer, client Sender, readers *sync.WaitGroup) error {
 	defer s.pacer.join(client.Identity, time.Now())()
-	r := &reporter{Sender: client, origin: streamOrigin{client.Identity, client.From}}
+	r := &reporter{Sender: client, origin: streamOrigin{client.Identity, client.From}, detailChanged: make(chan struct{}, 1)}
 	r.history = s.pacer.restarted.take(r.origin, time.Now())
 	if client.Envoy {
 		r.unanswered = newUnanswered(client.Node)
@@ -162,7 +170,12 @@ func (s *Server) requestReports(stream lrsv3.LoadReportingService_StreamLoadStat
 	for first := true; first || !mustRestart; first = false {
 		interval, changed := s.pacer.interval(c.Identity)
 		// Node skips the first cluster of a named list.
-		if err := stream.Send(&lrsv3.LoadStatsResponse{SendAllClusters: true, LoadReportingInterval: durationpb.New(interval)}); err != nil {
+		response := &lrsv3.LoadStatsResponse{
+			SendAllClusters:           true,
+			LoadReportingInterval:     durationpb.New(interval),
+			ReportEndpointGranularity: c.byEndpoint.Load(),
+		}
+		if err := stream.Send(response); err != nil {
 			return err
 		}
 		if first {
@@ -194,7 +207,7 @@ func (s *Server) awaitSuccess(c *reporter, failed <-chan error) error {
 	return nil
 }
 
-// awaitChange returns when the interval has changed, or with the error that has ended the stream. Meanwhile it
+// awaitChange returns when the interval or the detail has changed, or with the error that has ended the stream. Meanwhile it
 // stands in for the empty reports that gRPC C-core does not send.
 func (s *Server) awaitChange(c *reporter, changed <-chan struct{}, failed <-chan error) error {
 	var due <-chan time.Time
@@ -206,6 +219,8 @@ func (s *Server) awaitChange(c *reporter, changed <-chan struct{}, failed <-chan
 		case err := <-failed:
 			return err
 		case <-changed:
+			return nil
+		case <-c.detailChanged:
 			return nil
 		case now := <-due:
 			if c.history.hasStoppedReporting(now) {
@@ -230,10 +245,13 @@ func (s *Server) receiveReports(stream lrsv3.LoadReportingService_StreamLoadStat
 			clusters = slices.DeleteFunc(clusters, isLate)
 		}
 		report.Saturation = s.readSaturation(c, clusters, now)
+		entries := 0
 		if c.unanswered != nil {
-			c.unanswered.settle(tcpPorts{view: s.view, zone: s.zone, targets: c.TCPTargets, sidecar: c.Sidecar}, clusters)
+			ports := tcpPorts{view: s.view, zone: s.zone, targets: c.TCPTargets, sidecar: c.Sidecar}
+			c.unanswered.settle(ports, clusters)
+			entries = s.countEndpoints(c, ports, clusters, now)
 		}
-		entries := s.readLoads(clusters, &report, now)
+		entries += s.readLoads(clusters, &report, now)
 		for i := range report.Loads {
 			l := &report.Loads[i]
 			l.Overlap = l.Period - min(l.Period, now.Sub(previous))

@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/signals/cause"
+	"github.com/federator/federator/internal/signals/endpointload"
 	"github.com/federator/federator/internal/xds/ir"
 )
 
@@ -44,6 +45,8 @@ type session struct {
 	// indexed are the local and the federated services that servers was made from.
 	indexed []*ir.Service
 	servers map[netip.AddrPort]server
+	// lanes has the called services that may have endpoints in other networks.
+	lanes   map[catalog.ServiceName]*endpointload.Index
 	pending *tappb.WatchResponse
 }
 
@@ -59,6 +62,7 @@ func newSession(v *ir.View, gateways *ingress.Reporters, region string, r *tappb
 	s := &session{view: v, gateways: gateways, region: region, filter: r, limit: NewLimiter(r), pending: &tappb.WatchResponse{}}
 	s.service.Namespace, s.service.Name, _ = strings.Cut(r.GetService(), "/")
 	s.calledAs = map[catalog.ServiceName]bool{}
+	s.lanes = map[catalog.ServiceName]*endpointload.Index{}
 	if r.GetCaller() != "" {
 		s.caller, _ = catalog.SPIFFEID(v.TrustDomain, r.GetCaller())
 	}
@@ -274,7 +278,23 @@ func (s *session) readCall(identity string, e *entry) (r *tappb.Request, called 
 	r.Caller = identity
 	r.ClientRegion = s.region
 	r.Region = region
+	r.Endpoint = s.endpointOf(e, called, to)
 	return r, called, to
+}
+
+// endpointOf returns the address of the endpoint of a call. In place of a lane it has the endpoint behind it.
+func (s *session) endpointOf(e *entry, called catalog.ServiceName, to server) string {
+	at, err := netip.ParseAddrPort(e[ir.TapUpstream])
+	if err != nil {
+		return ""
+	}
+	if service := s.view.Service(called); service != nil && service.SeparateNetworks {
+		s.lanes[called] = s.lanes[called].Of(service)
+		if behind, found := s.lanes[called].Find(to.cluster, to.port, at); found {
+			return behind.Address
+		}
+	}
+	return netip.AddrPortFrom(at.Addr().WithZone(""), at.Port()).String()
 }
 
 // readServed is [session.readCall] for the serving side. Only an Envoy of the service's namespace is believed.
@@ -286,6 +306,7 @@ func (s *session) readServed(identity string, e *entry) (r *tappb.Request, calle
 	}
 	r = e.request()
 	r.Side, r.Caller, r.Region = Server, brief.Clip(e[ir.TapCaller], maxText, ""), s.region
+	r.Endpoint = netip.AddrPortFrom(at.Addr().Unmap(), at.Port()).String()
 	return r, to.service, to
 }
 

@@ -37,6 +37,7 @@ type Client struct {
 	// Saturation is true if the bootstrap also sends retries, ejections and the gauges of circuit breakers.
 	Saturation bool
 	// CallerFaults is true if Envoy also counts unknown names and ports, expired deadlines, and callers' own TLS on a strict port.
+	// Its taps then also name the endpoint.
 	CallerFaults bool
 }
 

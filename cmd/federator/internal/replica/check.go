@@ -51,7 +51,7 @@ enabled, an injected pod does the same over mTLS. The first step that fails is r
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also list each check: passed (✓), a warning (!), an error (✗) or skipped (-)")
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show effects in full, and list each check: passed (✓), a warning (!), an error (✗) or skipped (-)")
 	probing.register(cmd.Flags())
 	return cmd
 }
@@ -99,6 +99,7 @@ func (a *app) checkClusters(cmd *cobra.Command, verbose bool, probing probeFlags
 	slices.SortStableFunc(all.Problems, func(x, y *pb.Problem) int {
 		return cmp.Compare(health.Rank(x.GetSeverity(), x.GetCode()), health.Rank(y.GetSeverity(), y.GetCode()))
 	})
+	all.Problems = health.CausesFirst(all.Problems)
 	return a.printProblems(all, verbose)
 }
 
@@ -136,16 +137,10 @@ func showProblems(p *output.Printer, found *pb.CheckResponse, verbose bool) {
 	count := map[string]int{}
 	for _, problem := range found.GetProblems() {
 		count[problem.GetSeverity()]++
-		p.Line("%s: %s (%s)", strings.ToUpper(problem.GetSeverity()), problem.GetSubject(), problem.GetCode())
-		for _, part := range []struct{ name, text string }{
-			{"expected", problem.GetExpected()}, {"found", problem.GetFound()},
-			{"seen by", seenBy(problem.GetReplicas())},
-			{"since", output.Time(problem.GetSince())}, {"do", problem.GetAction()},
-		} {
-			if part.text != "" {
-				p.Line("  %s:\t%s", part.name, strings.ReplaceAll(part.text, "\n", "\n  \t"))
-			}
-		}
+	}
+	for _, group := range health.ByCause(found.GetProblems()) {
+		showProblem(p, "", group.Cause)
+		showEffects(p, group.Effects, verbose)
 		p.Gap()
 	}
 	if verbose {
@@ -168,6 +163,33 @@ func showProblems(p *output.Printer, found *pb.CheckResponse, verbose bool) {
 	p.Line("%s", cmp.Or(strings.Join(sum, ", "), well))
 }
 
+func showProblem(p *output.Printer, indent string, problem *pb.Problem) {
+	p.Line("%s%s: %s", indent, strings.ToUpper(problem.GetSeverity()), health.Label(problem))
+	for _, part := range []struct{ name, text string }{
+		{"expected", problem.GetExpected()}, {"found", problem.GetFound()},
+		{"seen by", seenBy(problem.GetReplicas())},
+		{"since", output.Time(problem.GetSince())}, {"do", problem.GetAction()},
+	} {
+		if part.text != "" {
+			p.Line("%s  %s:\t%s", indent, part.name, strings.ReplaceAll(part.text, "\n", "\n  \t"))
+		}
+	}
+}
+
+// showEffects lists the effects of a problem. Their own remedies would mislead, so only verbose shows those.
+func showEffects(p *output.Printer, effects []*pb.Problem, verbose bool) {
+	if len(effects) > 0 {
+		p.Line("  this has probably caused:")
+	}
+	for _, effect := range effects {
+		if verbose {
+			showProblem(p, "    ", effect)
+		} else {
+			p.Line("    %s: %s: %s", strings.ToUpper(effect.GetSeverity()), health.Label(effect), strings.Join(strings.Fields(effect.GetFound()), " "))
+		}
+	}
+}
+
 // showHealth prints the health, with the reasons that are not among the problems above. It returns what to say
 // if there are no problems.
 func showHealth(p *output.Printer, found *pb.CheckResponse) string {
@@ -181,7 +203,11 @@ func showHealth(p *output.Printer, found *pb.CheckResponse) string {
 			p.Line("  %s", reason)
 		}
 	}
-	return "no problems"
+	if found.GetHealth() == "unknown" {
+		return "no problems"
+	}
+	// An endpoint has failed since the checks ran, or the agent runs an earlier release.
+	return "to see which endpoints fail, run: federator endpoints NAMESPACE/NAME"
 }
 
 // addHealth gives all the worse of its own health and that of one cluster's findings, which include those of

@@ -18,6 +18,9 @@ func AddContext(root *cobra.Command, context, installedIn string, p *pb.Problem)
 	if about := "context " + context; p.GetSubject() != about {
 		p.Subject = about + ": " + p.GetSubject()
 	}
+	if p.GetCausedBy() != "" { // it begins with a subject
+		p.CausedBy = "context " + context + ": " + p.GetCausedBy()
+	}
 	flags := " --context " + context
 	p.Action = regexp.MustCompile(`\bkubectl (-n|get) `).ReplaceAllString(p.GetAction(), "kubectl"+strings.ReplaceAll(flags, "$", "$$")+" $1 ")
 	namespace := ""

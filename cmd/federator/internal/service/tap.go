@@ -143,14 +143,14 @@ func (p *tapPrinter) printEnd() {
 	}
 }
 
-const tapColumns = "%-12s  %-6s  %-24s  %-12s  %-6s  %9s  %s\n"
+const tapColumns = "%-12s  %-6s  %-24s  %-12s  %-21s  %-6s  %9s  %s\n"
 
 func (p *tapPrinter) printRequest(r *tappb.Request) error {
 	if p.MachineReadable() {
 		return p.printData(r)
 	}
 	if p.shown == 0 {
-		fmt.Fprintf(p.Out, tapColumns, "TIME", "SIDE", "CALLER", "REGION", "STATUS", "DURATION", "REQUEST")
+		fmt.Fprintf(p.Out, tapColumns, "TIME", "SIDE", "CALLER", "REGION", "ENDPOINT", "STATUS", "DURATION", "REQUEST")
 	}
 	_, err := io.WriteString(p.Out, tapLine(r, strings.HasSuffix(p.request.GetService(), "/*")))
 	return err
@@ -203,6 +203,7 @@ func tapLine(r *tappb.Request, withService bool) string {
 		safe(r.GetSide()),
 		safe(cmp.Or(shortIdentity(r.GetCaller()), r.GetCaller(), "(plaintext)")),
 		safe(cmp.Or(r.GetRegion(), "-")),
+		safe(cmp.Or(r.GetEndpoint(), "-")),
 		code,
 		fmt.Sprintf("%.1fms", 1000*r.GetDurationSeconds()),
 		safe(text))

@@ -46,6 +46,7 @@ Callers are named only for the region of the agent. A note says if the figures o
 cover less than the window. DNS and kube-proxy clients report nothing.`,
 		Example: `  federator top
   federator top shop/checkout --by version,region
+  federator top shop/checkout --by endpoint
   federator top shop/checkout --statuses
   federator top shop/checkout --by caller,cause,rule
   federator top shop/checkout --saturation
@@ -53,6 +54,9 @@ cover less than the window. DNS and kube-proxy clients report nothing.`,
   federator top --caller shop/frontend --window 5m --output json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Filter.Service, request.Window = strings.Join(args, ""), durationpb.New(window)
+			if slices.Contains(request.GetBy(), byEndpoint) {
+				return a.topEndpoints(cmd, request)
+			}
 			if err := onlyGateway(request.GetFilter(), gateway); err != nil {
 				return err
 			}
@@ -84,7 +88,8 @@ cover less than the window. DNS and kube-proxy clients report nothing.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&request.By, "by", []string{"service", "caller", "client-region", "region"}, "group by these fields: "+topFields())
+	flags.StringSliceVar(&request.By, "by", []string{"service", "caller", "client-region", "region"},
+		"group by these fields: "+topFields()+"; or show one service by "+byEndpoint)
 	flags.StringVar(&request.Filter.Caller, "caller", "", "show only this caller, as NAMESPACE/SERVICEACCOUNT or a SPIFFE ID")
 	flags.StringVar(&gateway, "gateway", "", "show only the requests that this Gateway forwards or answers, as NAMESPACE/NAME")
 	flags.StringVar(&request.Filter.ClientRegion, "from", "", "show only requests from clients in this region")

@@ -5,6 +5,7 @@ import {h} from '../dom.js';
 import {count, plural, sentence} from '../format.js';
 import {changeList, endpointStatus, reasonList, regionName, stateOf} from '../health.js';
 import {badge, card, empty, firstOf, folded, heading, loaded, note, notice, status, tag} from '../widgets.js';
+import {endpointLoad, endpointLoadHint, endpointLoadTopic} from './endpointload.js';
 import {flowHeader, flowTopic, flowsOf} from './flows.js';
 import {resolutionCard} from './resolution.js';
 import {accessPolicy, ruleTable, settingTable} from './rules.js';
@@ -20,6 +21,7 @@ export default {
   topics: page => ({
     service: {resolve: {service: page.id, from: page.query.from ?? '', port: page.query.port ?? ''}},
     flows: flowTopic({service: page.id}),
+    endpointLoad: endpointLoadTopic(page),
     ...trafficTopics(page),
   }),
   render: page => [h('a.back', {href: '/services'}, '← Services'), loaded(page.topics.service, service => details(page, service))],
@@ -48,7 +50,8 @@ function details(page, service) {
     h('div.columns.even', {class: page.regions.length > MANY_REGIONS && 'single'},
       card(flowHeader(page, flows, 'how its name resolves'), flowChart(page, flows, {height: 240, targets})),
       resolutionCard(page, service)),
-    card({title: 'Endpoints'}, endpoints(page, service.endpoints), firstOf(service.endpoints.length, summary.endpoints)),
+    card({title: 'Endpoints', hint: endpointLoadHint(page)},
+      endpoints(page, service.endpoints), firstOf(service.endpoints.length, summary.endpoints)),
     card({title: 'Routes and policies', id: 'routes'}, configuration(service, page.topics.routes?.data?.rows)),
     page.overview.health && h('div.columns.even',
       card({title: 'Access', id: 'access', hint: 'Who may call it. Deny rules take precedence'}, access(service.access)),
@@ -65,6 +68,7 @@ function endpoints(page, all) {
   const stateOfEndpoint = e => e.healthFrom === 'maintenance' ? 'in maintenance' : e.health;
   const endpoint = e => h('li', {title: `${e.id}: weight ${e.weight}, health from ${e.healthFrom}`},
     h('code', e.hostname ? `${e.hostname} ${e.address}` : e.address),
+    endpointLoad(page, e),
     isOut(e.region) ? status('bad', 'region is out') : h('span.row', e.stale && tag('stale'), endpointStatus(stateOfEndpoint(e))));
   const zoneOf = e => [e.cluster, e.zone && 'zone ' + e.zone].filter(Boolean).join(' · ');
   const zones = list => [...Map.groupBy(list, zoneOf)].sort(([a], [b]) => a.localeCompare(b));

@@ -27,13 +27,15 @@ func (a Observer) tapCalls(m *hcmv3.HttpConnectionManager, target string) {
 	if !strings.HasPrefix(target, "%") {
 		key = ir.TapKey(ir.ServiceOfTarget(target))
 	}
-	details := ""
+	var details, upstream string
 	if a.CallerFaults {
 		const flags = "%RESPONSE_FLAGS%"
 		details = strings.Replace(requestDetails(), flags, flags+","+ir.DeadlineItem+"=%REQ("+ir.DeadlineHeader+"):10%", 1)
+		upstream = "%UPSTREAM_HOST%"
 	}
 	m.AccessLog = append(m.AccessLog, tapLog(key, [ir.TapLines]string{
 		ir.TapDetails:  details,
+		ir.TapUpstream: upstream,
 		ir.TapTarget:   target,
 		ir.TapCluster:  ClusterAsTarget,
 		ir.TapEndpoint: endpointField,

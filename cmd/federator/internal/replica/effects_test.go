@@ -1,0 +1,53 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/peering/pb"
+)
+
+func shownProblems(t *testing.T, found *pb.CheckResponse) string {
+	var text strings.Builder
+	p := output.NewPrinter(&text)
+	showProblems(p, found, false)
+	if err := p.End(); err != nil {
+		t.Fatal(err)
+	}
+	return text.String()
+}
+
+func TestShowProblemsListsEffectsBeneathTheirCause(t *testing.T) {
+	found := &pb.CheckResponse{Problems: []*pb.Problem{
+		{Severity: "error", Code: "isolated", Subject: "region west", Found: "no answer", Action: "open the firewall",
+			CausedBy: "replica west-0 (replica-paused)"},
+		{Severity: "warning", Code: "disk-low", Subject: "replica west-0", Found: "1% is free"},
+		{Severity: "warning", Code: "replica-paused", Subject: "replica west-0", Action: "give it CPU"},
+	}}
+	for _, p := range found.GetProblems() {
+		AddContext(&cobra.Command{}, "us", "", p)
+	}
+	const want = `WARNING: context us: replica west-0 (replica-paused)
+  do:  give it CPU
+  this has probably caused:
+    ERROR: context us: region west (isolated): no answer
+
+WARNING: context us: replica west-0 (disk-low)
+  found:  1% is free
+
+1 error, 2 warnings
+`
+	if got := shownProblems(t, found); got != want {
+		t.Errorf("expected\n%s\nfound\n%s", want, got)
+	}
+}
+
+func TestShowProblemsNeverDeniesThemWhileDegraded(t *testing.T) {
+	got := shownProblems(t, &pb.CheckResponse{Health: "degraded", HealthReasons: []string{"service shop/web: endpoints that are not healthy: 1 of 3"}})
+	if strings.Contains(got, "no problems") || !strings.Contains(got, "shop/web") {
+		t.Errorf("found\n%s", got)
+	}
+}

@@ -1,0 +1,35 @@
+package diagnose
+
+import (
+	"context"
+
+	"github.com/federator/federator/internal/feature/health"
+)
+
+// Investigate lets the features ask other replicas about the traffic that fails. They ask nobody while none does.
+func (v *View) Investigate(ctx context.Context) {
+	for i, snapshot := range v.Features {
+		if investigator, is := snapshot.(health.Investigator); is {
+			v.Features[i] = investigator.Investigate(ctx, v.Traffic)
+		}
+	}
+}
+
+// FindCauses completes the result of [View.Examine]. If several services have problems, it asks all regions for their calls.
+func (v *View) FindCauses(ctx context.Context, e *health.Examination, reports []Report) {
+	c := health.Circumstances{Replicas: []string{v.Self.Name}, Conditions: v.Conditions, Services: v.Services}
+	for _, r := range reports {
+		if r.Err == nil {
+			c.Replicas = append(c.Replicas, r.Replica)
+		}
+	}
+	c.Calls = func() health.Calls {
+		for _, snapshot := range v.Features {
+			if source, is := snapshot.(health.CallSource); is {
+				return source.Calls(ctx)
+			}
+		}
+		return health.Calls{}
+	}
+	e.FindCauses(c)
+}

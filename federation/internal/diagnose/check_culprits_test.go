@@ -1,0 +1,104 @@
+package diagnose
+
+import (
+	"encoding/json"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/endpointhistory"
+	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/region/pauses"
+	"github.com/federator/federator/internal/signals/endpointload/outlier"
+)
+
+// addressed is [serviceOf] with the addresses 10.0.0.1 and so on.
+func addressed(name string, states ...catalog.Health) *catalog.Service {
+	s := serviceOf(name, states...)
+	for i := range states {
+		s.Backends[0].Set.Endpoints[i].Address = netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
+	}
+	return s
+}
+
+// withHistory adds a service that has had some states, one every second. The first is as old as age.
+func withHistory(age time.Duration, states ...*catalog.Service) func(*View) {
+	return func(v *View) {
+		history := endpointhistory.New(v.Started)
+		for i, s := range states {
+			s.Backends[0].Set.CreatedAt = noon.Add(-age)
+			history.Observe(s.Name, s, noon.Add(time.Duration(i)*time.Second-age))
+		}
+		v.Features = append(v.Features, history)
+		if len(states) > 0 {
+			v.Services = states[len(states)-1:]
+		}
+	}
+}
+
+func both(first, second func(*View)) func(*View) {
+	return func(v *View) {
+		first(v)
+		second(v)
+	}
+}
+
+func callCart(v *View) {
+	v.Traffic = map[health.Destination]health.Traffic{{Name: cartUp.Name}: {Requests: 1}}
+}
+
+func withStoredPauses(name, writer string, last time.Time) func(*View) {
+	return func(v *View) {
+		spec, _ := json.Marshal(pauses.Summary{Since: noon.Add(-time.Minute), Last: last, Period: time.Minute, Count: 15, Total: 45 * time.Second})
+		key := catalog.ObjectKey{Kind: pauses.Kind, Name: name}
+		v.Objects = append(v.Objects, &catalog.Object{ObjectKey: key, Version: catalog.ObjectVersion{Region: writer}, Spec: spec})
+		v.Features = append(v.Features, pauses.Summary{})
+	}
+}
+
+var cartUp, cartDown = addressed("cart", catalog.Healthy), addressed("cart", catalog.Unhealthy)
+
+var _ = provoke([]problemCase{
+	{"one endpoint fails its check", func(v *View) { v.Services = []*catalog.Service{addressed("cart", catalog.Healthy, catalog.Unhealthy)} },
+		"info endpoint-unhealthy service shop/cart", "1 of its 2 endpoints: 10.0.0.2 in cluster us-west-0 is unhealthy"},
+	{"one endpoint fails its requests", func(v *View) {
+		v.Features = append(v.Features, outlier.Findings{cartUp.Name: {Rows: []outlier.Row{
+			{Endpoint: outlier.Endpoint{Cluster: "us-west-0", Address: "10.0.0.1:80"}, Requests: 40, Available: true},
+			{Endpoint: outlier.Endpoint{Cluster: "us-west-0", Address: "10.0.0.2:80"}, Requests: 20, Errors: 19, Available: true},
+		}}})
+	}, "warning endpoint-failing service shop/cart", "10.0.0.2:80 in cluster us-west-0 has failed 19 of 20 recent requests; the others have failed 0 of 40"},
+	{"an endpoint flaps", withHistory(30*time.Second, cartUp, cartDown, cartUp, cartDown, cartUp),
+		"warning endpoint-flapping service shop/cart", "10.0.0.1 in cluster us-west-0 has become unhealthy 2 times"},
+
+	{"a new service starts", withHistory(time.Minute, cartDown), "info no-healthy-endpoint service shop/cart", "the service is new"},
+	{"a new service is called too early", both(withHistory(time.Minute, cartDown), callCart), "error no-healthy-endpoint service shop/cart", ""},
+	{"a new service never starts", withHistory(5*time.Minute, cartDown), "error no-healthy-endpoint service shop/cart", ""},
+	{"a new service has failed", withHistory(time.Minute, cartUp, cartDown), "error no-healthy-endpoint service shop/cart", ""},
+	{"a new program starts", both(withHistory(0), withWaiting("cart", time.Minute)),
+		"info check-never-passed service shop/cart in cluster west-1", "the service is new"},
+	{"a new program never starts", both(withHistory(0), withWaiting("cart", 5*time.Minute)),
+		"error check-never-passed service shop/cart in cluster west-1", ""},
+
+	{"the replica gets no CPU", func(v *View) {
+		v.Features = append(v.Features, pauses.Summary{Last: noon, Period: time.Minute, Count: 15, Total: 45 * time.Second, Longest: 4 * time.Second})
+	}, "warning replica-paused replica us-west-0", "did not run for 45s within 1m0s (15 pauses of up to 4s)"},
+	{"another replica gets none", withStoredPauses("us-west/us-west-1", "us-west", noon), "warning replica-paused replica us-west-1", "more CPU"},
+	{"a replica of another region gets none", withStoredPauses("asia-east/a", "asia-east", noon), "warning replica-paused replica asia-east/a", ""},
+	{"it got none a while ago", withStoredPauses("asia-east/a", "asia-east", noon.Add(-time.Minute)), "", ""},
+	{"a third region says so", withStoredPauses("asia-east/a", "eu-central", noon), "", ""},
+}...)
+
+func TestAStartingServiceLeavesTheFederationHealthy(t *testing.T) {
+	v := healthyView()
+	withHistory(time.Minute, addressed("cart", catalog.Unhealthy))(v)
+	e := v.Examine(nil)
+	e.Began = noon
+	// This one was created after the checks.
+	later := addressed("search", catalog.Unhealthy)
+	later.Backends[0].Set.CreatedAt = noon.Add(time.Second)
+	r := health.Evaluate(health.Input{Now: noon, Examination: e, Conditions: v.Conditions, Services: append(v.Services, later)})
+	if r.Federation.Level != health.Healthy || r.Cluster("us-west-0").Level != health.Healthy || r.Service(later.Name).Level != health.Unknown {
+		t.Errorf("expected only the services to be unknown, found %+v", r)
+	}
+}

@@ -1,0 +1,64 @@
+package diagnose
+
+import (
+	"slices"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/endpointhistory"
+	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/feature/health"
+)
+
+// A new service has no healthy endpoint until its programs have started. That is no outage, as long as no client calls it.
+
+func (v *View) endpointHistory() *endpointhistory.History {
+	for _, snapshot := range v.Features {
+		if history, is := snapshot.(*endpointhistory.History); is {
+			return history
+		}
+	}
+	return nil
+}
+
+func (v *View) isCalled(name catalog.ServiceName) bool {
+	t := v.Traffic[health.Destination{Name: name}]
+	return t.Requests+t.Connections > 0
+}
+
+// startingServices returns those of the catalog that are new, have never served, and have no callers.
+func (v *View) startingServices() map[catalog.ServiceName]bool {
+	starting := map[catalog.ServiceName]bool{}
+	if history := v.endpointHistory(); history != nil {
+		for _, name := range slices.DeleteFunc(history.Starting(v.Now), v.isCalled) {
+			starting[name] = true
+		}
+	}
+	return starting
+}
+
+// excuseStarting turns the errors about such services into information.
+func (v *View) excuseStarting(problems []feature.Problem) {
+	history := v.endpointHistory()
+	starting := v.startingServices()
+	for i := range problems {
+		p := &problems[i]
+		if history == nil || p.Severity != severe || len(p.Affects.Services) != 1 {
+			continue
+		}
+		name := p.Affects.Services[0]
+		switch p.Code.String() {
+		case "no-healthy-endpoint":
+			if !starting[name] {
+				continue
+			}
+		case "check-never-passed": // such a service need not be in the catalog
+			if history.HasServed(name) || v.isCalled(name) || v.Now.Sub(p.Since) >= endpointhistory.StartWithin {
+				continue
+			}
+		default:
+			continue
+		}
+		p.Severity = info
+		p.Expected += "; the service is new and has no known callers, so it may take 5 minutes"
+	}
+}

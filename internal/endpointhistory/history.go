@@ -1,0 +1,272 @@
+// Package endpointhistory remembers what the catalog's current state does not show: which endpoints keep failing and coming
+// back, and which services are new and have never served.
+//
+//	catalog ─> History ─> check
+//
+// Every replica follows its own catalog, so it knows the endpoints of all regions and sources, but nothing from before its start.
+package endpointhistory
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/feature"
+)
+
+const (
+	// An endpoint flaps if it has come back twice within quickly, or three times within window.
+	quickly, window = time.Minute, 5 * time.Minute
+	// StartWithin is how long a new service may take to get its first available endpoint.
+	StartWithin = 5 * time.Minute
+	// servedFor is how long a service that has left the catalog does not count as new when it returns.
+	servedFor = 24 * time.Hour
+	// maxRemembered limits the endpoints that have been down, and the services that have left.
+	maxRemembered = 10_000
+)
+
+// History follows the catalog. It is safe for concurrent use.
+type History struct {
+	began time.Time
+
+	mu sync.Mutex
+	// services has the last state of each. The catalog shares those, so they cost a pointer.
+	services map[catalog.ServiceName]*catalog.Service
+	// starting has the creation of the services that have never had an available endpoint, and left the end of the others.
+	starting, left map[catalog.ServiceName]time.Time
+	outages        map[endpointKey]*outages
+	swept          time.Time
+}
+
+type endpointKey struct {
+	catalog.SetKey
+	id string
+}
+
+// outages are those of one endpoint.
+type outages struct {
+	address netip.Addr
+	// down is when the last one began. gone is true if the endpoint left the catalog, and false if it became unhealthy.
+	down         time.Time
+	isDown, gone bool
+	// returns has the ends of the last three.
+	returns []time.Time
+	// count and since describe all that have followed each other closely.
+	count int
+	since time.Time
+	// flapsUntil is when the endpoint counts as stable again.
+	flapsUntil time.Time
+}
+
+// New returns a history that begins now.
+func New(now time.Time) *History {
+	return &History{
+		began:    now,
+		services: map[catalog.ServiceName]*catalog.Service{},
+		starting: map[catalog.ServiceName]time.Time{},
+		left:     map[catalog.ServiceName]time.Time{},
+		outages:  map[endpointKey]*outages{},
+	}
+}
+
+// Feature returns the loop that follows a catalog, and the finding.
+func (h *History) Feature(c *catalog.Catalog, now func() time.Time) feature.Feature {
+	follow := func(ctx context.Context) error {
+		watch := c.Watch()
+		defer watch.Close()
+		for {
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-watch.Changed():
+			}
+			changes := watch.Take()
+			if changes.All {
+				changes.Services = h.knownAnd(c.Services())
+			}
+			for _, name := range changes.Services {
+				h.Observe(name, c.Service(name), now())
+			}
+		}
+	}
+	return feature.Feature{Run: []func(context.Context) error{follow}, Snapshot: func() feature.Snapshot { return h }}
+}
+
+// knownAnd returns the names of the known services, and of those among the current ones that are not known.
+func (h *History) knownAnd(current []*catalog.Service) []catalog.ServiceName {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	names := slices.Collect(maps.Keys(h.services))
+	for _, s := range current {
+		if h.services[s.Name] == nil {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// Observe takes the current state of a service, which is nil if it has left the catalog.
+func (h *History) Observe(name catalog.ServiceName, s *catalog.Service, now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	before := h.services[name]
+	if before == s {
+		return
+	}
+	h.sweep(now)
+	_, wasStarting := h.starting[name]
+	switch {
+	case s == nil:
+		delete(h.services, name)
+		delete(h.starting, name)
+		if !wasStarting && len(h.left) < maxRemembered {
+			h.left[name] = now
+		}
+	case hasAvailableEndpoint(s):
+		h.services[name] = s
+		delete(h.starting, name)
+	default:
+		h.services[name] = s
+		if created := createdAt(s); before == nil && created.After(h.began.Truncate(time.Second)) && h.left[name].IsZero() {
+			h.starting[name] = created
+		}
+	}
+	h.compare(before, s, now)
+}
+
+func hasAvailableEndpoint(s *catalog.Service) bool {
+	return slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return slices.ContainsFunc(b.Health, feature.IsAvailable) })
+}
+
+func createdAt(s *catalog.Service) (oldest time.Time) {
+	for i, b := range s.Backends {
+		if i == 0 || b.Set.CreatedAt.Before(oldest) {
+			oldest = b.Set.CreatedAt
+		}
+	}
+	return oldest
+}
+
+// compare notes the endpoints that have gone down or come back. The health in a cluster that cannot be reached comes from this
+// replica's probes, and says more about the network than about an endpoint.
+func (h *History) compare(before, after *catalog.Service, now time.Time) {
+	for _, old := range backendsOf(before) {
+		current := backendIn(after, old.Set.Cluster)
+		if old.Stale || current.Stale || old.Set == current.Set && slices.Equal(old.Health, current.Health) {
+			continue
+		}
+		states := make(map[string]catalog.Health, len(current.Health))
+		for i, state := range current.Health {
+			states[current.Set.Endpoints[i].ID] = state
+		}
+		for _, w := range current.Withheld { // maintenance is no outage
+			states[w.Endpoint.ID] = catalog.Healthy
+		}
+		for i, was := range old.Health {
+			e := &old.Set.Endpoints[i]
+			state, exists := states[e.ID]
+			if feature.IsAvailable(was) && (!exists || state == catalog.Unhealthy || state == catalog.Draining) {
+				h.wentDown(endpointKey{old.Set.SetKey, e.ID}, e.Address, state != catalog.Unhealthy, now)
+			}
+		}
+	}
+	for _, current := range backendsOf(after) {
+		old := backendIn(before, current.Set.Cluster)
+		if len(h.outages) == 0 || old.Set == current.Set && slices.Equal(old.Health, current.Health) {
+			continue
+		}
+		for i, state := range current.Health {
+			if o := h.outages[endpointKey{current.Set.SetKey, current.Set.Endpoints[i].ID}]; o != nil && o.isDown && feature.IsAvailable(state) {
+				o.cameBack(now)
+			}
+		}
+	}
+}
+
+func backendsOf(s *catalog.Service) []catalog.Backend {
+	if s == nil {
+		return nil
+	}
+	return s.Backends
+}
+
+// backendIn returns the zero value if the service has no endpoints in the cluster.
+func backendIn(s *catalog.Service, cluster string) catalog.Backend {
+	for _, b := range backendsOf(s) {
+		if b.Set.Cluster == cluster {
+			return b
+		}
+	}
+	return catalog.Backend{}
+}
+
+func (h *History) wentDown(key endpointKey, address netip.Addr, gone bool, now time.Time) {
+	o := h.outages[key]
+	if o == nil {
+		if len(h.outages) >= maxRemembered {
+			return
+		}
+		o = &outages{since: now}
+		h.outages[key] = o
+	}
+	o.address = address
+	o.down = now
+	o.isDown = true
+	o.gone = gone
+	o.count++
+	if now.Before(o.flapsUntil) { // it must not look stable while it is down again
+		o.flapsUntil = now.Add(o.patience())
+	}
+}
+
+func (o *outages) cameBack(now time.Time) {
+	o.isDown = false
+	o.returns = append(o.returns[max(0, len(o.returns)-2):], now)
+	n := len(o.returns)
+	if n >= 2 && now.Sub(o.returns[n-2]) <= quickly || n == 3 && now.Sub(o.returns[0]) <= window {
+		o.flapsUntil = now.Add(o.patience())
+	}
+}
+
+// patience is how long an endpoint that flaps must be stable: twice its last cycle, so that a slow one is reported throughout too.
+func (o *outages) patience() time.Duration {
+	n := len(o.returns)
+	return min(max(2*o.returns[n-1].Sub(o.returns[n-2]), quickly), window)
+}
+
+// sweep forgets what is old. Most endpoints that leave never return, so those make room first.
+func (h *History) sweep(now time.Time) {
+	isFull := len(h.outages) >= maxRemembered
+	if since := now.Sub(h.swept); since < time.Second || since < quickly && !isFull {
+		return
+	}
+	h.swept = now
+	maps.DeleteFunc(h.outages, func(_ endpointKey, o *outages) bool {
+		return now.Sub(o.down) > window && now.After(o.flapsUntil) || isFull && len(o.returns) == 0
+	})
+	maps.DeleteFunc(h.left, func(_ catalog.ServiceName, at time.Time) bool { return now.Sub(at) > servedFor })
+}
+
+// Starting returns the services in the catalog that are new, and have not had an available endpoint yet.
+func (h *History) Starting(now time.Time) (names []catalog.ServiceName) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for name, created := range h.starting {
+		if now.Sub(created) < StartWithin {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// HasServed reports whether a service may have had an available endpoint recently.
+func (h *History) HasServed(name catalog.ServiceName) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	_, isStarting := h.starting[name]
+	return h.services[name] != nil && !isStarting || !h.left[name].IsZero()
+}
