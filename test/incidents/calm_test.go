@@ -92,6 +92,13 @@ var situations = []situation{
 		watch()
 		s.stop(p)
 	}},
+	{name: "slow-start", sample: true, play: func(s *scene, watch func()) {
+		watch()
+		flags := registration(s.service, "http", "http:/", "--", "sleep", "600")
+		s.stopAtTheEnd(s.machine().As(s.service).Run(s.name, flags...))
+		s.list(s.name+"-listed", "http", s.machine(), "check: {http: {}, interval: 1s}")
+		s.Cleanup(func() { s.Admin("west", "delete", "staticservice", s.service+"-listed") })
+	}},
 	{name: "deleted-service", play: func(s *scene, watch func()) {
 		s.static(s.name, "http", "check: {http: {}, timeout: 10s}")
 		s.healthyCalls(s.get("/")).Stop()
@@ -141,16 +148,16 @@ func TestAHealthySystemIsQuiet(t *testing.T) {
 		rows[i].play(s, func() { watched = time.Now() })
 		s.staysQuiet(watched, regexp.MustCompile(s.service))
 	})
-	// A problem or an alert need not name a row's service. Those about the replica can be true on a busy machine.
+	// A problem or an alert need not name a row's service. Only the disk is beyond the test's control.
 	for _, r := range stage.checks.since(began, regexp.MustCompile("")) {
 		for _, p := range r.problems {
-			ofReplica := len(p.GetRegions()) > 0 && len(p.GetServices())+len(p.GetObjects()) == 0
-			if !ofReplica && !mentioning("shop/rolled-back").MatchString(describe(p)) {
+			ofDisk := p.GetCode() == "disk-low" || p.GetCode() == "disk-slow"
+			if !ofDisk && !mentioning("shop/rolled-back").MatchString(describe(p)) {
 				t.Fatalf("check reported %s", describe(p))
 			}
 		}
 	}
-	const others = `max_over_time(ALERTS{alertstate="firing", replica_region="", service!~"shop/rolled-back.*"}[1h])`
+	const others = `max_over_time(ALERTS{alertstate="firing", service!~"shop/rolled-back.*"}[1h])`
 	if fired, err := stage.prometheus.query(others); err != nil || len(fired) > 0 {
 		t.Errorf("expected no alert, found %v and the error %v", fired, err)
 	}

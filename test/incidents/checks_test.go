@@ -38,20 +38,31 @@ func startChecks(w *world.World, replica *fleet.Replica) *checks {
 	running.Go(func() {
 		for wait.For(t.Context(), time.Second) {
 			began := time.Now()
-			result := replica.CLI("check", "-o", "json")
-			var answer pb.CheckResponse
-			if err := protojson.Unmarshal([]byte(result.Out), &answer); err != nil {
-				t.Errorf("check has no result: %v: %s", err, result.Err)
+			problems, err := problemsOf(replica)
+			if err != nil {
+				t.Error(err)
 				return
 			}
-			// The regions of these worlds have one replica each.
-			harmless := func(p *pb.Problem) bool { return p.GetSeverity() == feature.Info || p.GetCode() == "few-replicas" }
 			c.mu.Lock()
-			c.results = append(c.results, checkResult{began, slices.DeleteFunc(answer.GetProblems(), harmless)})
+			c.results = append(c.results, checkResult{began, problems})
 			c.mu.Unlock()
 		}
 	})
 	return c
+}
+
+// problemsOf returns the errors and warnings of check, and the information that explains some of them.
+func problemsOf(replica *fleet.Replica) ([]*pb.Problem, error) {
+	result := replica.CLI("check", "-o", "json", "--timeout", "1m")
+	var answer pb.CheckResponse
+	if err := protojson.Unmarshal([]byte(result.Out), &answer); err != nil {
+		return nil, fmt.Errorf("check has no result: %w: %s", err, result.Err)
+	}
+	// Most regions of these worlds have one replica.
+	harmless := func(p *pb.Problem) bool {
+		return p.GetSeverity() == feature.Info && p.GetCode() != "replica-paused" || p.GetCode() == "few-replicas"
+	}
+	return slices.DeleteFunc(answer.GetProblems(), harmless), nil
 }
 
 // since returns the results of the checks that began after a time, with only the problems about a subject.

@@ -4,6 +4,7 @@
 // rows come from what goes wrong in production, and not from the list of problems. For each of them:
 //
 //   - check names the service, the cause and a next step within 30 seconds of the first failure;
+//   - in a chain of three services, check lists the last one first, and all views name the one of its three endpoints that fails;
 //   - an alert of deploy/monitoring fires in a real Prometheus, whose durations are shortened;
 //   - top, its statuses, tap, the page and the metrics agree with the client on the failures;
 //   - the problems and the alerts clear after the repair.

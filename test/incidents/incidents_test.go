@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -71,15 +72,22 @@ func (row incident) play(s *scene) {
 	}
 	about := mentioning(cmp.Or(row.subject, s.service))
 	call, breakIt := row.build(s)
+	everything := about
+	if s.chain != nil {
+		everything = s.chain.mentions()
+	}
 	s.AwaitAnswer(call.Within(callTimeout), "ok")
 	calls := s.startCalls(call)
 	calls.AwaitAnswers(8, "ok")
-	before := s.awaitQuiet(about, row.counted)
+	before := s.awaitQuiet(everything, row.counted)
 
 	broken := time.Now()
 	repair := breakIt()
 	failed := s.awaitTrouble(calls, broken)
 	s.awaitCause(row, about, broken, failed)
+	if s.chain != nil {
+		s.awaitCulprit(failed)
+	}
 	s.Await("an alert", func() error {
 		names, err := s.prometheus.firing(about)
 		if err == nil && len(names) == 0 {
@@ -92,7 +100,7 @@ func (row incident) play(s *scene) {
 	repair()
 	repaired := time.Now()
 	calls.AwaitAnswers(20, "ok")
-	s.awaitQuiet(about, uncounted)
+	s.awaitQuiet(everything, uncounted)
 	s.Logf("cleared %.0f s after the repair", time.Since(repaired).Seconds())
 	s.compareCounts(row, before, calls.Stop().Since(before.at))
 }
@@ -125,6 +133,10 @@ func (s *scene) awaitCause(row incident, about *regexp.Regexp, broken, failed ti
 				// The name of a row must not pass for its cause.
 				if cause.MatchString(p.GetFound()) && !cause.MatchString(s.service) && p.GetAction() != "" {
 					s.Logf("%.0f s after the first failure, check says\n%s", r.began.Sub(failed).Seconds(), describe(p))
+					// The rows share a world, and none may be blamed for another.
+					if blamed := p.GetCausedBy(); blamed != "" && !strings.Contains(blamed, cmp.Or(row.subject, s.service)) {
+						s.Errorf("check blames %s", blamed)
+					}
 					named = i
 					return nil
 				}

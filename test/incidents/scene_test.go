@@ -69,6 +69,8 @@ type scene struct {
 	// World reports to the row's subtest.
 	*world.World
 	name, service string
+	// chain is set if that service calls others.
+	chain *chain
 }
 
 // playAll runs the rows as subtests beside each other. They wait most of the time, so they ignore the flag -parallel.

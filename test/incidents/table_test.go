@@ -32,6 +32,24 @@ var incidents = []incident{
 		}
 	}},
 
+	// The end of a chain of three services fails, at one of its three endpoints or at all. The cause is that of the first service.
+	{name: "one-bad-disk", sample: true, cause: `5xx`, counted: requests, build: oneStore(status(503))},
+	{name: "one-panics", cause: `5xx`, counted: requests, build: oneStore(raw(""))},
+	{name: "one-babbles", cause: `5xx`, counted: requests, build: oneStore(raw("-ERR unknown command 'GET'\r\n"))},
+	{name: "one-deadlock", cause: `5xx`, counted: requests, build: oneStore(slow(time.Hour))},
+	{name: "deep-errors", cause: `5xx`, counted: requests,
+		build: everyStore("", func(_ *scene, v *server) fault { return v.answers(status(500)) })},
+	{name: "deep-halves", cause: `5xx`, counted: requests,
+		build: everyStore("", func(_ *scene, v *server) fault { return v.answers(breaksOff) })},
+	{name: "deep-stopped", cause: `5xx`, counted: requests, build: everyStore("", (*scene).stops)},
+	{name: "deep-sick", cause: `5xx`, counted: requests,
+		build: everyStore("check: {http: {}, timeout: 10s}", func(_ *scene, v *server) fault { return v.failsItsCheck })},
+	{name: "deep-policy", cause: `5xx`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		s.newChain("west", "")
+		const spec = "{targetRefs: [{kind: Service, name: deep-policy-store}], fault: {abort: {httpStatus: 503, percentage: 50}, duration: 1h}}"
+		return s.get("/"), func() func() { return s.apply("TrafficPolicy", spec) }
+	}},
+
 	// A program with a sidecar misbehaves.
 	{name: "errors", sample: true, cause: `5xx`, counted: requests, build: misbehaving(status(500))},
 	{name: "some-errors", cause: `5xx`, counted: requests, build: misbehaving(oneIn(4, status(502)))},

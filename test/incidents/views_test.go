@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/tappb"
@@ -192,14 +193,19 @@ func startTap(w *world.World) *tap {
 
 func (t *tap) failed(service string) (int, error) {
 	text, err := os.ReadFile(t.process.Log)
-	distinct := map[string]bool{}
-	for line := range strings.Lines(string(text)) {
-		var request tappb.Request
-		if strings.Contains(line, service) && protojson.Unmarshal([]byte(line), &request) == nil && request.GetService() == service {
-			distinct[line] = true
+	return len(tapped(text, service)), err
+}
+
+// tapped returns the requests to a service in the output of taps, by their lines.
+func tapped(output []byte, service string) map[string]*tappb.Request {
+	distinct := map[string]*tappb.Request{}
+	for line := range strings.Lines(string(output)) {
+		request := &tappb.Request{}
+		if strings.Contains(line, service) && protojson.Unmarshal([]byte(line), request) == nil && request.GetService() == service {
+			distinct[line] = request
 		}
 	}
-	return len(distinct), err
+	return distinct
 }
 
 // page asks "federator ui" what its script asks.
@@ -220,16 +226,22 @@ func startPage(w *world.World) *page {
 }
 
 func (p *page) top(service string) (*loadpb.TopResponse, error) {
-	body := fmt.Sprintf(`{"top": {"filter": {"service": %q}, "window": "%.0fs"}}`, service, wholeRow.Seconds())
+	top := &loadpb.TopResponse{}
+	return top, p.read("top", fmt.Sprintf(`{"filter": {"service": %q}, "window": "%.0fs"}`, service, wholeRow.Seconds()), top)
+}
+
+// read decodes the first answer of a topic.
+func (p *page) read(topic, parameters string, into proto.Message) error {
+	body := fmt.Sprintf(`{%q: %s}`, topic, parameters)
 	request, err := http.NewRequest(http.MethodPost, p.url+"/api/watch", strings.NewReader(body))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	request.Header.Set("Authorization", "Bearer "+p.token)
 	request.Header.Set("Content-Type", "application/json")
 	response, err := p.client.Do(request)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer response.Body.Close()
 	for lines := json.NewDecoder(response.Body); ; {
@@ -238,11 +250,10 @@ func (p *page) top(service string) (*loadpb.TopResponse, error) {
 			Data  json.RawMessage
 		}
 		if err := lines.Decode(&line); err != nil {
-			return nil, fmt.Errorf("the page answers %s: %w", response.Status, err)
+			return fmt.Errorf("the page answers %s: %w", response.Status, err)
 		}
-		if line.Topic == "top" {
-			var top loadpb.TopResponse
-			return &top, protojson.Unmarshal(line.Data, &top)
+		if line.Topic == topic {
+			return protojson.Unmarshal(line.Data, into)
 		}
 	}
 }

@@ -524,7 +524,7 @@ listeners:
                         %UPSTREAM_METADATA(federator:at)%
                         %UPSTREAM_TLS_VERSION%
 
-
+                        %UPSTREAM_HOST%
                         %START_TIME%
                         %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
                         %DURATION%
@@ -1078,7 +1078,7 @@ listeners:
                         %UPSTREAM_METADATA(federator:at)%
                         %UPSTREAM_TLS_VERSION%
 
-
+                        %UPSTREAM_HOST%
                         %START_TIME%
                         %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
                         %DURATION%

@@ -670,7 +670,7 @@ listeners:
                         %UPSTREAM_METADATA(federator:at)%
                         %UPSTREAM_TLS_VERSION%
 
-
+                        %UPSTREAM_HOST%
                         %START_TIME%
                         %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
                         %DURATION%
@@ -3260,7 +3260,7 @@ listeners:
                         %UPSTREAM_METADATA(federator:at)%
                         %UPSTREAM_TLS_VERSION%
 
-
+                        %UPSTREAM_HOST%
                         %START_TIME%
                         %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
                         %DURATION%

@@ -574,7 +574,7 @@ listeners:
                         %UPSTREAM_METADATA(federator:at)%
                         %UPSTREAM_TLS_VERSION%
 
-
+                        %UPSTREAM_HOST%
                         %START_TIME%
                         %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
                         %DURATION%
@@ -1131,7 +1131,7 @@ listeners:
                         %UPSTREAM_METADATA(federator:at)%
                         %UPSTREAM_TLS_VERSION%
 
-
+                        %UPSTREAM_HOST%
                         %START_TIME%
                         %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
                         %DURATION%
