@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -34,19 +36,19 @@ var movedInternalTypes = map[string]string{
 func TestExportedNamesStay(t *testing.T) {
 	compiled := map[string]string{} // where the compiler left what it knows of a package
 	var public []string
-	for _, line := range list(t, "{{.ImportPath}} {{.Export}} {{.Dir}}", "-export", "-deps", "./...") {
-		pkg := strings.SplitN(line, " ", 3)
-		compiled[pkg[0]] = pkg[1]
-		if !strings.HasPrefix(pkg[0], module) {
-			continue
-		}
+	for _, line := range list(t, "{{.ImportPath}} {{.Dir}}", "./...") {
+		path, dir, _ := strings.Cut(line, " ")
 		// Only what a test itself has looked at makes the go command run it again.
-		if _, err := os.ReadDir(pkg[2]); err != nil {
+		if _, err := os.ReadDir(dir); err != nil {
 			t.Fatal(err)
 		}
-		if !private.MatchString(pkg[0]) {
-			public = append(public, pkg[0])
+		if !private.MatchString(path) {
+			public = append(public, path)
 		}
+	}
+	for _, line := range list(t, "{{.ImportPath}} {{.Export}}", slices.Concat(ownBuildFlags(), []string{"-export", "-deps"}, public)...) {
+		path, file, _ := strings.Cut(line, " ")
+		compiled[path] = file
 	}
 	from := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })
 	var present []string
@@ -61,12 +63,23 @@ func TestExportedNamesStay(t *testing.T) {
 	List{Path: "released/go.txt", Added: "added.txt", Remedy: keepNames, Renamed: renamed}.Keep(t, present)
 }
 
+// ownBuildFlags returns the flags of this test's build that the environment does not pass on. With them, the go command finds
+// the packages that it has compiled for their own tests, and compiles nothing a second time.
+func ownBuildFlags() (flags []string) {
+	info, _ := debug.ReadBuildInfo() // a test binary has it
+	for _, s := range info.Settings {
+		if s.Key == "-race" || s.Key == "-trimpath" {
+			flags = append(flags, s.Key+"="+s.Value)
+		}
+	}
+	return flags
+}
+
 // list runs go list at the root of the repository and returns its lines.
 func list(t *testing.T, format string, args ...string) []string {
 	t.Helper()
 	cmd := exec.Command("go", append([]string{"list", "-f", format}, args...)...)
 	cmd.Dir, cmd.Stderr = root, os.Stderr
-	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // as for the program, so that -export compiles no dependency again
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%s: %v", cmd, err)
