@@ -27,7 +27,7 @@ type requestCost struct {
 	Routes int
 }
 
-// Each item costs between 0.1 % and 4 % of a request; docs/performance.md has the figures. Before you raise a number, look
+// Each item costs between 0.1 % and 4 % of a request; test/performance/README.md has the figures. Before you raise a number, look
 // for a way to make only the requests pay that use the feature, and measure with "make bench-report".
 func TestAPlainRequestPaysForNoMoreThanThis(t *testing.T) {
 	for _, c := range []struct {

@@ -1,6 +1,6 @@
 package main
 
-// acceptedCost is a row that is worse than in a release because of a decision. docs/performance.md gives the reason.
+// acceptedCost is a row that is worse than in a release because of a decision. test/performance/README.md gives the reason.
 type acceptedCost struct {
 	commit, what string
 }
