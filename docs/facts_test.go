@@ -18,8 +18,8 @@ func TestNumbersInTheManualAreThoseOfTheProgram(t *testing.T) {
 		t.Fatal("federation/ready.go does not say how long DNS waits")
 	}
 	for name, want := range map[string]string{
-		"operations.md": fmt.Sprintf("understands protocols %d to %d", state.MinProtocol, state.Protocol),
-		"dns.md":        fmt.Sprintf("It then waits at most %s s for the following", waits[1]),
+		"upgrades.md": fmt.Sprintf("understands protocols %d to %d", state.MinProtocol, state.Protocol),
+		"dns.md":      fmt.Sprintf("It then waits at most %s s for the following", waits[1]),
 	} {
 		if text := strings.Join(strings.Fields(page(t, name)), " "); !strings.Contains(text, want) {
 			t.Errorf("%s: expected %q", name, want)
