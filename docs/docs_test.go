@@ -75,7 +75,8 @@ func pages(t *testing.T) []string {
 	}
 	return append(all, "../README.md", "../ARCHITECTURE.md", "../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md",
 		"../internal/xds/DESIGN.md", "../internal/sidecar/DESIGN.md", "../internal/ingress/DESIGN.md", "../kube/DESIGN.md",
-		"../federation/DESIGN.md", "../federation/REPLICATION.md", "../federation/TRUST.md",
+		"../federation/DESIGN.md", "../federation/REPLICATION.md", "../federation/TRUST.md", "../identity/DESIGN.md",
+		"../internal/rollout/DESIGN.md", "../internal/convert/istio/README.md", "../deploy/README.md", "example/softhsm.md", "../test/README.md",
 		"../test/performance/README.md", "../test/SIMULATIONS.md", "../test/conformance/README.md", "../test/lab/README.md", "../test/release/RECORD.md")
 }
 
