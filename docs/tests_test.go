@@ -128,10 +128,10 @@ func subtests(t *testing.T, path, function string) (names []string) {
 func TestTheThreatModelIsWhatIsTested(t *testing.T) {
 	const function = "TestAnIntruder"
 	var named []string
-	for line := range strings.Lines(page(t, "security.md")) {
+	for line := range strings.Lines(page(t, "../federation/TRUST.md")) {
 		if cells := strings.Split(line, "|"); len(cells) == 4 && strings.HasPrefix(cells[2], " `/") {
 			named = append(named, function+strings.Trim(cells[2], " `"))
 		}
 	}
-	manual.Same(t, "threat", "security.md", subtests(t, "../federation/intruder_test.go", function), named)
+	manual.Same(t, "threat", "../federation/TRUST.md", subtests(t, "../federation/intruder_test.go", function), named)
 }
