@@ -127,9 +127,6 @@ func (c *client) readFirst(r request) error {
 	}
 	c.warnOfMissingFallback(r.node)
 	err = c.readNode(r.node)
-	if sidecar, ok := c.role.(*sidecarRole); ok { // no true sidecar asks for the list
-		sidecar.close()
-	}
 	c.role = list
 	return err
 }

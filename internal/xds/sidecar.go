@@ -30,15 +30,20 @@ type sidecarRole struct {
 	node *sidecar.Node
 	// destinations are the names of the addresses that it has.
 	destinations map[string]bool
-	// ended tells [Server.Sidecars] of the end of the stream.
+	who          presence.Sidecar
+	// ended tells [Server.Sidecars] of the end of the stream. It is nil for a stream of load reports, which handles no request.
 	ended func(dropped bool, now time.Time)
 }
 
 func newSidecarRole(c *client, node *sidecar.Node, who presence.Sidecar) *sidecarRole {
-	return &sidecarRole{basicRole: basicRole{c}, node: node, destinations: map[string]bool{}, ended: c.server.Sidecars.Open(who, time.Now())}
+	return &sidecarRole{basicRole: basicRole{c}, node: node, destinations: map[string]bool{}, who: who}
 }
 
-func (c *sidecarRole) close() { c.ended(c.conn.wasDropped(), time.Now()) }
+func (c *sidecarRole) close() {
+	if c.ended != nil {
+		c.ended(c.conn.wasDropped(), time.Now())
+	}
+}
 
 // becomeSidecar gives a stream the role of the sidecar of a pod.
 func (c *client) becomeSidecar(metadata *structpb.Value) (role, translate.Translator, error) {
@@ -66,6 +71,9 @@ func (c *client) becomeSidecar(metadata *structpb.Value) (role, translate.Transl
 }
 
 func (c *sidecarRole) handle(k translate.Kind, r request) (routine bool, err error) {
+	if c.ended == nil {
+		c.ended = c.server.Sidecars.Open(c.who, time.Now())
+	}
 	expected := c.takeReply(k, r)
 	added, dropped := c.difference(k, r)
 	added = c.noteDestinations(k, added, r)
