@@ -27,7 +27,7 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// The threat model of federation/TRUST.md. The intruder has the only voter of south: its keys, and
+// The threat model of TRUST.md. The intruder has the only voter of south: its keys, and
 // any command of its Raft.
 
 func signing(t *testing.T, all ...*agent) {
