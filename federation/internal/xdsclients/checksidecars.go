@@ -40,9 +40,9 @@ func (all LostSidecars) Examine(facts *feature.Facts) []feature.Examination {
 			p.Action += "see whether its node is up, and read the log of the pod's container federator-proxy"
 		case s.Runs != nil:
 			p.Found += ", although its machine renews its lease"
-			p.Action += "read the output of federator run on that machine"
+			p.Action += "read the output of the sidecar's command on that machine"
 		default:
-			p.Action += "read the output of federator run on that machine. If the machine is off, do nothing; this report ends after a day"
+			p.Action += "read the output of the sidecar's command on that machine. If the machine is off, do nothing; this report ends after a day"
 			if facts.Now.Sub(s.Since) >= unregisteredWarnFor {
 				p.Severity = feature.Info
 			}
