@@ -29,6 +29,8 @@ var (
 		"A ServiceExport opts in to [routes](routes.md#routes-in-kubernetes), but the CRDs of the Gateway API are missing.")
 	codeNotAccepted = problem.DeclareForCluster("not-accepted", problem.Warning, "Route or policy is not accepted",
 		"The status of a route or a policy says that it is not accepted.")
+	codeOverruled = problem.DeclareForCluster("overruled", problem.Warning, "Another policy overrules a rule",
+		"The status of an AccessPolicy or an EgressPolicy says that a [final default](access.md#defaults) overrules one of its rules.")
 )
 
 // routeFacts is what a cluster says about its routes and their policies.
@@ -36,9 +38,11 @@ type routeFacts struct {
 	// withoutAPI are the ServiceExports that opt in to routes, if the Gateway API is not installed.
 	withoutAPI []string
 	rejected   []rejectedObject
+	// overruled are accepted. The replicas do not check those that govern no exported service.
+	overruled []rejectedObject
 }
 
-// rejectedObject is a route or a policy whose condition Accepted is false.
+// rejectedObject is a route or a policy that does not take effect as it was written.
 type rejectedObject struct{ resource, namespace, name, why string }
 
 func gatewayResource(name string) schema.GroupVersionResource {
@@ -123,9 +127,15 @@ func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
 			continue
 		}
 		for _, condition := range ownConditions(s.object) {
-			if m, _ := condition.(map[string]any); m["type"] == "Accepted" && m["status"] == "False" {
-				f.rejected = append(f.rejected, rejectedObject{s.resource.GroupResource().String(), s.object.GetNamespace(), s.object.GetName(), fmt.Sprintf("%v: %.300v", m["reason"], m["message"])})
+			m, _ := condition.(map[string]any)
+			o := rejectedObject{s.resource.GroupResource().String(), s.object.GetNamespace(), s.object.GetName(), fmt.Sprintf("%v: %.300v", m["reason"], m["message"])}
+			if m["type"] == "Accepted" && m["status"] == "False" {
+				f.rejected = append(f.rejected, o)
 				break
+			}
+			hasAllowRules := s.resource.Resource == "accesspolicies" || s.resource.Resource == "egresspolicies"
+			if hasAllowRules && m["type"] == "federator.dev/Warning" && m["reason"] == string(traffic.Conflicted) {
+				f.overruled = append(f.overruled, o)
 			}
 		}
 	}
@@ -159,6 +169,11 @@ func (f routeFacts) Examine(facts *installed.Facts) []feature.Examination {
 	}
 	if more := len(rejected) - most; more > 0 {
 		e.Note(warning, codeNotAccepted, "all routes and policies to be accepted", fmt.Sprintf("%d more that are not", more), "correct those above, and run the check again")
+	}
+	for _, o := range f.overruled[:min(len(f.overruled), most)] {
+		kind, _, _ := strings.Cut(o.resource, ".")
+		e.Note(warning, codeOverruled, fmt.Sprintf("all rules of %s/%s/%s to apply", kind, o.namespace, o.name), o.why,
+			"remove the rule, or ask an admin to allow those calls; see "+facts.Kubectl(fmt.Sprintf("-n %s describe %s %s", o.namespace, o.resource, o.name)))
 	}
 	return []feature.Examination{e}
 }

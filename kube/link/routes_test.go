@@ -66,6 +66,24 @@ func TestCheckReportsRejectedRoutesAndAMissingGatewayAPI(t *testing.T) {
 	expect("gateway-crds", "shop/web")
 }
 
+func TestCheckReportsAnOverruledAccessPolicy(t *testing.T) {
+	c, client := clusterWithRoutes(t)
+	policy := &unstructured.Unstructured{}
+	const text = `{apiVersion: federator.dev/v1alpha1, kind: AccessPolicy, metadata: {namespace: shop, name: web}, status: {conditions: [
+		{type: Accepted, status: "True"}, {type: federator.dev/Warning, status: "True", reason: Conflicted, message: "allow[0] has no effect"}]}}`
+	if err := yaml.Unmarshal([]byte(strings.ReplaceAll(text, "\t", " ")), &policy.Object); err != nil {
+		t.Fatal(err)
+	}
+	if err := client.Tracker().Create(v1alpha1.GroupVersion().WithResource("accesspolicies"), policy, "shop"); err != nil {
+		t.Fatal(err)
+	}
+	var l problemList
+	l.examine(&Facts{}, lookAtRoutes(t.Context(), c))
+	if len(l.problems) != 2 || l.problems[1].GetCode() != "overruled" || !strings.Contains(l.problems[1].GetFound(), "allow[0] has no effect") {
+		t.Errorf("got %v, want the rejected route and the overruled policy", l.problems)
+	}
+}
+
 func TestUninstallRemovesOnlyOurEntriesFromTheStatusOfARoute(t *testing.T) {
 	c, client := clusterWithRoutes(t)
 	written, err := writtenStatuses(t.Context(), c)

@@ -97,7 +97,7 @@ func (c *Catalog) accessStatus(o *access.Object, trustDomain string) access.Stat
 	default:
 		status.Acceptance = traffic.Condition{Reason: traffic.Accepted, Message: "the sidecars of this cluster enforce the policy; pods without one do not"}
 	}
-	status.Warnings = slices.Concat(status.Warnings, missing, c.policies.conditions.Access.Overruled(o, []string{c.config.Region}, trustDomain))
+	status.Warnings = slices.Concat(c.policies.conditions.Access.Overruled(o, []string{c.config.Region}, trustDomain), status.Warnings, missing)
 	return status
 }
 
