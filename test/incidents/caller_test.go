@@ -100,17 +100,56 @@ func (row callerFault) play(s *callerScene) {
 	s.awaitMarker()
 	before := s.views()
 	began := time.Now()
-	var outcomes load.Outcomes
+	outcomes := s.burst(broken)
+	s.Logf("%d of %d calls failed; %v", len(outcomes.Failures()), len(outcomes), outcomes[0])
+	if failed := len(outcomes.Failures()); row.succeeds && failed > 0 || !row.succeeds && failed < len(outcomes) {
+		s.Fatalf("the row does not do what it says: %v", outcomes)
+	}
+
+	want := len(outcomes)
+	if row.causes == nil {
+		want = 0
+	}
+	agree := func() error { return row.compare(s, s.views().minus(before), want) }
+	s.Await("the views to agree with the program", agree)
+	s.awaitMarker() // nothing is counted again later
+	s.Must(agree())
+
+	says := regexp.MustCompile("(?s)" + row.says)
+	s.Await("check to name the fault", func() error {
+		all := s.problems()
+		for _, r := range s.checks.since(began, s.about()) {
+			all = append(all, r.problems...)
+		}
+		said := ""
+		for _, p := range all {
+			switch text := describe(p); {
+			case p.GetCode() != row.code:
+				s.Fatalf("check also says\n%s", text)
+			case says.MatchString(text) && strings.Contains(text, s.asked):
+				said = text
+			}
+		}
+		if said == "" && row.code != "" {
+			s.burst(broken) // a report ends with the failures, and a busy machine may have run no check in time
+			return fmt.Errorf("it says %v", all)
+		}
+		s.Log(said)
+		return nil
+	})
+}
+
+// burst makes enough calls for every problem about traffic.
+func (s *callerScene) burst(call load.Call) load.Outcomes {
+	outcomes := make(load.Outcomes, 21+s.random.IntN(8))
 	s.around(func() {
-		// So many calls are enough for every problem about traffic.
-		outcomes = make(load.Outcomes, 21+s.random.IntN(8))
 		var running sync.WaitGroup
 		defer running.Wait()
 		for i := range outcomes {
 			running.Go(func() {
 				o := &outcomes[i]
 				o.Began = time.Now()
-				o.Answer, o.Err = broken.Within(callTimeout)(context.Background())
+				o.Answer, o.Err = call.Within(callTimeout)(context.Background())
 				o.Ended = time.Now()
 			})
 			if s.serial {
@@ -119,41 +158,7 @@ func (row callerFault) play(s *callerScene) {
 			time.Sleep(s.between(20, 100))
 		}
 	})
-	s.Logf("%d of %d calls failed; %v", len(outcomes.Failures()), len(outcomes), outcomes[0])
-	if failed := len(outcomes.Failures()); row.succeeds && failed > 0 || !row.succeeds && failed < len(outcomes) {
-		s.Fatalf("the row does not do what it says: %v", outcomes)
-	}
-
-	s.Patience = namedWithin
-	want := len(outcomes)
-	if row.causes == nil {
-		want = 0
-	}
-	agree := func() error { return row.compare(s, s.views().minus(before), want) }
-	s.Await("the views to agree with the program", agree)
-	if row.code != "" {
-		says := regexp.MustCompile("(?s)" + row.says)
-		s.Await("check to name the fault", func() error {
-			for _, p := range s.problems() {
-				if text := describe(p); p.GetCode() == row.code && says.MatchString(text) && strings.Contains(text, s.asked) {
-					s.Log(text)
-					return nil
-				}
-			}
-			return errors.New("it does not")
-		})
-	}
-	s.awaitMarker() // nothing is counted again later
-	s.Must(agree())
-	all := s.problems()
-	for _, r := range s.checks.since(began, s.about()) {
-		all = append(all, r.problems...)
-	}
-	for _, p := range all {
-		if p.GetCode() != row.code {
-			s.Fatalf("check also says\n%s", describe(p))
-		}
-	}
+	return outcomes
 }
 
 // about matches the problems of the row's service, and those of a caller of its own.

@@ -39,8 +39,8 @@ func (all LostSidecars) Examine(facts *feature.Facts) []feature.Examination {
 			p.Found += ", although its pod has not ended"
 			p.Action += "see whether its node is up, and read the log of the pod's container federator-proxy"
 		case s.Runs != nil:
-			p.Found += ", although its machine renews its lease"
-			p.Action += "read the output of the sidecar's command on that machine"
+			p.Found += ", although its endpoint is still registered"
+			p.Action += "see whether that machine is up, and read the output of the sidecar's command there"
 		default:
 			p.Action += "read the output of the sidecar's command on that machine. If the machine is off, do nothing; this report ends after a day"
 			if facts.Now.Sub(s.Since) >= unregisteredWarnFor {
