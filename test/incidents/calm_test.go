@@ -88,6 +88,7 @@ var situations = []situation{
 	}},
 	{name: "scale-to-zero", sample: true, play: func(s *scene, watch func()) {
 		p := s.process(s.machine(), "http:/", "--mesh")
+		p.AwaitRegistration(s.service)
 		s.healthyCalls(s.get("/")).Stop()
 		watch()
 		s.stop(p)
