@@ -22,6 +22,30 @@ import (
 
 // These incidents are not in the table, because the client need not notice them, or because they affect the whole world.
 
+func TestAnEndpointIsNamedAlthoughRetriesHideIt(t *testing.T) {
+	suite.Full.Require(t)
+	t.Parallel()
+	names := []string{"one-panics", "one-babbles", "one-stopped"}
+	newStage(t, world.Region{Name: "west"}).playAll(t, names, func(i int, s *scene) {
+		c := s.newChain("west", "")
+		broken := c.stores[1]
+		s.healthyCalls(s.get("/"))
+		began := time.Now()
+		repair := []fault{broken.answers(raw("")), broken.answers(raw("-ERR unknown command 'GET'\r\n")), s.stops(broken)}[i]()
+		s.Await("check to name the endpoint", func() error {
+			for _, r := range s.checks.since(began, c.mentions()) {
+				if len(r.problems) > 0 && r.problems[0].GetCode() == "endpoint-failing" && naming(broken.machine).MatchString(r.problems[0].GetFound()) {
+					s.Logf("after %.0f s, check says\n%s", r.began.Sub(began).Seconds(), describe(r.problems[0]))
+					return nil
+				}
+			}
+			return errors.New("it has not")
+		})
+		repair()
+		s.awaitQuiet(c.mentions(), uncounted)
+	})
+}
+
 // flapEvery is the cycle of an endpoint that flaps.
 const flapEvery = 15 * time.Second
 

@@ -34,8 +34,6 @@ var incidents = []incident{
 
 	// The end of a chain of three services fails, at one of its three endpoints or at all. The cause is that of the first service.
 	{name: "one-bad-disk", sample: true, cause: `5xx`, counted: requests, build: oneStore(status(503))},
-	{name: "one-panics", cause: `5xx`, counted: requests, build: oneStore(raw(""))},
-	{name: "one-babbles", cause: `5xx`, counted: requests, build: oneStore(raw("-ERR unknown command 'GET'\r\n"))},
 	{name: "one-deadlock", cause: `5xx`, counted: requests, build: oneStore(slow(time.Hour))},
 	{name: "deep-errors", cause: `5xx`, counted: requests,
 		build: everyStore("", func(_ *scene, v *server) fault { return v.answers(status(500)) })},
