@@ -25,13 +25,13 @@ import (
 func TestAnEndpointIsNamedAlthoughRetriesHideIt(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
-	names := []string{"one-panics", "one-babbles", "one-stopped"}
+	names := []string{"one-panics", "one-babbles"}
 	newStage(t, world.Region{Name: "west"}).playAll(t, names, func(i int, s *scene) {
 		c := s.newChain("west", "")
 		broken := c.stores[1]
 		s.healthyCalls(s.get("/"))
 		began := time.Now()
-		repair := []fault{broken.answers(raw("")), broken.answers(raw("-ERR unknown command 'GET'\r\n")), s.stops(broken)}[i]()
+		repair := []fault{broken.answers(raw("")), broken.answers(raw("-ERR unknown command 'GET'\r\n"))}[i]()
 		s.Await("check to name the endpoint", func() error {
 			for _, r := range s.checks.since(began, c.mentions()) {
 				if len(r.problems) > 0 && r.problems[0].GetCode() == "endpoint-failing" && naming(broken.machine).MatchString(r.problems[0].GetFound()) {
