@@ -118,7 +118,7 @@ func (r *Replica) openFeatures() error {
 		Graph:   r.drills.Calls.Graph,
 		Traffic: func() map[catalog.ServiceName]map[string]float64 { return r.drills.MeasuredTraffic() },
 	}
-	r.health = health.NewMonitor(r.catalog)
+	r.health = health.NewMonitor(r.catalog, r.log)
 	r.rollouts = &rolloutrun.Runner{
 		Region: r.region, Members: r.members, Catalog: r.catalog, Load: r.load.Store, Log: r.log,
 		AlarmCredentials: r.cfg.AlarmCredentials,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log"
 	"log/slog"
+	"regexp"
 
 	"golang.org/x/time/rate"
 )
@@ -30,6 +31,9 @@ var levels = []struct {
 	{"[WARN]", slog.LevelDebug},
 }
 
+// routineLine matches the errors that memberlist repeats while a replica is down, which the problem replica-dead reports once.
+var routineLine = regexp.MustCompile(`memberlist: (Push/Pull with|Failed to send|Failed to forward|Failed fallback|Failed to push)`)
+
 // Write implements io.Writer for one line of a log.Logger.
 func (w *logWriter) Write(line []byte) (int, error) {
 	level := slog.LevelDebug
@@ -37,6 +41,9 @@ func (w *logWriter) Write(line []byte) (int, error) {
 		if bytes.HasPrefix(line, []byte(l.prefix)) {
 			level = l.level
 		}
+	}
+	if routineLine.Match(line) {
+		level = slog.LevelDebug
 	}
 	if w.log.Enabled(context.Background(), level) && w.limit.Allow() {
 		w.log.Log(context.Background(), level, "memberlist", "line", string(bytes.TrimSpace(line)))

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"slices"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/time/rate"
@@ -22,10 +24,31 @@ func newRaftLogger(to *slog.Logger) hclog.Logger {
 	return log
 }
 
+// routineLines are the beginnings of Raft's warnings and errors that belong to every election, to a replica that catches
+// up, or to one that is down. Raft repeats them several times a second. The problems no-leader, raft-lag and replica-dead
+// report the same once. Other lines, such as those about the disk, keep their level.
+var routineLines = []string{
+	// Elections.
+	"heartbeat timeout reached", "Election timeout reached", "no known peers", "not part of stable configuration",
+	"rejecting vote request", "rejecting pre-vote request", "duplicate requestVote", "new leader elected", "peer has newer term",
+	// Catching up.
+	"appendEntries rejected", "failed to get previous log", "previous log term mis-match", "clearing log suffix",
+	// A peer that is down.
+	"failed to heartbeat to", "failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication",
+	"failed to make requestVote RPC", "failed to contact", "failed to decode incoming command", "failed to flush response",
+}
+
+func isRoutine(msg string) bool {
+	if strings.Contains(msg, "contact quorum") { // the leader steps down
+		return false
+	}
+	return slices.ContainsFunc(routineLines, func(start string) bool { return strings.HasPrefix(msg, start) })
+}
+
 // Accept takes one line.
 func (l *logSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	slogLevel := levelOf(level)
-	if msg == "failed to decode incoming command" { // a peer that went away
+	if isRoutine(msg) {
 		slogLevel = slog.LevelDebug
 	}
 	if !l.to.Enabled(context.Background(), slogLevel) || !l.limit.Allow() {
@@ -34,7 +57,7 @@ func (l *logSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	l.to.Log(context.Background(), slogLevel, "raft: "+msg, args...)
 }
 
-// levelOf lowers Raft's log levels by one step where no operator action is needed.
+// levelOf converts a level of Raft. Its information needs no action, and is logged at debug level.
 func levelOf(level hclog.Level) slog.Level {
 	switch level {
 	case hclog.Error:

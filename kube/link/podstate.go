@@ -15,9 +15,12 @@ type logEntry struct {
 	Error   string `json:"error"`
 }
 
-func (e *logEntry) warns() bool { return e.Level == "WARN" || e.Level == "ERROR" }
+// warns leaves out the lines about problems, which describe the federation and not why this pod is waiting.
+func (e *logEntry) warns() bool {
+	return (e.Level == "WARN" || e.Level == "ERROR") && !strings.HasPrefix(e.Message, "problem ")
+}
 
-// normalAtStart reports whether a healthy region logs this warning while it forms. Raft warns of
+// normalAtStart reports whether a healthy region of release 0.5 logs this warning while it forms. Its Raft warns of
 // every election and of every replica that has yet to catch up.
 func (e *logEntry) normalAtStart() bool {
 	return strings.HasPrefix(e.Message, "raft: ") || strings.HasPrefix(e.Message, "two replicas are one voter")

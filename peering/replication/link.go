@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
@@ -29,6 +31,8 @@ type link struct {
 	stalls           int  // sessions that stalled since the link was last caught up
 	current          *session
 	caughtUp         bool
+	hasSynced        bool            // it has been caught up before
+	newErrors        rate.Sometimes  // limits the log lines about a link that stays broken
 	heard            time.Time       // see LinkStatus.LastEvent
 	unheard          bool            // the region last reported that it cannot hear us
 	target           catalog.Version // see LinkStatus.Announced
@@ -42,6 +46,7 @@ func newLink(im *Importer, region string) *link {
 	return &link{
 		im:               im,
 		region:           region,
+		newErrors:        rate.Sometimes{First: 3, Interval: time.Minute},
 		log:              im.cfg.Logger.With("region", region),
 		wake:             make(chan struct{}, 1),
 		upstreamSelector: newUpstreamSelector(im.cfg.RetryBase, im.cfg.RetryLimit),
@@ -284,6 +289,7 @@ func (l *link) note(s *session, ev *pb.WatchEvent) {
 		l.log.Info("link synced", "peer", s.up.Name, "direct", !s.up.relays, "version", s.core.held.String())
 	}
 	l.caughtUp, l.filling, l.full, l.stalls, l.err = true, false, false, 0, nil
+	l.hasSynced = true
 	l.upstreamSelector.worked(s.up)
 	s.fill()
 }
@@ -313,9 +319,14 @@ func (l *link) failed(up upstream, err error) {
 	if removed, ok := errors.AsType[*RemovedError](err); ok {
 		l.removed = removed.Epoch
 	}
+	// Only the loss of a link that has worked is a warning. A new region's link fails until its agent starts, and the
+	// problem region-unknown reports one that keeps failing.
 	level := slog.LevelDebug
-	if l.err == nil || l.err.Error() != err.Error() {
+	switch {
+	case l.err == nil && l.hasSynced:
 		level = slog.LevelWarn
+	case l.err == nil || l.err.Error() != err.Error():
+		l.newErrors.Do(func() { level = slog.LevelInfo })
 	}
 	l.log.Log(context.Background(), level, "link broken", "peer", up.Name, "direct", !up.relays, "error", err)
 	l.err = err

@@ -93,6 +93,10 @@ func (s *interceptors) finish(ctx context.Context, method string, err error) {
 	if err == nil || code == codes.Canceled {
 		return
 	}
+	if code == codes.NotFound { // an ordinary answer, such as that of a relay which has no data of a new region yet
+		s.log.Debug("a call found nothing", "method", method, "peer", Actor(ctx), "error", status.Convert(err).Message())
+		return
+	}
 	if !s.limit.Allow() {
 		s.dropped.Add(1)
 		return

@@ -39,6 +39,7 @@ func TestThePageOfDev(t *testing.T) {
 		run  func()
 	}{
 		{"views", b.checkViews},
+		{"log", func() { b.checkLogs(filepath.Join(f.Dir, "dev")) }},
 		{"keyboard and theme", b.checkKeyboardAndTheme},
 		{"what if", func() { b.checkWhatIf(filepath.Join(f.Dir, "dev"), run) }},
 		{"drill", b.checkDrill},
@@ -54,6 +55,19 @@ func TestThePageOfDev(t *testing.T) {
 		})
 		if !passed {
 			return
+		}
+	}
+}
+
+// checkLogs expects no warning from the replicas of a demo in which nothing has failed yet.
+func (b *tab) checkLogs(dir string) {
+	logs, _ := filepath.Glob(dir + "/*/*.log")
+	if len(logs) < 9 {
+		b.Fatalf("expected the logs of nine replicas, found %q", logs)
+	}
+	for _, path := range logs {
+		if warnings := fleet.Warnings(b, path); warnings != "" {
+			b.Errorf("%s has warnings:\n%s", path, warnings)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"sync/atomic"
 	"testing"
@@ -133,7 +134,7 @@ func TestTheMonitorFollowsItsCallersAndNeverHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCatalog(t, catalog.Reachable)
 		export(t, c, "east", cart, up)
-		m := NewMonitor(c)
+		m := NewMonitor(c, slog.New(slog.DiscardHandler))
 		var runs atomic.Int32
 		var hang atomic.Bool
 		go func() {

@@ -37,6 +37,10 @@ func (e *Examination) distinctProblems() []*pb.Problem {
 	})
 }
 
+func (e *Examination) warningsAndErrors() []*pb.Problem {
+	return slices.DeleteFunc(e.distinctProblems(), func(p *pb.Problem) bool { return p.GetSeverity() == feature.Info })
+}
+
 // MoreSuffix follows a number in the subject of a line that stands for further problems of its code.
 const MoreSuffix = " more"
 
@@ -46,9 +50,8 @@ type history struct {
 	cleared []Episode // the latest last
 }
 
-// note compares the open problems with those of an examination.
-func (h *history) note(e *Examination) {
-	problems := slices.DeleteFunc(e.distinctProblems(), func(p *pb.Problem) bool { return p.GetSeverity() == feature.Info })
+// note compares the open problems with the warnings and errors of an examination.
+func (h *history) note(e *Examination, problems []*pb.Problem) {
 	found := make(map[problemID]*pb.Problem, len(problems))
 	for _, p := range problems {
 		found[idOf(p)] = p

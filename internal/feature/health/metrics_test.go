@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"slices"
@@ -54,7 +55,7 @@ func (c *checks) find(problems ...*pb.Problem) { c.problems.Store(&problems) }
 func monitorWithChecks(t *testing.T) (*Monitor, *checks) {
 	cat := newCatalog(t, catalog.Reachable)
 	export(t, cat, "east", cart, up)
-	m, c := NewMonitor(cat), &checks{}
+	m, c := NewMonitor(cat, slog.New(slog.DiscardHandler)), &checks{}
 	c.find()
 	go func() {
 		_ = m.Run(t.Context(), func(context.Context) *Examination {

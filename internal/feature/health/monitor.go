@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -59,11 +60,12 @@ type Monitor struct {
 	evaluateTook time.Duration
 
 	history history
+	log     *problemLog
 }
 
-// NewMonitor returns a monitor, whose results are unknown until [Monitor.Run] runs.
-func NewMonitor(c *catalog.Catalog) *Monitor {
-	return &Monitor{catalog: c, watch: c.Watch(), wake: make(chan struct{}, 1)}
+// NewMonitor returns a monitor, whose results are unknown until [Monitor.Run] runs. It logs when problems begin and end.
+func NewMonitor(c *catalog.Catalog, log *slog.Logger) *Monitor {
+	return &Monitor{catalog: c, watch: c.Watch(), wake: make(chan struct{}, 1), log: newProblemLog(log)}
 }
 
 // Run calls examine whenever a new examination is due, until ctx ends.
@@ -197,7 +199,9 @@ func (m *Monitor) noteChanges() {
 func (m *Monitor) keep(e *Examination) {
 	if m.examination == nil || !e.Began.Before(m.examination.Began) {
 		m.examination, m.result = e, nil
-		m.history.note(e)
+		problems := e.warningsAndErrors()
+		m.history.note(e, problems)
+		m.log.note(e, problems)
 	}
 }
 

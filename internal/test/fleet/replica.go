@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/federator/federator/internal/host/child"
@@ -300,6 +301,21 @@ func (r *Replica) logPath() string { return r.Dir + ".log" }
 
 // LogPath is the file that holds what the replica's agents said, over restarts.
 func (r *Replica) LogPath() string { return r.logPath() }
+
+// Warnings returns the warnings and errors in the log file of an agent.
+func Warnings(tb testing.TB, path string) (warnings string) {
+	tb.Helper()
+	log, err := os.ReadFile(path)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	for line := range strings.Lines(string(log)) {
+		if strings.Contains(line, " level=WARN ") || strings.Contains(line, " level=ERROR ") {
+			warnings += line
+		}
+	}
+	return warnings
+}
 
 // Log returns the last lines of the agent's log, or all of it for 0.
 func (r *Replica) Log(lines int) string {

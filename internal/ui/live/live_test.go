@@ -3,6 +3,7 @@ package live
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
@@ -174,7 +175,7 @@ func (s listStream) Send(list *livepb.ServiceList) error {
 func TestAStreamSendsChangesPromptlyAndNothingElse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		server := New(Config{Catalog: w.catalog, Health: health.NewMonitor(w.catalog)})
+		server := New(Config{Catalog: w.catalog, Health: health.NewMonitor(w.catalog, slog.New(slog.DiscardHandler))})
 		running, stop := context.WithCancel(t.Context())
 		go func() {
 			_ = server.Health.Run(running, func(context.Context) *health.Examination { return &health.Examination{Began: time.Now()} })
