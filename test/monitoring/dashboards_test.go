@@ -182,14 +182,15 @@ func TestEveryQueryReturnsDataFromDev(t *testing.T) {
 	for _, record := range regexp.MustCompile(`- record: (\S+)`).FindAllStringSubmatch(read(t, shipped+"rules.yaml"), -1) {
 		queries = append(queries, record[1])
 	}
-	// These have no series without trouble, or without a policy.
+	// These have no series without trouble, or without a policy. Some panels then show zero instead.
 	trouble := regexp.MustCompile(`\(federator_(saturation_|traffic_failures|traffic_refusals|problems)|federator_objective_`)
 	var ofTrouble []string
 	queries = slices.DeleteFunc(queries, func(query string) bool {
+		withoutZero, _, showsZero := strings.Cut(query, " or on () ")
 		if trouble.MatchString(query) {
-			ofTrouble = append(ofTrouble, "last_over_time(("+strings.ReplaceAll(query, "shop/checkout", "shop/troubled")+")[10m:2s])")
+			ofTrouble = append(ofTrouble, "last_over_time(("+strings.ReplaceAll(withoutZero, "shop/checkout", "shop/troubled")+")[10m:2s])")
 		}
-		return trouble.MatchString(query)
+		return trouble.MatchString(query) && !showsZero
 	})
 	// A healthy federation has nine ready replicas, and raises no alert.
 	queries = append(queries, "sum(federator_replica_ready) == 9", `absent(ALERTS{alertstate="firing"})`)
