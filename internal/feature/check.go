@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/internal/problem/plainerror"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -119,7 +120,7 @@ func (p Problem) SameAs(o Problem) bool {
 func (p Problem) Proto(check string) *pb.Problem {
 	out := &pb.Problem{
 		Severity: p.Severity, Code: p.Code.String(), Subject: p.Subject,
-		Expected: p.Expected, Found: p.Found, Action: p.Action, Since: Timestamp(p.Since), Check: check,
+		Expected: p.Expected, Found: plainerror.Rewrite(p.Found), Action: p.Action, Since: Timestamp(p.Since), Check: check,
 		Regions: p.Affects.Regions, Clusters: p.Affects.Clusters, Objects: p.Affects.Objects,
 	}
 	for _, name := range p.Affects.Services {

@@ -3,11 +3,12 @@ package ui
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/internal/problem/plainerror"
 )
 
 const (
@@ -83,17 +84,14 @@ type failure struct {
 
 func failureOf(err error) *failure {
 	s := status.Convert(err)
+	message := plainerror.Rewrite(s.Message())
 	switch code := s.Code(); {
 	case code == codes.Unavailable || code == codes.Canceled || code == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded):
-		// gRPC wraps the cause, as in: connection error: desc = "transport: Error while dialing: CAUSE"
-		if _, cause, wrapped := strings.Cut(s.Message(), "Error while dialing: "); wrapped {
-			return &failure{"lost", strings.TrimSuffix(cause, `"`)}
-		}
-		return &failure{"lost", s.Message()}
+		return &failure{"lost", message}
 	case code == codes.Unimplemented:
 		return &failure{"too-old", "The agent runs a version of federator that cannot serve this view. Upgrade it, or connect to a replica that has been upgraded."}
 	case code == codes.PermissionDenied || code == codes.Unauthenticated:
-		return &failure{"denied", s.Message()}
+		return &failure{"denied", message}
 	}
-	return &failure{"failed", s.Message()}
+	return &failure{"failed", message}
 }

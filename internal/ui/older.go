@@ -8,8 +8,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protopath"
-	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/federator/federator/internal/api/livepb"
@@ -75,21 +73,7 @@ var valueInText = regexp.MustCompile(`(?s)((?:header|query parameter) \S+(?::| i
 
 // hideValues cuts every string of a message at the first value of a header or a query parameter.
 func hideValues(m proto.Message) {
-	_ = protorange.Range(m.ProtoReflect(), func(p protopath.Values) error { // it returns only the errors of this function
-		last := p.Index(-1)
-		text, isText := last.Value.Interface().(string)
-		if !isText {
-			return nil
-		}
-		hidden := protoreflect.ValueOfString(valueInText.ReplaceAllString(text, "$1$2 (hidden)"))
-		switch parent := p.Index(-2).Value; last.Step.Kind() {
-		case protopath.FieldAccessStep:
-			parent.Message().Set(last.Step.FieldDescriptor(), hidden)
-		case protopath.ListIndexStep:
-			parent.List().Set(last.Step.ListIndex(), hidden)
-		case protopath.MapIndexStep:
-			parent.Map().Set(last.Step.MapIndex(), hidden)
-		}
-		return nil
+	replaceStrings(m, func(_ protoreflect.FieldDescriptor, text string) string {
+		return valueInText.ReplaceAllString(text, "$1$2 (hidden)")
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/whatifpb"
+	"github.com/federator/federator/internal/problem/plainerror"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 )
@@ -89,7 +90,13 @@ func encode(m proto.Message) ([]byte, error) {
 	if service, ok := m.(*livepb.Service); ok {
 		withoutValues(service)
 	}
-	return protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
+	options := protojson.MarshalOptions{EmitDefaultValues: true}
+	data, err := options.Marshal(m)
+	if err != nil || !plainerror.MayHave(string(data)) {
+		return data, err
+	}
+	rewriteErrors(m)
+	return options.Marshal(m)
 }
 
 // streamed returns the source of a streaming method. Unless silence is zero, the agent counts as

@@ -22,6 +22,8 @@ type session struct {
 	Demo         bool `json:"demo"`
 	// Causes explains the words for why traffic fails.
 	Causes map[signals.Cause]string `json:"causes"`
+	// ProblemTitles says what is wrong for each code of a problem.
+	ProblemTitles map[string]string `json:"problemTitles"`
 }
 
 // line is one line of the response to a watch. A heartbeat is empty.
@@ -78,7 +80,12 @@ func (s *Server) serveWatch(w http.ResponseWriter, r *http.Request) {
 		defer leave()
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	lines := []line{{Session: &session{AllowChanges: s.config.AllowChanges, Demo: s.config.Demo != nil, Causes: signals.Meanings()}}}
+	lines := []line{{Session: &session{
+		AllowChanges:  s.config.AllowChanges,
+		Demo:          s.config.Demo != nil,
+		Causes:        signals.Meanings(),
+		ProblemTitles: problemTitles(),
+	}}}
 	for {
 		for _, sub := range subscriptions {
 			if latest := s.hub.latest(sub.feed); latest != sub.sent {

@@ -79,10 +79,15 @@ func TestThePageOfOneAgent(t *testing.T) {
 	b.sees("--force")
 	b.has("#start:disabled")
 
-	t.Log("a lost agent")
+	t.Log("an effect is in the card of its cause")
+	b.checkEffects()
+
+	t.Log("a lost agent is one banner, however many streams the view has")
+	b.visit("/services/team-00/app-00000", "Endpoints")
 	agent.Kill()
 	b.sees("The agent does not answer. The data below is from", "Not live")
 	b.has(".view[inert]")
+	b.until("document.querySelectorAll('.notice').length === 1 && !/grpc: |rpc error|transport: |desc =/i.test(document.body.innerText)")
 	agent.Start()
 	b.lacks(".view[inert]")
 
@@ -153,6 +158,22 @@ func (b *tab) checkResumingAwaitsEveryTopic() {
 	}), true)`)
 	b.until("window.second?.updated && second.resuming")
 	b.until("(delete second.topics.slow, !second.resuming)")
+}
+
+// checkEffects draws a cause with its effect, and an effect whose cause is not in the list.
+func (b *tab) checkEffects() {
+	b.until(`Promise.all([import('/static/views/problems.js'), import('/static/dom.js')]).then(([view, dom]) => {
+		const problem = (subject, code, causedBy) => ({
+			commands: [], problem: {severity: 'error', code, subject, causedBy, found: 'x', action: 'y', services: [], replicas: []},
+		});
+		const problems = [problem('db', 'down', ''), problem('cart', 'failing', 'db (down)'), problem('pay', 'failing', 'bank (down)')];
+		const page = {connection: {session: {problemTitles: {down: 'It is down'}}}};
+		const root = document.body.appendChild(Object.assign(document.createElement('div'), {id: 'cascade'}));
+		dom.render(root, [view.problemCards(page, problems)]);
+		return true;
+	})`)
+	b.until(`[...document.querySelectorAll('#cascade h2')].map(title => title.innerText).join() === 'It is down,failing'`)
+	b.until(`document.querySelector('#cascade .card:first-child .effects').innerText.includes('Cart')`)
 }
 
 // checkUnusualGraph draws reports that the demo's clients do not send.

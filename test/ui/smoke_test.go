@@ -52,6 +52,8 @@ func TestSmoke(t *testing.T) {
 	b.has("#health.bad")
 	b.sees("chekout")
 
+	b.checkThePageOfAFailingService()
+
 	agent.CLI("drill", "start", "--evacuate", "solo", "--ramp", "0s", "--hold", "3s", "--return", "0s", "--objective", "1s", "--force").OK(t)
 	agent.CLI("rollout", "start", "shop/catalog", "--to", "catalog-v2").OK(t)
 	b.checkAccessibility()
@@ -88,6 +90,21 @@ func TestSmoke(t *testing.T) {
 		t.Error("axe accepts a button without a name")
 	}
 	b.do(chromedp.Navigate("about:blank"))
+}
+
+// checkThePageOfAFailingService expects shop/checkout with a route to a missing backend, and without traffic or access policies.
+func (b *tab) checkThePageOfAFailingService() {
+	b.Helper()
+	b.click("nav a[href='/services']")
+	b.click("a[href='/services/shop/checkout']")
+	b.until("document.querySelector('#reasons.bad strong')?.innerText === 'Route has no usable backend.'")
+	b.until("document.querySelectorAll('.notice').length === 1")
+	b.until("document.querySelector('.card h2').innerText === 'Endpoints'")
+	b.lacks(".card .empty, #callers, #access, #saturation")
+	b.click("#reasons a[href='/problems']")
+	b.until("document.querySelector('#problems h2')?.innerText === 'Route has no usable backend'")
+	b.click("nav a[href='/']")
+	b.has("#health.bad")
 }
 
 // recordWhatArrives collects the text of the page's streams, from the next one on, in the variable arrived.

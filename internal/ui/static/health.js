@@ -25,6 +25,9 @@ export function stateOf(page, health) {
   return levels[health?.level] ?? levels.unknown;
 }
 
+// problemTitle says what is wrong. It is undefined for the code of a newer release, and for a reason without a code.
+export const problemTitle = (page, code) => page.connection.session.problemTitles?.[code];
+
 export const endpointStatus = health => status(levels[health]?.[0] ?? 'idle', health);
 
 // regionState returns the tone of a region's health, and the most specific word for it.
@@ -55,10 +58,15 @@ export function reasonList(page, health) {
     if (r.service && r.service !== page.id) return h('a', {href: serviceURL(r.service)}, 'Service');
     return r.code && h('a', {href: '/problems'}, 'Problem');
   };
+  const describe = r => {
+    const title = problemTitle(page, r.code);
+    if (title) return [h('strong', title + '.'), ' ', sentence(r.subject ? `${r.subject}: ${r.text}` : r.text)];
+    return r.subject ? [h('strong', r.subject), ': ', r.text] : sentence(r.text);
+  };
   return h('ul.causes',
     health.reasons.map(r => h('li',
       status(...stateOf(page, r)),
-      h('span', r.subject ? [h('strong', r.subject), ': ', r.text] : sentence(r.text)),
+      h('span', describe(r)),
       link(r))),
     health.moreReasons > 0 && h('li', h('span'), h('a', {href: '/problems'}, `and ${count(health.moreReasons)} more`)));
 }

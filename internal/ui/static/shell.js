@@ -50,7 +50,7 @@ export function shell(page) {
           name === 'problems' && !outdated && problemCount(page.overview)))),
       connectionState(page, outdated)),
     h('main', {tabindex: -1},
-      h('div.alerts', {role: 'alert'}, problem && problemNotice(page, problem), !problem && replicaNotice(page.overview)),
+      h('div.alerts', {role: 'alert'}, problem && problemNotice(page, problem), !problem && replicaNotice(page)),
       h('div.view', {key: location.pathname, class: outdated ? 'outdated' : page.overview?.stale && 'stale', inert: outdated},
         page.overview ? page.view.render(page) : !problem && empty('Connecting to the agent…')),
       page.view.section === 'overview' && demoControls(page)),
@@ -87,14 +87,23 @@ function problemNotice(page, problem) {
   return notice('bad', `${problemTitles[problem.code] ?? 'The page cannot be updated'}.${age}${retrying}`, sentence(problem.message));
 }
 
-// replicaNotice warns of a replica that answers, but may not know the truth.
-function replicaNotice(overview) {
+// replicaCaveat warns of a replica that answers, but may not know the truth.
+export function replicaCaveat(overview) {
   const name = overview?.status.self.name;
-  if (overview?.stale) return notice('warn', 'This data may be incomplete or out of date', `Replica ${name} ${overview.stale}.`);
-  if (overview?.status.isolated) return notice('warn', 'This replica reaches no other region', `The fault is probably near ${name}. Other regions are shown as it last knew them.`);
+  if (overview?.stale) return {tone: 'warn', title: 'This data may be incomplete or out of date', text: `Replica ${name} ${overview.stale}.`};
+  if (overview?.status.isolated) {
+    const text = `The fault is probably near ${name}. Other regions are shown as it last knew them.`;
+    return {tone: 'warn', title: 'This replica reaches no other region', text};
+  }
   if (overview && !overview.health) {
-    return notice('unknown', 'This replica is too old to report health',
-      `Upgrade ${name}, or connect to a replica that has been upgraded.`);
+    const text = `Upgrade ${name}, or connect to a replica that has been upgraded.`;
+    return {tone: 'unknown', title: 'This replica is too old to report health', text};
   }
   return null;
+}
+
+// replicaNotice leaves the caveat to a view that has a banner of its own.
+function replicaNotice(page) {
+  const caveat = !page.view.hasBanner && replicaCaveat(page.overview);
+  return caveat && notice(caveat.tone, caveat.title, caveat.text);
 }

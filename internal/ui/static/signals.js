@@ -99,13 +99,18 @@ export function requestTiles(top, detail, total = totalOf(top)) {
   ];
 }
 
-// missingReports says whose traffic the figures leave out.
-export function missingReports({gaps, dropped}) {
+// reportCaveats says whose traffic the figures leave out.
+export function reportCaveats({gaps, dropped}) {
   const names = gaps.map(gap => gap.replica || gap.region);
   const who = names.length > 3 ? `${count(names.length)} replicas and regions` : names.join(', ');
   const reasons = [...new Set(gaps.map(gap => gap.reason.split(': ')[0]))].slice(0, 3).join('; ');
-  return h('div.stack',
-    gaps.length > 0 && notice('warn', `Reports of ${who} are missing (${reasons})`),
-    dropped.slice(0, 3).map(d => notice('warn', `${d.region} has reached its limit of series`,
-      `${rate(d.perSecond)} requests and connections a second are missing. They may be those of any service.`)));
+  return [
+    ...gaps.length > 0 ? [{title: `Reports of ${who} are missing (${reasons})`}] : [],
+    ...dropped.slice(0, 3).map(d => ({
+      title: `${d.region} has reached its limit of series`,
+      text: `${rate(d.perSecond)} requests and connections a second are missing. They may be those of any service.`,
+    })),
+  ];
 }
+
+export const missingReports = top => h('div.stack', reportCaveats(top).map(({title, text}) => notice('warn', title, ...text ? [text] : [])));

@@ -51,8 +51,8 @@ export function folded(items, shown, draw) {
 }
 
 export const firstOf = (shown, total) => total > shown && note(`The first ${count(shown)} of ${count(total)} are shown.`);
-export const gapNotices = gaps => h('div.stack',
-  gaps.slice(0, 3).map(gap => notice('warn', 'This view may be incomplete', sentence(gap.split(': connection error')[0]))));
+export const gapNotices = gaps => h('div',
+  gaps.length > 0 && notice('warn', 'This view may be incomplete', gaps.slice(0, 3).map(gap => sentence(gap) + '. ')));
 
 export function meter(fraction, className) {
   return h('span.meter', {class: className, 'aria-hidden': 'true'}, h('span', {'--part': Math.min(1, Math.max(0, fraction || 0))}));
@@ -62,9 +62,10 @@ export function facts(pairs) {
   return h('dl.facts', pairs.filter(pair => pair?.[1]).map(([name, value]) => h('div', h('dt', name), h('dd', [value]))));
 }
 
-// loaded draws the data of a topic, or says why there is none.
+// loaded draws the data of a topic, or says why there is none. The shell reports a lost agent once for all topics.
 export function loaded(topic, draw) {
   if (topic?.data) return draw(topic.data);
+  if (topic?.error?.code === 'lost') return null;
   return topic?.error ? notice('warn', 'This cannot be shown', sentence(topic.error.message)) : h('div.empty.loading', 'Loading…');
 }
 

@@ -2,6 +2,7 @@
 
 import {h} from '../dom.js';
 import {clock, plural, span} from '../format.js';
+import {problemTitle} from '../health.js';
 import {card, folded, note, serviceURL, status} from '../widgets.js';
 
 const HOUR_MS = 3600e3;
@@ -18,7 +19,7 @@ export function historyCard(page) {
   const row = e => h('li',
     status(e.cleared ? 'idle' : toneOf(e), e.cleared ? 'Cleared' : 'Open'),
     h('div',
-      h('strong', e.service ? h('a', {href: serviceURL(e.service)}, e.subject) : e.subject), h('span.soft', ` ${e.code}`),
+      h('strong', problemTitle(page, e.code) ?? e.code), ' · ', e.service ? h('a', {href: serviceURL(e.service)}, e.subject) : e.subject,
       h('div.soft.clamped', {title: e.found}, e.found)),
     h('div',
       h('span.track', {'aria-hidden': 'true'},

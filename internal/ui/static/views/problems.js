@@ -2,13 +2,14 @@
 
 import {h} from '../dom.js';
 import {plural, sentence} from '../format.js';
-import {reasonList, stateOf} from '../health.js';
-import {ago, badge, card, command, empty, heading, loaded, serviceLink, status, tag} from '../widgets.js';
+import {problemTitle, reasonList, stateOf} from '../health.js';
+import {ago, badge, card, command, empty, folded, heading, loaded, serviceLink, serviceURL, status, tag} from '../widgets.js';
 import {historyCard} from './episodes.js';
 
 const severities = {error: 'bad', warning: 'warn', info: 'info'};
 const MAX_SHOWN = 100;
 const MAX_LINKS = 5;
+const MAX_EFFECTS = 5;
 
 export default {
   section: 'problems',
@@ -44,25 +45,43 @@ function noProblems(page, checked, health) {
   return h('section.card', empty(title, passed, h('p', 'The federation: ', status(...stateOf(page, health)))), reasonList(page, health));
 }
 
-// problemCards keeps the order of the replica, and folds no problem away that makes calls fail.
+// labelOf is how an effect names its cause.
+const labelOf = ({problem: p}) => `${p.subject} (${p.code})`;
+
+// problemCards keeps the order of the replica, and puts each effect into the card of its cause. It folds no problem away
+// that makes calls fail or has effects.
 export function problemCards(page, problems) {
-  const groups = Map.groupBy(problems, p => p.hurtsUsers ? p : p.problem.severity + p.problem.code);
-  return h('div.stack', [...groups.values()].map(alike => problemCard(page, alike)));
+  const labels = new Set(problems.map(labelOf));
+  const {effects = [], causes = []} = Object.groupBy(problems, p => labels.has(p.problem.causedBy) ? 'effects' : 'causes');
+  const byCause = Map.groupBy(effects, p => p.problem.causedBy);
+  const groups = Map.groupBy(causes, p => p.hurtsUsers || byCause.has(labelOf(p)) ? p : p.problem.severity + p.problem.code);
+  return h('div.stack', [...groups.values()].map(alike => problemCard(page, alike, byCause.get(labelOf(alike[0])) ?? [])));
 }
 
 // problemCard shows the first of the problems that have the same code, and folds the others away.
-function problemCard(page, [first, ...others]) {
+function problemCard(page, [first, ...others], effects) {
   const {severity, code, subject} = first.problem;
   const tone = severities[severity] ?? 'info';
   const origin = ({problem: p}) => [
     p.since && [' · began ', ago(p.since, page.now)],
     p.replicas.length > 0 && ` · found by ${p.replicas.join(', ')}`,
   ];
-  const controls = [first.hurtsUsers && tag('calls fail'), badge(tone, severity)];
-  return card({key: code, title: subject, hint: [code, origin(first)], controls, class: 'edge-' + tone},
+  const controls = [[first, ...effects].some(p => p.hurtsUsers) && tag('calls fail'), badge(tone, severity)];
+  const hint = [h('strong', subject), ` · ${code}`, origin(first)];
+  return card({key: code, title: problemTitle(page, code) ?? code, hint, controls, class: 'edge-' + tone},
     finding(first),
+    effects.length > 0 && effectList(page, effects),
     others.length > 0 && h('details.alike', h('summary', `${others.length} more like this`),
       others.map(p => [h('h3', p.problem.subject, h('span.soft', origin(p))), finding(p)])));
+}
+
+function effectList(page, effects) {
+  const effect = ({problem: p}) => h('li',
+    status(severities[p.severity] ?? 'info', p.severity),
+    h('span', h('strong', (problemTitle(page, p.code) ?? p.code) + '.'), ' ', sentence(`${p.subject}: ${p.found}`)),
+    p.services.length === 1 && h('a', {href: serviceURL(p.services[0])}, 'Service'));
+  return h('div.effects', h('h3', `It causes ${plural(effects.length, 'other problem')}`),
+    folded(effects, MAX_EFFECTS, some => h('ul.causes', some.map(effect))));
 }
 
 function finding({problem: p, commands}) {

@@ -3,7 +3,7 @@
 import {h} from '../dom.js';
 import {cli, percent, sentence} from '../format.js';
 import {regionColour} from '../health.js';
-import {card, command, folded, meter, note, notice, select, status} from '../widgets.js';
+import {card, command, folded, meter, note, select, status} from '../widgets.js';
 
 // Later priorities that get no traffic are folded away.
 const MIN_PRIORITIES = 4;
@@ -18,7 +18,7 @@ export function resolutionCard(page, service) {
     select('using', 'port', port, [['', 'DNS'], ...ports], value => page.setQuery({port: value})),
   ];
   return card({title: 'Why they are sent there', id: 'resolution'}, h('div.toolbar.start', controls),
-    service.resolution ? ladder(page, service.resolution) : notice('warn', sentence(service.resolveError)),
+    service.resolution ? ladder(page, service.resolution) : status('warn', sentence(service.resolveError)),
     command(cli`federator resolve ${page.id} --from ${from} --port ${port}`));
 }
 
@@ -27,8 +27,8 @@ function ladder(page, r) {
   const versions = (r.split?.versions ?? []).filter(v => !isRemarked(v));
   const shown = Math.max(MIN_PRIORITIES, r.priorities.findLastIndex(p => p.loadPercent > 0) + 1);
   return h('div.stack',
-    r.panic && notice('bad', 'Panic mode', 'Too few endpoints are healthy, so health is ignored.'),
-    r.drill && notice('busy', 'Drill ' + r.drill),
+    r.panic && status('bad', 'Panic mode: too few endpoints are healthy, so health is ignored'),
+    r.drill && status('busy', 'Drill ' + r.drill),
     folded(r.priorities, shown, some => h('ol.ladder', some.map(p => priority(page, p)))),
     r.omissions.length > 0 && folded(r.omissions, 5, some => h('ul.reasons', some.map(o => h('li', status('idle', sentence(o.reason)))))),
     versions.map(v => note(`${v.service} gets ${percent(v.shareBp / 1e4)}${v.reason ? ': ' + v.reason : ''}`)),

@@ -4,9 +4,10 @@ import {h} from '../dom.js';
 import {count, percent, rate, span} from '../format.js';
 import {card, meter} from '../widgets.js';
 
-// saturationCard takes the saturation of a row of top, which may be missing. A value that no client reports is a dash.
+// saturationCard takes the saturation of a row of top, and is hidden without a breaker while nothing is in progress.
+// A value that no client reports is a dash.
 export function saturationCard(s) {
-  if (!s) return null;
+  if (!s || !(s.breaker || Object.values(s).some(value => value > 0))) return null;
   const figure = (name, value, detail, format = rate) => h('div',
     h('dt', name),
     h('dd', h('strong', value === undefined ? '–' : format(value)), detail && h('div.soft', detail)));

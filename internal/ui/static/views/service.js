@@ -1,16 +1,17 @@
-// One service: its health, its traffic, its resolution, its endpoints and its configuration.
+// One service: its health, its charts and endpoints, and then the details. A card that has nothing to show is left out.
 
 import {flowChart} from '../charts/flows.js';
 import {h} from '../dom.js';
 import {count, plural, sentence} from '../format.js';
-import {changeList, endpointStatus, reasonList, regionName, stateOf} from '../health.js';
-import {badge, card, empty, firstOf, folded, heading, loaded, note, notice, status, tag} from '../widgets.js';
+import {changeList, endpointStatus, regionName, stateOf} from '../health.js';
+import {badge, card, firstOf, folded, heading, loaded, status, tag} from '../widgets.js';
+import {serviceBanner} from './banner.js';
 import {endpointLoad, endpointLoadHint, endpointLoadTopic} from './endpointload.js';
 import {flowHeader, flowTopic, flowsOf} from './flows.js';
 import {resolutionCard} from './resolution.js';
 import {accessPolicy, ruleTable, settingTable} from './rules.js';
 import {features, portName} from './services.js';
-import {trafficCards, trafficTopics} from './traffic.js';
+import {trafficDetails, trafficSummary, trafficTopics} from './traffic.js';
 
 // Above this number of regions, a service's flows take the whole width, and long lists are folded.
 const MANY_REGIONS = 10;
@@ -18,6 +19,7 @@ const MANY_REGIONS = 10;
 export default {
   section: 'services',
   title: page => page.id,
+  hasBanner: true,
   topics: page => ({
     service: {resolve: {service: page.id, from: page.query.from ?? '', port: page.query.port ?? ''}},
     flows: flowTopic({service: page.id}),
@@ -31,9 +33,10 @@ function details(page, service) {
   const {summary} = service;
   if (!summary) {
     return [
-      heading(page.id, null, controls(page)),
-      notice('info', 'No cluster exports this service', 'Its endpoints and routes appear here as soon as one does.'),
-      trafficCards(page),
+      heading(page.id, 'No cluster exports this service. Its endpoints and routes appear here as soon as one does.', controls(page)),
+      serviceBanner(page),
+      trafficSummary(page),
+      trafficDetails(page),
     ];
   }
   const flows = flowsOf(page, service.flows, page.topics.flows?.data);
@@ -45,25 +48,30 @@ function details(page, service) {
   ];
   return [
     heading([page.id, badge(...stateOf(page, summary.health)), features(summary)], facts.filter(Boolean).join(' · '), controls(page)),
-    summary.health?.reasons.length > 0 && h('section.card', {id: 'reasons'}, reasonList(page, summary.health)),
-    trafficCards(page),
-    h('div.columns.even', {class: page.regions.length > MANY_REGIONS && 'single'},
-      card(flowHeader(page, flows, 'how its name resolves'), flowChart(page, flows, {height: 240, targets})),
+    serviceBanner(page, summary.health),
+    trafficSummary(page),
+    service.endpoints.length > 0 && endpointCard(page, service),
+    trafficDetails(page),
+    h('div.columns.even', {class: (page.regions.length > MANY_REGIONS || flows.length === 0) && 'single'},
+      flows.length > 0 && card(flowHeader(page, flows, 'how its name resolves'), flowChart(page, flows, {height: 240, targets})),
       resolutionCard(page, service)),
-    card({title: 'Endpoints', hint: endpointLoadHint(page)},
-      endpoints(page, service.endpoints), firstOf(service.endpoints.length, summary.endpoints)),
-    card({title: 'Routes and policies', id: 'routes'}, configuration(service, page.topics.routes?.data?.rows)),
-    page.overview.health && h('div.columns.even',
-      card({title: 'Access', id: 'access', hint: 'Who may call it. Deny rules take precedence'}, access(service.access)),
-      card({title: 'DNS names', id: 'names'}, folded(service.dnsNames, 6, dnsNames))),
-    card({title: 'Recent health changes'}, changeList(page, service.changes, 10)),
+    configurationCard(service, page.topics.routes?.data?.rows),
+    page.overview.health && h('div.columns.even', {class: service.access.length === 0 && 'single'},
+      service.access.length > 0 && card({title: 'Access', id: 'access', hint: 'Who may call it. Deny rules take precedence'},
+        service.access.map(accessPolicy)),
+      service.dnsNames.length > 0 && card({title: 'DNS names', id: 'names'}, folded(service.dnsNames, 6, dnsNames))),
+    service.changes.length > 0 && card({title: 'Recent health changes'}, changeList(page, service.changes, 10)),
   ];
 }
 
 const controls = page => h('a.button', {href: '/graph?centre=' + encodeURIComponent(page.id)}, 'Show in the graph');
 
+function endpointCard(page, service) {
+  return card({title: 'Endpoints', id: 'endpoints', hint: endpointLoadHint(page)},
+    endpoints(page, service.endpoints), firstOf(service.endpoints.length, service.summary.endpoints));
+}
+
 function endpoints(page, all) {
-  if (all.length === 0) return empty('This service has no endpoints');
   const isOut = name => page.regions.find(r => r.name === name)?.reach === 'out';
   const stateOfEndpoint = e => e.healthFrom === 'maintenance' ? 'in maintenance' : e.health;
   const endpoint = e => h('li', {title: `${e.id}: weight ${e.weight}, health from ${e.healthFrom}`},
@@ -84,18 +92,12 @@ function endpoints(page, all) {
     plain.length > 0 && h('details', h('summary', `${plural(plain.length, 'region')} with only healthy endpoints`), draw(plain)));
 }
 
-function configuration({rules, settings: all, access, problems}, traffic) {
+function configurationCard({rules, settings: all, access, problems}, traffic) {
   const settings = all.filter(s => access.length === 0 || !['access', 'mTLS required'].includes(s.name)); // Access has them
-  const notices = h('div.stack', problems.map(problem => notice('warn', problem)));
-  if (rules.length + settings.length === 0) {
-    return [notices, empty('The defaults apply', h('p', 'Clients get the nearest healthy endpoints. No route or policy changes that.'))];
-  }
-  return [
-    notices,
-    rules.length > 0 ? folded(rules, 8, some => ruleTable(some, traffic)) : note('No routes.'),
-    settings.length > 0 ? settingTable(settings) : note('No policies.'),
-  ];
+  return rules.length + settings.length + problems.length > 0 && card({title: 'Routes and policies', id: 'routes'},
+    h('div.stack', problems.map(problem => status('warn', problem))),
+    rules.length > 0 && folded(rules, 8, some => ruleTable(some, traffic)),
+    settings.length > 0 && settingTable(settings));
 }
 
 const dnsNames = names => h('ul.list', names.map(n => h('li', h('code', n.name), h('div.note', sentence(n.meaning)))));
-const access = policies => policies.length ? policies.map(accessPolicy) : note('No policy restricts its callers.');

@@ -5,10 +5,10 @@ import {h} from '../dom.js';
 import {bytes, callerName, latency, percent, rate, seconds} from '../format.js';
 import {regionName} from '../health.js';
 import {
-  PERCENTILES, SIGNAL_COLUMNS, encryptionLabel, encryptionOf, missingReports, otherPeriods, period, refusals, requestTiles, rowCells,
+  PERCENTILES, SIGNAL_COLUMNS, encryptionLabel, encryptionOf, otherPeriods, period, refusals, requestTiles, rowCells,
   totalOf, volume,
 } from '../signals.js';
-import {card, empty, firstOf, loaded, meter, note, table, tile} from '../widgets.js';
+import {card, firstOf, meter, note, table, tile} from '../widgets.js';
 import {causeTable} from './causes.js';
 import {saturationCard} from './saturation.js';
 
@@ -30,25 +30,36 @@ export function trafficTopics({id}) {
   };
 }
 
-export function trafficCards(page) {
+// trafficSummary has the current figures and the charts.
+export function trafficSummary(page) {
   const top = page.topics.top?.data;
   const total = totalOf(top);
+  const history = page.topics.history?.data;
+  const points = history ? pointsOf(page, history) : [];
   const {region} = page.overview.status.self;
-  const reported = volume(total) > 0;
+  const isQuiet = top && history && points.length === 0 && !(volume(total) > 0);
   return [
-    top && missingReports(top),
     h('div.tiles', total.requestsPerSecond > 0 && requestTiles(top, 'in all regions'), total.tcp && tcpTiles(top, total.tcp)),
     top && h('div', {id: 'periods'}, otherPeriods(top)),
+    points.length > 0 && card({title: 'The last 10 minutes', id: 'charts', hint: `As the clients of ${region} report them`}, charts(points)),
+    isQuiet && note('No requests are reported. Envoy and proxyless gRPC clients report theirs, but DNS and kube-proxy clients do not.'),
+  ];
+}
+
+// trafficDetails has only the cards for which clients have reported something.
+export function trafficDetails(page) {
+  const top = page.topics.top?.data;
+  const breakdown = page.topics.breakdown?.data;
+  const total = totalOf(top);
+  const {region} = page.overview.status.self;
+  return [
     top?.causes?.length > 0 && card({title: 'Errors and refusals', id: 'causes', hint: `The most frequent causes in ${period(top)}`},
       causeTable(page, top.causes, 'Caller')),
-    saturationCard(total.saturation),
-    card({title: 'The last 10 minutes', hint: `As the clients of ${region} report them`},
-      loaded(page.topics.history, history => charts(page, history))),
+    top?.rows.length > 0 && card({title: 'Callers', id: 'callers', hint: `In ${period(top)}. Callers are known by name only in ${region}`},
+      callers(page, top)),
+    breakdown?.rows.length > 0 && card({title: 'Versions and regions', hint: 'Where those calls went'}, destinations(page, breakdown)),
     total.statuses && card({title: 'Responses', id: 'statuses', hint: 'By status class, in all regions'}, statuses(total)),
-    card({title: 'Callers', id: 'callers', hint: `In ${period(top)}. Callers are known by name only in ${region}`},
-      loaded(page.topics.top, found => callers(page, found))),
-    reported && card({title: 'Versions and regions', hint: 'Where those calls went'},
-      loaded(page.topics.breakdown, found => destinations(page, found))),
+    saturationCard(total.saturation),
   ];
 }
 
@@ -79,16 +90,15 @@ function ratesOf({rates, counts = {}}, step) {
   };
 }
 
-function charts(page, history) {
+// pointsOf returns the complete steps since the first one with traffic.
+function pointsOf(page, history) {
   const step = seconds(history.step);
   const complete = history.points.filter(p => Date.parse(p.time) + step * 1e3 <= page.now).map(p => ({time: p.time, ...ratesOf(p, step)}));
   const began = complete.findIndex(p => volume(p) > 0);
-  if (began < 0) {
-    return empty('No requests reported in the last 10 minutes',
-      h('p', 'Envoy and proxyless gRPC clients report their requests, which appear here in steps of 10 seconds.'),
-      h('p', 'DNS and kube-proxy clients do not.'));
-  }
-  const points = complete.slice(began);
+  return began < 0 ? [] : complete.slice(began);
+}
+
+function charts(points) {
   const has = of => points.some(p => of(p) > 0);
   const line = (of, name) => ({name, points: points.map(p => ({time: p.time, value: of(p)}))});
   const duration = {format: s => s ? latency(s) : '0', floor: 0.002};
@@ -111,7 +121,6 @@ function charts(page, history) {
 }
 
 function callers(page, {rows, omitted}) {
-  if (rows.length === 0) return note('No caller has been reported.');
   const name = id => id ? h('span.name', callerName(id, page.overview.status.trustDomain)) : h('span.soft', 'not known');
   return [
     table(['Caller', 'From', ...SIGNAL_COLUMNS, 'Encryption'], rows.map(row =>

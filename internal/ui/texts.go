@@ -1,0 +1,60 @@
+package ui
+
+import (
+	"regexp"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/internal/problem/plainerror"
+)
+
+// problemTitles returns the title of each code that replicas report.
+func problemTitles() map[string]string {
+	titles := map[string]string{}
+	for _, d := range problem.OfReplicas() {
+		titles[d.Code] = d.Title
+	}
+	return titles
+}
+
+// errorField matches the full names of the fields in which a replica quotes errors. What users have written stays as it is.
+var errorField = regexp.MustCompile(`(error|\.found|\.note|\.gaps|\.Gap\.reason|\.Reason\.text|\.address_problems)$`)
+
+// rewriteErrors puts the raw errors in a message into plain words.
+func rewriteErrors(m proto.Message) {
+	replaceStrings(m, func(field protoreflect.FieldDescriptor, text string) string {
+		if plainerror.MayHave(text) && errorField.MatchString(string(field.FullName())) {
+			return plainerror.Rewrite(text)
+		}
+		return text
+	})
+}
+
+// replaceStrings replaces every string in a message and below it.
+func replaceStrings(m proto.Message, replace func(field protoreflect.FieldDescriptor, text string) string) {
+	_ = protorange.Range(m.ProtoReflect(), func(p protopath.Values) error { // it returns only the errors of this function
+		last := p.Index(-1)
+		text, isText := last.Value.Interface().(string)
+		if !isText {
+			return nil
+		}
+		field := last.Step.FieldDescriptor()
+		if field == nil { // an element of a list or a map
+			field = p.Index(-2).Step.FieldDescriptor()
+		}
+		replaced := protoreflect.ValueOfString(replace(field, text))
+		switch parent := p.Index(-2).Value; last.Step.Kind() {
+		case protopath.FieldAccessStep:
+			parent.Message().Set(last.Step.FieldDescriptor(), replaced)
+		case protopath.ListIndexStep:
+			parent.List().Set(last.Step.ListIndex(), replaced)
+		case protopath.MapIndexStep:
+			parent.Map().Set(last.Step.MapIndex(), replaced)
+		}
+		return nil
+	})
+}
