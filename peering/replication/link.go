@@ -31,7 +31,7 @@ type link struct {
 	stalls           int  // sessions that stalled since the link was last caught up
 	current          *session
 	caughtUp         bool
-	hasSynced        bool            // it has been caught up before
+	working          string          // the upstream with which it last caught up, until that one fails
 	newErrors        rate.Sometimes  // limits the log lines about a link that stays broken
 	heard            time.Time       // see LinkStatus.LastEvent
 	unheard          bool            // the region last reported that it cannot hear us
@@ -289,7 +289,7 @@ func (l *link) note(s *session, ev *pb.WatchEvent) {
 		l.log.Info("link synced", "peer", s.up.Name, "direct", !s.up.relays, "version", s.core.held.String())
 	}
 	l.caughtUp, l.filling, l.full, l.stalls, l.err = true, false, false, 0, nil
-	l.hasSynced = true
+	l.working = s.up.Name
 	l.upstreamSelector.worked(s.up)
 	s.fill()
 }
@@ -319,12 +319,12 @@ func (l *link) failed(up upstream, err error) {
 	if removed, ok := errors.AsType[*RemovedError](err); ok {
 		l.removed = removed.Epoch
 	}
-	// Only the loss of a link that has worked is a warning. A new region's link fails until its agent starts, and the
+	// Only the loss of an upstream that has worked is a warning. A new region's link fails until its agent starts, and the
 	// problem region-unknown reports one that keeps failing.
 	level := slog.LevelDebug
 	switch {
-	case l.err == nil && l.hasSynced:
-		level = slog.LevelWarn
+	case up.Name == l.working:
+		level, l.working = slog.LevelWarn, ""
 	case l.err == nil || l.err.Error() != err.Error():
 		l.newErrors.Do(func() { level = slog.LevelInfo })
 	}
