@@ -33,6 +33,7 @@ var routineLines = []string{
 	"rejecting vote request", "rejecting pre-vote request", "duplicate requestVote", "new leader elected", "peer has newer term",
 	// Catching up.
 	"appendEntries rejected", "failed to get previous log", "previous log term mis-match", "clearing log suffix",
+	"skipping application of old log",
 	// A peer that is down.
 	"failed to heartbeat to", "failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication",
 	"failed to make requestVote RPC", "failed to contact", "failed to decode incoming command", "failed to flush response",

@@ -91,6 +91,7 @@ type Port struct {
 	reserve                            *reserve
 	backlog                            *backlog
 	enrolls, workloads                 *throttle.Table
+	trustLag                           trustLag
 	warnings                           *rate.Limiter
 	work                               sync.WaitGroup
 }
@@ -246,6 +247,8 @@ func (p *Port) logHandshakeFailure(from net.Addr, err error) {
 	level := slog.LevelWarn
 	if errors.Is(err, io.EOF) || errors.Is(err, ErrShut) || errors.Is(err, syscall.ECONNRESET) || !p.warnings.Allow() {
 		level = slog.LevelDebug
+	} else if !p.opt.Workloads && p.trustLag.explains(err, time.Now()) {
+		level = slog.LevelInfo
 	}
 	attributes := []any{"peer", from, "error", err}
 	if p.opt.Workloads && ignoresCertificateFiles(err) {

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"runtime/debug"
 	"sync/atomic"
@@ -83,6 +84,12 @@ func (s *interceptors) recover(ctx context.Context, method string, err *error) {
 	}
 }
 
+// isOrdinary reports whether a code only tells the caller to ask later or elsewhere, such as the leader. Replicas get such
+// answers all the time, and the caller reports it if it gets no better one.
+func isOrdinary(code codes.Code) bool {
+	return code == codes.NotFound || code == codes.FailedPrecondition || code == codes.Unavailable
+}
+
 // finish counts the call, and logs its failure unless too many fail.
 func (s *interceptors) finish(ctx context.Context, method string, err error) {
 	code := status.Code(err)
@@ -93,8 +100,8 @@ func (s *interceptors) finish(ctx context.Context, method string, err error) {
 	if err == nil || code == codes.Canceled {
 		return
 	}
-	if code == codes.NotFound { // an ordinary answer, such as that of a relay which has no data of a new region yet
-		s.log.Debug("a call found nothing", "method", method, "peer", Actor(ctx), "error", status.Convert(err).Message())
+	if isOrdinary(code) || errors.Is(err, context.Canceled) {
+		s.log.Debug("a call failed", "method", method, "peer", Actor(ctx), "code", code.String(), "error", status.Convert(err).Message())
 		return
 	}
 	if !s.limit.Allow() {

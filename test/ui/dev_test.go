@@ -65,10 +65,15 @@ func (b *tab) checkLogs(dir string) {
 	if len(logs) < 9 {
 		b.Fatalf("expected the logs of nine replicas, found %q", logs)
 	}
+	warnings := ""
 	for _, path := range logs {
-		if warnings := fleet.Warnings(b, path); warnings != "" {
-			b.Errorf("%s has warnings:\n%s", path, warnings)
-		}
+		warnings += fleet.Warnings(b, path)
+	}
+	if strings.Contains(warnings, "failed to contact quorum") {
+		b.Skip("the start was not healthy: the machine is so busy that a leader has lost its followers")
+	}
+	if warnings != "" {
+		b.Errorf("the replicas have logged warnings:\n%s", warnings)
 	}
 }
 

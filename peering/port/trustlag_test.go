@@ -1,0 +1,29 @@
+package port
+
+import (
+	"errors"
+	"testing"
+	"time"
+)
+
+func TestTrustLagExplainsOnlyTheFirstFailures(t *testing.T) {
+	unlisted := errors.New("intermediate of region east epoch 1 (ab) is not in the trust list of sequence 2")
+	var lag trustLag
+	start := time.Now()
+	for _, step := range []struct {
+		at   time.Duration
+		err  error
+		want bool
+	}{
+		{0, errors.New("the certificate has expired"), false},
+		{time.Second, unlisted, true},
+		{10 * time.Second, errors.New("remote error: tls: bad certificate"), true},
+		{time.Minute, unlisted, false},
+		{4 * time.Minute, unlisted, false},
+		{time.Hour, unlisted, true},
+	} {
+		if got := lag.explains(step.err, start.Add(step.at)); got != step.want {
+			t.Errorf("%q after %s: got %v, want %v", step.err, step.at, got, step.want)
+		}
+	}
+}
