@@ -102,6 +102,7 @@ func TestThePageOfOneAgent(t *testing.T) {
 	}
 
 	t.Log("a view that cannot be drawn does not freeze the page")
+	b.visit("/operations", "No drills yet")
 	b.until("(import('/static/views/operations.js').then(view => view.default.render = () => null.field), true)")
 	b.sees("This view cannot be shown")
 

@@ -69,7 +69,7 @@ func (v *View) Examine(reports []Report) *health.Examination {
 	own, unabridged := v.checkAll()
 	out := &health.Examination{Check: merge(v.Self, own, reports), Traffic: v.Traffic, Clusters: map[string]string{}}
 	out.Starting = v.startingServices()
-	out.Replicas = len(v.Members)
+	out.ReplicaCount = len(v.Members)
 	for _, p := range unabridged {
 		out.Unabridged = append(out.Unabridged, p.Proto(""))
 	}

@@ -19,8 +19,8 @@ type Examination struct {
 	// Regions are the members of the federation, and Clusters has the region of each of their clusters.
 	Regions  []string
 	Clusters map[string]string
-	// Replicas is the number of replicas in all regions.
-	Replicas int
+	// ReplicaCount is the number of replicas in all regions.
+	ReplicaCount int
 	// Traffic is what the problems about failing requests and connections rest on.
 	Traffic map[Destination]Traffic
 	// Starting has the new services that have never served, and have no callers.

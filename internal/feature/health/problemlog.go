@@ -67,7 +67,7 @@ func newProblemLog(log *slog.Logger) *problemLog {
 // note logs how the warnings and errors of an examination, the most urgent first, differ from the earlier ones.
 func (l *problemLog) note(e *Examination, problems []*pb.Problem) {
 	now := e.Began
-	members := len(e.Regions) + e.Replicas
+	members := len(e.Regions) + e.ReplicaCount
 	if members > l.members {
 		l.settled = now.Add(settleTime)
 	}
