@@ -112,7 +112,7 @@ var meanings = map[Cause]string{
 	UnknownName:    "the caller asked for a name that leads to no service",
 	UnknownPort:    "the caller asked for a port that the service does not have",
 	InvalidRequest: "the caller's own Envoy rejected what it sent, such as TLS or another protocol on a port that declares HTTP",
-	WrongProtocol:  "the caller used a version of HTTP that the port does not speak",
+	WrongProtocol:  "the caller used a version of HTTP that the port does not declare, and got no valid answer",
 	CallerProxy:    "the caller's own Envoy was paused or overloaded",
 
 	Denied:              "denied by an access policy",

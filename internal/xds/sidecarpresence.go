@@ -21,8 +21,8 @@ type watchedConn struct {
 	Conn
 	// dropped is set by the first error or Close. It is true unless the client has closed the connection.
 	dropped atomic.Pointer[bool]
-	// late is when the last late report of golden signals arrived.
-	late atomic.Pointer[time.Time]
+	// firstReport and late are when the first report of golden signals arrived, and the last one that was late.
+	firstReport, late atomic.Pointer[time.Time]
 }
 
 func (c *watchedConn) Read(b []byte) (int, error) {

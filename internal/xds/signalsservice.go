@@ -102,7 +102,9 @@ func (c *watchedConn) blamePause(report *signals.Report) {
 	if c == nil {
 		return
 	}
-	if report.Late {
+	// The period of an Envoy's first messages includes its start.
+	c.firstReport.CompareAndSwap(nil, new(time.Now()))
+	if report.Late && time.Since(*c.firstReport.Load()) > ir.SignalsInterval {
 		c.late.Store(new(time.Now()))
 	}
 	if late := c.late.Load(); late != nil && time.Since(*late) < envoystats.PauseEffect {

@@ -48,7 +48,11 @@ func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
 	defer program.Close()
 	alive := program.Listener.Addr().String()
 	for _, name := range []string{"web", "invents", "reset", "hangs", "checkout"} {
-		s.Export(xdsserver.Set("shop/"+name, "west", alive))
+		set := xdsserver.Set("shop/"+name, "west", alive)
+		if name == "reset" { // on a port that declares gRPC, a reset of HTTP/1 is the caller's fault
+			set.Ports[0].AppProtocol = "http"
+		}
+		s.Export(set)
 	}
 	setTrafficPolicy(t, s, `{"timeouts": {"request": "500ms"}}`)
 	serving := func(svid string) string { return plainServer(t, "tls", grpc.Creds(showing(svid))) }
