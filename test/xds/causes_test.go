@@ -48,11 +48,7 @@ func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
 	defer program.Close()
 	alive := program.Listener.Addr().String()
 	for _, name := range []string{"web", "invents", "reset", "hangs", "checkout"} {
-		set := xdsserver.Set("shop/"+name, "west", alive)
-		if name == "reset" { // on a port that declares gRPC, a reset of HTTP/1 is the caller's fault
-			set.Ports[0].AppProtocol = "http"
-		}
-		s.Export(set)
+		s.Export(declaringHTTP(xdsserver.Set("shop/"+name, "west", alive)))
 	}
 	setTrafficPolicy(t, s, `{"timeouts": {"request": "500ms"}}`)
 	serving := func(svid string) string { return plainServer(t, "tls", grpc.Creds(showing(svid))) }
@@ -73,11 +69,11 @@ func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
 	s.Export(
 		silent, servedBy("shop/strict", []string{"shop/frontend"}, strict.String()), xdsserver.Set("shop/refused", "west", freeAddress(t).String()),
 		tcpService(t, "shop/closing", func(conn *net.TCPConn) { _ = conn.Close() }),
-		tcpService(t, "shop/garbage", func(conn *net.TCPConn) {
+		declaringHTTP(tcpService(t, "shop/garbage", func(conn *net.TCPConn) {
 			_, _ = conn.Read(make([]byte, 4096))
 			_, _ = io.WriteString(conn, "220 mail\r\n\r\n")
 			_, _ = io.Copy(io.Discard, conn)
-		}),
+		})),
 	)
 	closing := freeAddress(t)
 	dead := netip.AddrPortFrom(strict.Addr(), strict.Port()+1) // the same identity and port would be strict too
@@ -189,4 +185,10 @@ func hasPrefix(found any, prefix string) error {
 		return fmt.Errorf("expected %q, found %q", prefix, text)
 	}
 	return nil
+}
+
+// declaringHTTP changes the port of a set. On one that declares gRPC, it is the caller's fault if HTTP/1 gets no valid answer.
+func declaringHTTP(set *catalog.EndpointSet) *catalog.EndpointSet {
+	set.Ports[0].AppProtocol = "http"
+	return set
 }
