@@ -275,7 +275,7 @@ func unnamed(targets []Target, replies []answers, all []Expectation, now time.Ti
 }
 
 // outlasting are the codes of the problems that are meant to be reported for a while after their fault has ended.
-var outlasting = []string{"endpoint-flapping", "replica-paused"}
+var outlasting = []string{"endpoint-flapping", "region-flapping", "replica-paused"}
 
 // noise lists what is found and is not in the baseline.
 func noise(targets []Target, replies []answers, baseline map[string][]Finding, now time.Time) []Violation {
