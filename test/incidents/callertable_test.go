@@ -57,7 +57,7 @@ var callerFaults = []callerFault{
 		}},
 
 	// The scheme.
-	{name: "tls-to-http", sample: true, causes: causes(signals.InvalidRequest), code: "caller-fault", says: `not https://`,
+	{name: "tls-to-http", sample: true, causes: causes(signals.InvalidRequest), code: "caller-fault", says: `https:// for http://`,
 		build: func(s *callerScene) load.Call {
 			s.webServer(nil)
 			return s.frontend.Get("https://" + s.hostPort())

@@ -32,7 +32,7 @@ var nextSteps = map[signals.Cause]string{
 		"federator tap NAMESPACE/NAME --failed",
 	signals.Timeout: "make the server faster, or raise the timeout; see which policy or route sets it: " +
 		"federator resolve NAMESPACE/NAME --path /",
-	signals.NoAnswer: "find out what the server is waiting for; see which requests hang: federator tap NAMESPACE/NAME --failed",
+	signals.NoAnswer: "find out what the server is waiting for, which may be the rest of a request's body; see which requests hang: federator tap NAMESPACE/NAME --failed",
 	signals.DeadlineExceeded: "find out why the server is slow to end its streams, or give the callers a longer deadline; see which calls expire: " +
 		"federator tap NAMESPACE/NAME --failed",
 	signals.CallerLeft: "check whether the server hangs, or the callers' timeout is too short; see how long they wait: " +

@@ -159,7 +159,7 @@ func (f Fault) nextStep(services map[string]*catalog.Service) string {
 	case signals.UnknownPort:
 		return "correct the port in the caller's configuration, or add it to the service" + ports
 	case signals.InvalidRequest:
-		return "make the caller use http:// and not https://, or the port of its own protocol" + ports +
+		return "the usual reasons are https:// for http://, another protocol, and headers that are too large" + ports +
 			"; see Envoy's reason: federator tap " + f.Service.String() + " --failed"
 	case signals.WrongProtocol:
 		return "make the caller use the port of its own protocol" + ports
