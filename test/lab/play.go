@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -45,7 +46,7 @@ func (w *World) quiet() error {
 		for _, p := range found {
 			ours := strings.Contains(p.GetSubject()+p.GetFound(), "lab/")              // what checkers wrote
 			lasting := p.GetCode() == "few-replicas" || p.GetCode() == "drill-aborted" // said for an hour
-			if !lasting && !ours {
+			if !lasting && !ours && !slices.Contains(checker.Outlasting, p.GetCode()) {
 				return fmt.Errorf("%s: %s of %s: %s", r, p.GetCode(), p.GetSubject(), p.GetFound())
 			}
 		}

@@ -41,6 +41,10 @@ func takeOver(s *Stage) {
 		return err
 	})
 	successor := pick(s, s.Others(former))
+	// The old root stays until the checkers' operator certificates have expired, because they do not follow the trust list.
+	for _, region := range append(s.Regions(), s.opt.Spare) {
+		s.Problems.Expect("rotation-waits", "region "+region)
+	}
 	s.done("the takeover by "+successor, func() fleet.Result {
 		result := pick(s, s.Live(successor)).CLI("ca", "takeover", "--force", "--yes", "--key-file", filepath.Join(s.Dir, "recovery.key"))
 		if strings.Contains(result.Err, "is the authority region already") { // the answer to an earlier attempt was lost

@@ -274,15 +274,15 @@ func unnamed(targets []Target, replies []answers, all []Expectation, now time.Ti
 	return out
 }
 
-// outlasting are the codes of the problems that are meant to be reported for a while after their fault has ended.
-var outlasting = []string{"endpoint-flapping", "region-flapping", "replica-paused"}
+// Outlasting are the codes of the problems that are meant to be reported for a while after their fault has ended.
+var Outlasting = []string{"endpoint-flapping", "region-flapping", "replica-paused"}
 
 // noise lists what is found and is not in the baseline.
 func noise(targets []Target, replies []answers, baseline map[string][]Finding, now time.Time) []Violation {
 	var out []Violation
 	for i, t := range targets {
 		rest := slices.DeleteFunc(slices.Clone(replies[i].found), func(f Finding) bool {
-			return slices.ContainsFunc(baseline[t.String()], f.same) || slices.Contains(outlasting, f.Code)
+			return slices.ContainsFunc(baseline[t.String()], f.same) || slices.Contains(Outlasting, f.Code)
 		})
 		if len(rest) > 0 || !replies[i].ok {
 			out = append(out, Violation{At: now, Where: t.String(), Expected: "a check that is quiet again", Found: inWords(answers{rest, replies[i].ok})})
