@@ -31,6 +31,9 @@ func (s *scenario) awaitTap(region string, args []string, patterns ...string) (o
 	return out
 }
 
+// endpoint matches the address in the column ENDPOINT.
+const endpoint = `127\.[\d.]+:\d+`
+
 func TestTapShowsRequestsOfOtherRegionsAndTheRuleThatDenies(t *testing.T) {
 	s := newScenario(t)
 	server, serving := s.sidecar("west", "shop", "meshed")
@@ -49,10 +52,10 @@ func TestTapShowsRequestsOfOtherRegionsAndTheRuleThatDenies(t *testing.T) {
 
 	const denied = `POST /admin  \(denied: rule deny\[0\] \(admin\) of accesspolicy/$NS/shop matches\)$`
 	out := s.awaitTap("south", []string{"$NS/shop"},
-		`client +$NS/web +west +200 +[\d.]+ms  GET /open$`,
-		`server +$NS/web +west +200 +[\d.]+ms  GET /open$`,
-		`client +$NS/web +west +403 +[\d.]+ms  `+denied,
-		`server +$NS/web +west +403 +[\d.]+ms  `+denied)
+		`client +$NS/web +west +`+endpoint+` +200 +[\d.]+ms  GET /open$`,
+		`server +$NS/web +west +`+endpoint+` +200 +[\d.]+ms  GET /open$`,
+		`client +$NS/web +west +`+endpoint+` +403 +[\d.]+ms  `+denied,
+		`server +$NS/web +west +`+endpoint+` +403 +[\d.]+ms  `+denied)
 	data := s.awaitTap("east", []string{"$NS/shop", "--side", "client", "--path", "/op", "-o", "json"}, `^\{.*"clientRegion":"east".*\}$`)
 	if found := regexp.MustCompile(`secret|elsewhere`).FindString(out + data); found != "" || strings.Contains(data, "admin") {
 		t.Errorf("the taps show what they should not:\n%s%s", out, data)
@@ -89,6 +92,6 @@ spec: {targetRefs: [{kind: HTTPRoute, name: public}], clientAddresses: {allow: [
 	s.ingress().load(request{path: "/private"}, 100*time.Millisecond)
 	s.envoy("west", "web").grpc("shop").load(request{}, 100*time.Millisecond)
 	s.awaitTap("west", []string{"$NS/shop", "--failed"},
-		`client +$NS/edge-gateway +- +403 .*GET /private  \(denied: clientAddresses of edgepolicy/$NS/office\)$`,
-		`client +$NS/web +west +200 .*POST /test.Echo/Call  \(gRPC NotFound\)$`)
+		`client +$NS/edge-gateway +- +- +403 .*GET /private  \(denied: clientAddresses of edgepolicy/$NS/office\)$`,
+		`client +$NS/web +west +`+endpoint+` +200 .*POST /test.Echo/Call  \(gRPC NotFound\)$`)
 }

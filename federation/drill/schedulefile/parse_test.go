@@ -28,6 +28,7 @@ spec:
   scope: {region: us-west, zone: a, service: shop/checkout}
   shape: {ramp: 2m, hold: 10m, return: 90s}
   objective: 5s
+  calls: {maxErrorIncreasePercent: 0.5, maxLatencyIncreasePercent: 40, recordOnly: true}
   alarms:
     - {name: door, url: "https://shop.example/healthz"}
     - {name: errors, query: "rate(errors[1m])", prometheus: "http://prometheus:9090", max: 0.5, min: -1}
@@ -48,10 +49,11 @@ func TestASchedulesFileIsRead(t *testing.T) {
 			Kind:    catalog.DrillEvacuate, Scope: catalog.Scope{Region: "us-west", Zone: "a", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}},
 			Shape:     catalog.Shape{Ramp: catalog.Duration(2 * time.Minute), Hold: catalog.Duration(10 * time.Minute), Return: catalog.Duration(90 * time.Second)},
 			Objective: catalog.Duration(5 * time.Second),
+			Calls:     catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 40, RecordOnly: true},
 			Alarms: []catalog.Alarm{{Name: "door", URL: "https://shop.example/healthz"},
 				{Name: "errors", Query: "rate(errors[1m])", Prometheus: "http://prometheus:9090", Min: &low, Max: &high}},
 		}},
-		{Name: "plain", Line: 22, Spec: catalog.Schedule{
+		{Name: "plain", Line: 23, Spec: catalog.Schedule{
 			At: []string{"03:00"}, Kind: catalog.DrillIsolate, Scope: catalog.Scope{Region: "us-west"}, Shape: catalog.Shape{Hold: catalog.Duration(time.Minute)},
 		}},
 	}
@@ -104,7 +106,7 @@ spec:
   shape: {hold: 10, hold: 5m}
   alarms: [{max: much}]
 `, []string{
-			`line 4: spec.day: unknown field; expected one of alarms, at, blocked, days, kind, objective, region, scope, shape, suspend`,
+			`line 4: spec.day: unknown field; expected one of alarms, at, blocked, calls, days, kind, objective, region, scope, shape, suspend`,
 			`line 5: spec.at: expected a list, found "10:00"`,
 			`line 6: spec.suspend: expected true or false, found "maybe"`,
 			`line 8: spec.scope.service: expected NAMESPACE/NAME of a service, found "checkout"`,

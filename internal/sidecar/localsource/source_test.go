@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -17,6 +18,7 @@ import (
 	mcsfake "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/fake"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/kube"
 )
@@ -70,24 +72,31 @@ endpoints: [{addresses: [10.0.0.1]}]`)
 				t.Fatalf("got %s, want %s (error %v)", got, want, err)
 			}
 		}
-		destination := func(at string) func() any {
-			return func() any { return s.Destination(netip.MustParseAddrPort(at), "shop") }
+		expectDestination := func(address string, want sidecar.Destination) {
+			t.Helper()
+			synctest.Wait()
+			if diff := cmp.Diff(want, s.Destination(netip.MustParseAddrPort(address), "shop")); diff != "" || err != nil {
+				t.Fatalf("%s (error %v), -want +got:\n%s", address, err, diff)
+			}
 		}
+		web := catalog.ServiceName{Namespace: "shop", Name: "web"}
+		podName := sidecar.PodName{Namespace: "shop", Name: "web-0"}
 
 		expect("false", func() any { return s.Ready() })
 		s.SetObjects(localcatalog.Objects{})
 		expect("[10.0.0.0/24 10.96.0.0/12]", func() any { return s.Ranges() })
 		expect("[{6379 []} {8080 [{shop/web { TCP 80 }}]}]", func() any { return s.Pod("shop", "web-0").Ports })
-		expect("{2 shop/web 80  { } []}", destination("10.96.0.1:80"))
-		expect("{1 / 0  {shop web-0} [shop/web]}", destination("10.0.0.1:8080"))
+		expectDestination("10.96.0.1:80", sidecar.Destination{Kind: sidecar.LocalService, Service: web, Port: 80})
+		expectDestination("10.96.0.1:81", sidecar.Destination{Kind: sidecar.Direct, Service: web, Port: 81, NoSuchPort: true})
+		expectDestination("10.0.0.1:8080", sidecar.Destination{Kind: sidecar.Direct, Pod: podName, Servers: []string{"shop/web"}})
 
 		slice.Labels[discoveryv1.LabelServiceName] = "other"
 		_, err = client.DiscoveryV1().EndpointSlices("shop").Update(ctx, slice, metav1.UpdateOptions{})
-		expect("{1 shop/web 80  { } [shop/-]}", destination("10.96.0.1:80"))
+		expectDestination("10.96.0.1:80", sidecar.Destination{Kind: sidecar.Direct, Service: web, Port: 80, Servers: []string{"shop/-"}})
 
 		pod.Status.Phase = corev1.PodSucceeded
 		_, err = client.CoreV1().Pods("shop").UpdateStatus(ctx, pod, metav1.UpdateOptions{})
-		expect("{0 / 0  { } []}", destination("10.0.0.1:8080"))
+		expectDestination("10.0.0.1:8080", sidecar.Destination{Kind: sidecar.Outside})
 
 		service.Spec = corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName}
 		_, err = client.CoreV1().Services("shop").Update(ctx, service, metav1.UpdateOptions{})
