@@ -124,11 +124,11 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 		`{region: west, expose: hostport, ephemeral: true, replicas: 1, serviceMonitor: {enabled: true}, image: {repository: "r.example:5000/f", tag: "1.10"}}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Expose: "hostport", Ephemeral: true, Replicas: 1, ServiceMonitor: true, Image: "r.example:5000/f:1.10"},
 		`{region: west, cluster: a.b, expose: loadbalancer, replicas: 5, serviceMonitor: {enabled: true}, image: {digest: "sha256:` + strings.Repeat("a", 64) + `"}}`: {
-			Region: "west", Cluster: "a.b", Namespace: "fed", Expose: "loadbalancer", Replicas: 5, ServiceMonitor: true, Image: "federator.dev/federator@sha256:" + strings.Repeat("a", 64)},
+			Region: "west", Cluster: "a.b", Namespace: "fed", Expose: "loadbalancer", Replicas: 5, ServiceMonitor: true, Image: "federator.invalid/federator@sha256:" + strings.Repeat("a", 64)},
 		`{region: west, network: "007", gateway: {replicas: 3, image: {repository: envoy, tag: "1"}}}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Network: "007", GatewayReplicas: 3, GatewayImage: "envoy:1"},
 		`{region: west, network: a, expose: hostport, image: {tag: "2"}}`: {
-			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Expose: "hostport", Image: "federator.dev/federator:2"},
+			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Expose: "hostport", Image: "federator.invalid/federator:2"},
 		`{region: west, network: a, gateway: {replicas: 0}}`: {Region: "west", Cluster: "west", Namespace: "fed", Network: "a", NoGateway: true},
 		`{region: west, paused: true}`:                       {Region: "west", Cluster: "west", Namespace: "fed", Paused: true},
 		`{region: west, sidecars: {enabled: true}}`: {
@@ -137,7 +137,7 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Expose: "hostport",
 			Sidecars: inject.Installation{Enabled: true, EnvoyImage: "envoy:1"}},
 		`{region: west, network: a, image: {tag: "2"}, sidecars: {enabled: true, capture: cni, cniBinaryDir: /bin}}`: {
-			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Image: "federator.dev/federator:2",
+			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Image: "federator.invalid/federator:2",
 			Sidecars: inject.Installation{Enabled: true, Capture: "cni", CNIBinaryDir: "/bin"}},
 		`{region: west, network: a, openshift: true, sidecars: {enabled: true, capture: cni, webhookPort: 10250}, ingress: {enabled: true}, egressGateway: {enabled: true}}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", OpenShift: true, Egress: gateway.Installation{Enabled: true},
@@ -146,7 +146,7 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 			Region: "west", Cluster: "west", Namespace: "fed", Sidecars: inject.Installation{Enabled: true, HostNetwork: true}},
 		`{region: west, sidecars: {capture: cni, webhookHostNetwork: true}}`: {Region: "west", Cluster: "west", Namespace: "fed"},
 		`{region: west, network: a, ephemeral: true, image: {tag: "2"}, sidecars: {enabled: true}, ingress: {enabled: true, envoyImage: "envoy:1"}}`: {
-			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Ephemeral: true, Image: "federator.dev/federator:2",
+			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", Ephemeral: true, Image: "federator.invalid/federator:2",
 			Sidecars: inject.Installation{Enabled: true}, Ingress: ingress.Installation{Enabled: true, EnvoyImage: "envoy:1"}},
 		`{region: west, egressGateway: {enabled: true}}`: {Region: "west", Cluster: "west", Namespace: "123", Egress: gateway.Installation{Enabled: true}},
 		`{region: west, ingress: {enabled: true}, egressGateway: {enabled: true, replicas: 3, nodeSelector: {pool: exit}, envoyImage: "envoy:1"}}`: {

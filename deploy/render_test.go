@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/version"
 )
 
 // parse returns the objects of a stream of YAML by kind and name.
@@ -75,7 +76,7 @@ func kustomize(t *testing.T, program, dir string) map[string]object {
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("kustomize build %s: %v\n%s", dir, err, errOut.String())
 	}
-	return parse(t, out.Bytes())
+	return parse(t, bytes.ReplaceAll(out.Bytes(), []byte("federator.dev/federator:-set-your-image"), []byte(version.Image())))
 }
 
 func TestManifestsAreWhatKustomizeBuildsOfTheFolders(t *testing.T) {
@@ -348,5 +349,18 @@ func TestTheCRDsAreThoseOfTheVersionThatTheCodeUses(t *testing.T) {
 	}
 	if len(all) > 0 {
 		t.Errorf("expected no more, found %d objects", len(all))
+	}
+}
+
+func TestRenderNamesNoImageOnAForeignDomain(t *testing.T) {
+	v := Values{Region: "west", Cluster: "west", Network: "a", Sidecars: inject.Installation{Enabled: true, Capture: "cni"}}
+	v.Ingress.Enabled = true
+	v.Egress.Enabled = true
+	if text, err := Render(v); err != nil || bytes.Contains(text, []byte("federator.dev/federator")) {
+		t.Errorf("expected manifests without the placeholder image, found error %v and\n%s", err, text)
+	}
+	v.Image = "federator.dev/federator:dev"
+	if _, err := Render(v); err == nil || !strings.Contains(err.Error(), "pass --image") {
+		t.Errorf("expected the former default to be refused, found %v", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/version"
 )
 
 // Values are the settings that differ between clusters.
@@ -18,7 +19,7 @@ type Values struct {
 	Region, Cluster string
 	// Namespace is where they run. Default "federator-system".
 	Namespace string
-	// Image is the container image. Default "federator.dev/federator:dev".
+	// Image is the container image. The default is that of this release, or in an unpublished build the name from "make image".
 	Image string
 	// Replicas is the number of pods, from 1 to 9. Default 3.
 	Replicas int
@@ -63,7 +64,7 @@ const (
 // withDefaults fills in what was left out.
 func (v Values) withDefaults() Values {
 	v.Namespace = cmp.Or(v.Namespace, defaultNamespace)
-	v.Image = cmp.Or(v.Image, "federator.dev/federator:dev")
+	v.Image = cmp.Or(v.Image, version.Image())
 	v.Replicas = cmp.Or(v.Replicas, 3)
 	if v.Paused {
 		v.Replicas = 0
@@ -89,6 +90,10 @@ func (v Values) validate() error {
 	}
 	if strings.ContainsAny(v.Image, " \t\n") {
 		errs = append(errs, fmt.Errorf("image: expected NAME:TAG or NAME@DIGEST, found %q", v.Image))
+	}
+	if strings.HasPrefix(v.Image, "federator.dev/") { // the default of earlier releases, which install and join would copy
+		errs = append(errs, fmt.Errorf("image %q: the project does not own federator.dev, so a cluster must not pull from it; "+
+			"pass --image with your own registry, or with %s", v.Image, version.Image()))
 	}
 	if v.Ephemeral && v.StorageClass != "" {
 		errs = append(errs, errors.New("--storage-class cannot be combined with --ephemeral"))

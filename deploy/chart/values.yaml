@@ -126,7 +126,7 @@ priorityClassName: ""
 image:
   digest: ""
   pullPolicy: IfNotPresent
-  repository: federator.dev/federator
+  repository: federator.invalid/federator
   tag: dev
 
 # The number of replicas, 1 to 9.

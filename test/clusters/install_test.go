@@ -71,6 +71,7 @@ func kustomize(ctx context.Context, dir string) ([]*unstructured.Unstructured, e
 	if err != nil {
 		return nil, fmt.Errorf("kustomize build %s: %w", dir, err)
 	}
+	out = bytes.ReplaceAll(out, []byte("federator.dev/federator:-set-your-image"), []byte(imageRepository+":dev"))
 	var objects []*unstructured.Unstructured
 	for part := range bytes.SplitSeq(out, []byte("\n---\n")) {
 		o := &unstructured.Unstructured{}

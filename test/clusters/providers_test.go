@@ -80,7 +80,7 @@ type installer interface {
 }
 
 const (
-	imageRepository = "federator.dev/federator"
+	imageRepository = "federator.invalid/federator"
 	// nextTag is another name for the same image.
 	nextTag = "next"
 )

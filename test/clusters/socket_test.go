@@ -21,7 +21,7 @@ func podSocket() string { return fmt.Sprintf("/run/svid/test-%d.sock", os.Getpid
 
 // workloadAPI is a container for the pod of the manual.
 func workloadAPI() string {
-	return fmt.Sprintf(`{name: serve, image: "federator.dev/federator:dev", args: [svid, serve, --listen, %s], envFrom: [{configMapRef: {name: federator-trust}}], volumeMounts: *svid}`, podSocket())
+	return fmt.Sprintf(`{name: serve, image: "federator.invalid/federator:dev", args: [svid, serve, --listen, %s], envFrom: [{configMapRef: {name: federator-trust}}], volumeMounts: *svid}`, podSocket())
 }
 
 // rootAtSocket waits until go-spiffe gets the pod's identity from that container under another root, and returns it.

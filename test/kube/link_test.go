@@ -83,7 +83,7 @@ func TestTwoEmptyClustersBecomeOneFederation(t *testing.T) {
 	if severe := link.Severe(problems); len(severe) != 1 || severe[0].GetCode() != "not-installed" || !strings.Contains(severe[0].GetAction(), "federator install --context eu-central --region REGION\n  federator join --context eu-central --to us-west") {
 		t.Fatalf("expected the two commands, found %v", problems)
 	}
-	join.Wanted = link.Wanted{Install: true, Region: "eu-central", Cluster: "eu-central", Image: "federator.dev/federator:dev", Expose: "pod"}
+	join.Wanted = link.Wanted{Install: true, Region: "eu-central", Cluster: "eu-central", Image: "federator.invalid/federator:dev", Expose: "pod"}
 	join.Manifests, join.Definitions = rendered(t, deploy.Values{Region: "eu-central", Replicas: 2})
 	problems, steps := planned(t, join)
 	if len(link.Severe(problems)) > 0 || len(steps) != 4 {

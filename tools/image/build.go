@@ -114,6 +114,7 @@ func (b builder) write(ctx context.Context, out string) (v1.Hash, error) {
 // build to the next.
 func (b builder) compile(ctx context.Context, arch, binary string) error {
 	ldflags := "-ldflags=-buildid= -X github.com/federator/federator/internal/version.commit=" + b.commit()
+	ldflags += " -X github.com/federator/federator/internal/version.image=" + os.Getenv("FEDERATOR_RELEASE_IMAGE") // from tools/publish
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", ldflags, "-o", binary, "./cmd/federator")
 	cmd.Dir = b.source
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch, "GOAMD64=v1", "GOARM64=v8.0", "GOWORK=off")

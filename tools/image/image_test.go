@@ -82,7 +82,7 @@ func (s stored) read(text []byte) (m manifest) {
 	return m
 }
 
-const testName = "federator.dev/federator:test"
+const testName = "federator.invalid/federator:test"
 
 func TestTheImage(t *testing.T) {
 	if testing.Short() {

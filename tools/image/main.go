@@ -34,7 +34,7 @@ func run(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("image", flag.ContinueOnError)
 	source := flags.String("source", "..", "the checkout")
 	out := flags.String("out", "../bin/federator-image.tar", "the tar to write; SBOMs go beside it")
-	name := flags.String("name", "federator.dev/federator:dev", "the name of the image")
+	name := flags.String("name", "federator.invalid/federator:dev", "the name of the image")
 	arches := flags.String("arch", "amd64,arm64", "the architectures, with commas")
 	binary := flags.String("binary", "", "a static program to pack instead of compiling the source; it decides the architecture")
 	if err := flags.Parse(args); err != nil {
@@ -42,7 +42,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	b := builder{source: *source, name: *name, arches: strings.Split(*arches, ","), created: time.Unix(0, 0).UTC()}
 	if !strings.Contains(filepath.Base(*name), ":") {
-		return fmt.Errorf("-name %q: expected a name with a tag, such as federator.dev/federator:dev", *name)
+		return fmt.Errorf("-name %q: expected a name with a tag, such as federator.invalid/federator:dev", *name)
 	}
 	if *binary != "" {
 		if err := b.usePrebuilt(*binary); err != nil {

@@ -90,6 +90,7 @@ func (b *builder) compile(ctx context.Context, goos, arch string) (string, error
 	fmt.Fprintf(os.Stderr, "compiling for %s/%s; this takes minutes the first time\n", goos, arch)
 	env := []string{"CGO_ENABLED=0", "GOOS=" + goos, "GOARCH=" + arch, "GOAMD64=v1", "GOARM64=v8.0", "GOWORK=off"}
 	ldflags := "-ldflags=-s -w -X github.com/federator/federator/internal/version.commit=" + b.commit
+	ldflags += " -X github.com/federator/federator/internal/version.image=" + os.Getenv("FEDERATOR_RELEASE_IMAGE") // from tools/publish
 	_, err := output(ctx, b.source, env, "go", "build", "-trimpath", ldflags, "-o", program, "./cmd/federator")
 	return program, err
 }

@@ -52,7 +52,7 @@ spec:
               app.kubernetes.io/name: federator
       containers:
         - name: federator
-          image: federator.dev/federator:dev
+          image: federator.dev/federator:-set-your-image
           imagePullPolicy: IfNotPresent
           args: [pod, --config, /etc/federator/agent.yaml]
           env:

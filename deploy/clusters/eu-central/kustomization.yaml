@@ -8,7 +8,8 @@ replicas:
     count: 3
 images:
   - name: federator.dev/federator
-    newTag: dev
+    newName: federator.dev/federator # replace this with your repository
+    newTag: -set-your-image # not a valid tag, so that no cluster pulls the placeholder
 patches:
   - patch: |
       apiVersion: v1

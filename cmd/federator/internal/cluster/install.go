@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 )
@@ -83,7 +84,7 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 	f.StringVar(&i.values.Network, "network", "", networkUsage)
 	podFlags(f, &i.values)
 	usage.DescribeDefaults(f, map[string]string{
-		"image": "the installed value, else federator.dev/federator:dev", "replicas": "the installed value, else 3",
+		"image": "the installed value, else " + version.Image(), "replicas": "the installed value, else 3",
 		"expose": "the installed value, else pod", "storage-class": "the installed value, else the cluster's default class",
 		"network": "the installed value", "gateway-replicas": "the installed value, else 2", "gateway-image": "the installed value, else Envoy's official image",
 		"ingress": "the installed value, else false", "ingress-envoy-image": "the installed value, else Envoy's official image",

@@ -15,7 +15,7 @@ func TestOmittedFlagsKeepTheirInstalledValues(t *testing.T) {
 	is := &link.Facts{
 		Installed: true, Region: "us-west", Cluster: "west-1", Image: "registry.example/federator:1", Expose: "hostport", StorageClass: "fast", Replicas: 5, Monitored: true,
 	}
-	defaults := deploy.Values{Image: "federator.dev/federator:dev", Expose: "pod", Replicas: 3}
+	defaults := deploy.Values{Image: "federator.invalid/federator:dev", Expose: "pod", Replicas: 3}
 	nothing := func(string) bool { return false }
 	want := deploy.Values{Region: "us-west", Cluster: "west-1", Image: "registry.example/federator:1", Expose: "hostport", StorageClass: "fast", Replicas: 5, ServiceMonitor: true}
 	if found := withInstalledDefaults(defaults, is, nothing); found != want {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/deploy"
+	"github.com/federator/federator/internal/version"
 )
 
 func (a *app) manifestsCmd() *cobra.Command {
@@ -53,7 +54,7 @@ func podFlags(f *pflag.FlagSet, v *deploy.Values) {
 	egressFlags(f, &v.Egress)
 	f.BoolVar(&v.OpenShift, "openshift", false, "omit the pods' fixed user and group IDs, which OpenShift refuses")
 	f.IntVar(&v.Replicas, "replicas", 3, "the number of replicas, 1 to 9")
-	f.StringVar(&v.Image, "image", "federator.dev/federator:dev", "the container image")
+	f.StringVar(&v.Image, "image", version.Image(), "the container image")
 	f.StringVar(&v.StorageClass, "storage-class", "", "the storage class of the replicas' volumes (default: the cluster's default class)")
 	f.BoolVar(&v.Ephemeral, "ephemeral", false, "use no persistent volumes, for tests; the region is lost if all its pods are deleted")
 	f.StringVar(&v.Expose, "expose", "pod", "how other clusters reach the replicas: pod (pod IP), hostport (node IP), loadbalancer (two for each replica) or shared-loadbalancer (one for all); does not affect workloads")

@@ -62,7 +62,7 @@ spec:
       initContainers:
         # Writes Envoy's bootstrap and the first certificate.
         - name: bootstrap
-          image: federator.dev/federator:dev
+          image: federator.dev/federator:-set-your-image
           imagePullPolicy: IfNotPresent
           args: [gateway, pod, --egress, --init]
           # The replicas create this ConfigMap once they have joined. Until then the kubelet
@@ -143,7 +143,7 @@ spec:
               readOnly: true
         # Renews the certificate, and starts draining as soon as the pod terminates.
         - name: federator
-          image: federator.dev/federator:dev
+          image: federator.dev/federator:-set-your-image
           imagePullPolicy: IfNotPresent
           args: [gateway, pod]
           envFrom:

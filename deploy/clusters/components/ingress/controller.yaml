@@ -31,7 +31,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: federator
-          image: federator.dev/federator:dev
+          image: federator.dev/federator:-set-your-image
           imagePullPolicy: IfNotPresent
           args: [ingress-controller]
           # The replicas create this ConfigMap once they have joined. Until then the kubelet

@@ -63,7 +63,7 @@ spec:
       hostPID: true
       containers:
         - name: federator
-          image: federator.dev/federator:dev
+          image: federator.dev/federator:-set-your-image
           imagePullPolicy: IfNotPresent
           args: [cni-daemon]
           env:
