@@ -38,6 +38,9 @@ func localTroubles() []problemCase {
 			v.xds().XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: "unknown field"}}}}}
 		}, "error xds-refused xDS client a/1 (ID at AT)", "unknown field"},
 		{"an xDS client lacks subscriptions", withSubscription("stalled"), "error xds-stalled xDS client a/1 (ID at AT)", "several entries in xds_servers"},
+		{"an Envoy is newer than the tested one", func(v *View) {
+			v.xds().XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{UserAgent: "envoy 1.99.0"}}}
+		}, "warning envoy-untested Envoys of replica a", "envoy 1.99.0"},
 		{"an xDS client knows more than the replica", withSubscription("kept"), "warning xds-kept xDS client a/1 (ID at AT)", "CDS x"},
 		{"a workload's certificate is rejected", func(v *View) {
 			v.xds().XDS = &pb.XDSServer{Rejections: []*pb.XDSRejection{{Identity: "ID", Address: "AT", Reason: "it is revoked"}}}

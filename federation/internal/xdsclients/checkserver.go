@@ -111,7 +111,7 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 			}
 		}
 	}
-	return out
+	return append(out, checkEnvoyVersions(facts.Replica, server.GetClients())...)
 }
 
 // scopeOfClient returns the replica's region, and the Gateway if the client is one of its Envoys.
