@@ -168,6 +168,7 @@ func (term *terminal) tryGateway(t *testing.T, guide string) {
 		}
 		return
 	}
+	guide = page(t, filepath.Join(term.dir, "demo", "guide.txt"))
 	commands := regexp.MustCompile(`ingress gateway of us-west.*\n(.*)\n.*\n(.*)\n(.*)\n`).FindStringSubmatch(guide)
 	if commands == nil {
 		t.Fatalf("expected commands for the gateway, found\n%s", guide)

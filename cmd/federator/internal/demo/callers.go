@@ -112,13 +112,16 @@ func (c *caller) call(ctx context.Context, endpoints []*Endpoint) {
 		c.tally.failed, c.tally.last = c.tally.failed+1, err
 	}
 	if server.Addr == nil || err != nil && status.Code(err) != badVersionCode {
-		c.note("nobody")
+		c.note(unanswered)
 	} else if i := slices.IndexFunc(endpoints, func(e *Endpoint) bool { return e.Address == server.Addr.String() }); i >= 0 {
 		c.note(endpoints[i].Region)
-	} else { // of somebody who edited the services file
+	} else { // the user has added this endpoint to the services file
 		c.note(server.Addr.String())
 	}
 }
+
+// unanswered stands for the region of a call that reached no server.
+const unanswered = "no server"
 
 func (c *caller) note(region string) {
 	c.recent = append(c.recent[max(0, len(c.recent)-recentCalls+1):], region)
@@ -137,7 +140,11 @@ func (l *Lab) showCalls(ctx context.Context) {
 		for _, c := range l.callers {
 			if where, all := c.look(); where != shown[c] {
 				shown[c] = where
-				l.Say("gRPC calls from %s go to %s (%d so far, %d failed)", c.region, where, all.calls, all.failed)
+				outcome := "go to " + where
+				if strings.Contains(where, unanswered) {
+					outcome = "have just failed"
+				}
+				l.Say("gRPC calls from %s %s (%d so far, %d failed)", c.region, outcome, all.calls, all.failed)
 			}
 		}
 	}
@@ -151,7 +158,7 @@ func (s *Story) callsGo(ctx context.Context, what string, right func(from, to st
 		var where string
 		err := s.await(ctx, "the gRPC calls from "+c.region+" to "+what, func() error {
 			var all tally
-			if where, all = c.look(); !right(c.region, where) {
+			if where, all = c.look(); !right(c.region, where) || strings.Contains(where, unanswered) {
 				return errors.Join(fmt.Errorf("they go to %q", where), all.last)
 			}
 			return nil
@@ -159,7 +166,7 @@ func (s *Story) callsGo(ctx context.Context, what string, right func(from, to st
 		if err != nil {
 			return err
 		}
-		s.Say("   %s: %s is answered by %s", c.region, callTarget, where)
+		s.Say("   gRPC calls from %s go to %s", c.region, where)
 	}
 	return nil
 }
@@ -176,7 +183,7 @@ func (s *Story) calls() (sum tally) {
 // since is the measurement of the calls after an earlier tally, of which so many may have failed.
 func (t tally) since(earlier tally, what string, inFlight int) measurement {
 	calls, failed := t.calls-earlier.calls, t.failed-earlier.failed
-	f := measurement{what: what, note: fmt.Sprintf("%d, %d failed", calls, failed)}
+	f := measurement{what: what, note: fmt.Sprintf("%d of %d failed", failed, calls)}
 	if failed > inFlight {
 		f.err = fmt.Errorf("%d of %d failed, where at most %d were in flight: %v", failed, calls, inFlight, t.last)
 	}

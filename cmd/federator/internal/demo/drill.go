@@ -70,7 +70,7 @@ func (s *Story) runDrillStep(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	s.recordNoFailedLookups(report.start, "lookups everywhere during a drill")
+	s.recordNoFailedLookups(report.start, "DNS lookups during the drill")
 	s.record(measurement{what: "the regions agree on a drill", since: report.start, took: report.Begun.Sub(report.start), bound: drillStart})
 	s.record(s.checkObjective(report))
 	own := report.measurement()
@@ -165,7 +165,7 @@ func (s *Story) reported(ctx context.Context, socket, id string, enough func(*dr
 // checkObjective is the measurement of whether any answer named the victim after the objective,
 // by the story's own lookups.
 func (s *Story) checkObjective(report *drillReport) measurement {
-	f := measurement{what: "answers with the drilled region after the objective", since: report.Deadline.Add(-drillObjective)}
+	f := measurement{what: "answers that still named us-west after its traffic had to be gone", since: report.Deadline.Add(-drillObjective)}
 	asked, late := 0, 0
 	network := networkOf(victimK)
 	for _, l := range s.watch.since(report.Deadline, func(l *lookup) bool { return l.err == nil }) {

@@ -56,7 +56,7 @@ spec:
 func (l *Lab) StartGateway(ctx context.Context) {
 	envoy, err := exec.LookPath(cmp.Or(os.Getenv("FEDERATOR_ENVOY"), "envoy"))
 	if err != nil {
-		l.gatewayGuide = "\nTo try an ingress gateway and see percentiles of latency, install Envoy 1.40 or later, and start the demo again.\n"
+		l.gatewayProblem = "\nTo try an ingress gateway and see percentiles of latency, install Envoy 1.40 or later, and start the demo again.\n"
 		return
 	}
 	l.progress("an ingress gateway starts in every region")
@@ -64,7 +64,7 @@ func (l *Lab) StartGateway(ctx context.Context) {
 		for _, s := range sites() {
 			l.expect(s.gatewayProcess(), false)
 		}
-		l.gatewayGuide = fmt.Sprintf("\nThe ingress gateway did not start; it requires Envoy 1.40 or later: %v\n", err)
+		l.gatewayProblem = fmt.Sprintf("\nThe ingress gateway did not start; it requires Envoy 1.40 or later: %v\n", err)
 		return
 	}
 	var fail []string

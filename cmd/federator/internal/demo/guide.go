@@ -5,58 +5,77 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 )
 
-// Guide says what to try with the running federation.
-func (l *Lab) Guide() string {
-	west, central, east := l.in("us-west"), l.in("eu-central"), l.in("asia-east")
-	checkout, catalog := strings.TrimSuffix(name("checkout", l), "."), strings.TrimSuffix(name("catalog", l), ".")
-	unhealthy := l.at("us-west", "shop/checkout")[0]
-	var pids []string
-	for _, r := range west {
-		pids = append(pids, fmt.Sprint(r.PID))
+// Guide saves all commands to try in guide.txt, and returns the first five with the address of the web page.
+func (l *Lab) Guide(pageURL string) string {
+	socket := l.in("asia-east")[0].Socket
+	endpoint := l.at("us-west", "shop/checkout")[0]
+	first := fmt.Sprintf(`%s
+Try these in another terminal:
+  export FEDERATOR_SOCKET=%s
+  %s %s  # look up a service in us-west
+  curl -X POST %s  # fail one of its endpoints
+  kill -KILL %s %d  # all of us-west
+  federator check
+`, l.alias(), socket, dig(l.in("us-west")[0]), l.hostName("checkout"), endpoint.FailURL, l.replicaPIDs("us-west"), endpoint.PID)
+
+	path := filepath.Join(l.dir, "guide.txt")
+	more := "More commands to try are in " + path
+	if err := os.WriteFile(path, []byte(first+l.furtherCommands()), 0o600); err != nil {
+		more = fmt.Sprintf("More commands could not be saved: %v", err)
 	}
-	agents := strings.Join(pids, " ")
+	return fmt.Sprintf("\nThree regions are up. Watch them at %s\n%s%s\n%s\nPress Ctrl-C to stop the demo.\n",
+		pageURL, first, l.gatewayProblem, more)
+}
+
+func (l *Lab) furtherCommands() string {
 	return fmt.Sprintf(`
-Three regions of three replicas are up. An address 127.10.k.n is an endpoint of
-region k: us-west 1, eu-central 2, asia-east 3. Demo clients query every replica
-continuously. State, logs and the setup commands (commands.txt) are in %[1]s
-%[12]s
-Look up the nearest endpoints from each region:
-  %[2]s %[5]s
+An address 127.10.k.n is an endpoint of region k: us-west 1, eu-central 2, asia-east 3.
+State, logs and the setup commands (commands.txt) are in %[1]s
+
+Look up the nearest endpoints from the other regions:
   %[3]s %[5]s
   %[4]s %[6]s        # asia-east has none of its own
   %[2]s _http._tcp.%[5]s SRV
   %[2]s -b 127.10.2.1 %[5]s   # as a client in eu-central
 
 Explain an answer, and inspect the federation:
-  export FEDERATOR_SOCKET=%[7]s
   federator resolve shop/catalog --from asia-east
-  federator status; federator members; federator services; federator check
+  federator status; federator members; federator services
 
-Cause a failure, then repeat the lookups:
-  curl -X POST %[8]s     # an endpoint of us-west fails
-  curl -X POST %[9]s
-  kill -KILL %[10]s         # us-west loses its replicas; its endpoints live
-  kill -KILL %[10]s %[11]d  # all of us-west
+Change something, then repeat the lookups:
+  curl -X POST %[7]s
+  kill -KILL %[8]s         # us-west loses its replicas; its endpoints live
   federator evacuate us-west --for 10m --reason practice
   federator evacuate us-west --stop
   federator evacuate us-west/a --percent 50 --for 10m --dry-run
 
-%[13]s
+%[9]s
 Run a failover drill, and read its report:
   federator drill plan --evacuate us-west
   federator drill start --evacuate us-west --ramp 10s --hold 30s --return 10s --wait
   federator drill report -o html --file report.html
 
-A proxyless gRPC client in each region calls xds:///checkout.shop. Its destination is
-printed below whenever it changes. To connect your own client or Envoy, see docs/xds.md:
+A proxyless gRPC client in each region calls xds:///checkout.shop. The demo prints its
+destination whenever that changes. To connect your own client or Envoy, see docs/xds.md:
   federator xds clients
+`,
+		l.dir, dig(l.in("us-west")[0]), dig(l.in("eu-central")[0]), dig(l.in("asia-east")[0]),
+		l.hostName("checkout"), l.hostName("catalog"), l.at("us-west", "shop/checkout")[0].RecoverURL, l.replicaPIDs("us-west"),
+		l.capacityGuide()+l.canaryGuide()+"\n"+rolloutGuide+ordersGuide+l.gatewayGuide)
+}
 
-Press Ctrl-C to stop the demo.`,
-		l.dir, dig(west[0]), dig(central[0]), dig(east[0]), checkout, catalog,
-		east[0].Socket, unhealthy.FailURL, unhealthy.RecoverURL, agents, unhealthy.PID, l.alias(), l.capacityGuide()+l.canaryGuide()+"\n"+rolloutGuide+ordersGuide+l.gatewayGuide)
+func (l *Lab) hostName(service string) string { return strings.TrimSuffix(name(service, l), ".") }
+
+func (l *Lab) replicaPIDs(region string) string {
+	var pids []string
+	for _, r := range l.in(region) {
+		pids = append(pids, fmt.Sprint(r.PID))
+	}
+	return strings.Join(pids, " ")
 }
 
 // alias makes the commands below work in a shell that does not find this program.

@@ -40,7 +40,8 @@ type Lab struct {
 	began     time.Time
 	callers   []*caller
 	// gatewayGuide is set by [Lab.StartGateway].
-	gatewayGuide string
+	gatewayGuide   string
+	gatewayProblem string // why no ingress gateway runs
 
 	mu        sync.Mutex // guards out and everything below
 	out       io.Writer

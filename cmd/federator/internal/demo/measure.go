@@ -116,7 +116,7 @@ func (s *Story) stillSeen(t time.Time, what string) measurement {
 // recordNoFailedLookups records that no lookup has failed since t.
 func (s *Story) recordNoFailedLookups(t time.Time, what string) {
 	all := s.watch.since(t, func(*lookup) bool { return true })
-	f := measurement{what: what, note: fmt.Sprintf("%d, none failed", len(all))}
+	f := measurement{what: what, note: fmt.Sprintf("all %d were answered", len(all))}
 	if failed := s.watch.failed(t); len(failed) > 0 {
 		l := worst(failed)
 		f.err, f.since = fmt.Errorf("%d of %d failed, the worst on %s: %w", len(failed), len(all), l.replica.Name, l.err), l.asked

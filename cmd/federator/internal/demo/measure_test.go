@@ -127,7 +127,7 @@ func TestAFailedLookupDoesHarm(t *testing.T) {
 		s.recordNoFailedLookups(start, "well")
 		s.answer("catalog", only("asia-east-0"), errors.New("timeout"))
 		s.recordNoFailedLookups(start, "harmed")
-		for i, want := range []string{"nothing was looked up", "9, none failed", "1 of 10 failed, the worst on asia-east-0: timeout"} {
+		for i, want := range []string{"nothing was looked up", "all 9 were answered", "1 of 10 failed, the worst on asia-east-0: timeout"} {
 			if got := s.measurements[i].found(); got != want || s.measurements[i].ok() != (i == 1) {
 				t.Errorf("got %q, want %q", got, want)
 			}

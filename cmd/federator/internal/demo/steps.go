@@ -31,7 +31,7 @@ func (s *Story) lookUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.Say("   %s: shop/checkout is %s", site.region, strings.Join(local, " "))
+		s.Say("   in %s, shop/checkout resolves to %s", site.region, strings.Join(local, " "))
 		for _, a := range local {
 			if !strings.HasPrefix(a, fmt.Sprintf("127.10.%d.", site.k)) {
 				return fmt.Errorf("expected %s to answer shop/checkout with its own endpoints, found %v", site.region, local)
@@ -41,7 +41,7 @@ func (s *Story) lookUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.Say("   %s: shop/catalog is %s", site.region, strings.Join(remote, " "))
+		s.Say("   in %s, shop/catalog resolves to %s", site.region, strings.Join(remote, " "))
 	}
 	return s.callsGo(ctx, "stay there", func(from, to string) bool { return from == to })
 }
@@ -100,20 +100,20 @@ func post(ctx context.Context, url string) error {
 func (s *Story) killRegion(ctx context.Context) error {
 	before := s.calls()
 	start := s.kill(s.in(victim), true)
-	if err := s.measureRemoval(ctx, "a killed region leaves the others' answers", start, regionOut, s.outside(victim)); err != nil {
+	if err := s.measureRemoval(ctx, "a killed region leaves the other regions' DNS answers", start, regionOut, s.outside(victim)); err != nil {
 		return err
 	}
-	s.recordNoFailedLookups(start, "lookups in the other regions meanwhile")
+	s.recordNoFailedLookups(start, "DNS lookups in the other regions during the outage")
 	if err := s.callsGo(ctx, "leave "+victim, func(_, to string) bool { return !strings.Contains(to, victim) }); err != nil {
 		return err
 	}
 	// A call may be on its way on the connection to each endpoint that dies.
-	s.record(s.calls().since(before, "gRPC calls meanwhile; only those in flight may fail", len(s.at(victim, "shop/checkout"))))
+	s.record(s.calls().since(before, "gRPC calls during the outage (those in flight may fail)", len(s.at(victim, "shop/checkout"))))
 	start = time.Now()
 	if err := s.restart(s.in(victim), true); err != nil {
 		return err
 	}
-	if err := s.measureReturn(ctx, "the region is back in the others' answers", start, regionBack, "catalog", s.outside(victim)); err != nil {
+	if err := s.measureReturn(ctx, "the region is back in the other regions' DNS answers", start, regionBack, "catalog", s.outside(victim)); err != nil {
 		return err
 	}
 	s.awaitRecovery(ctx)
@@ -124,21 +124,21 @@ func (s *Story) killControlPlane(ctx context.Context) error {
 	start := s.kill(s.in(victim), false)
 	for _, r := range []*Replica{s.in("eu-central")[0], s.in("asia-east")[0]} {
 		took, err := s.staleAt(ctx, r, start)
-		s.record(measurement{what: "status in " + r.Region + " marks it stale", since: start, took: took, bound: staleWithin, err: err})
+		s.record(measurement{what: "status in " + r.Region + " marks the data of us-west as stale", since: start, took: took, bound: staleWithin, err: err})
 	}
 	// Long enough for every verdict to have fallen, it must still be served.
 	if !wait.For(ctx, 5*time.Second) {
 		return ctx.Err()
 	}
 	recent := time.Now().Add(-quiet)
-	s.record(s.stillSeen(recent, "its healthy endpoints stay in the others' answers"))
-	s.recordNoFailedLookups(start, "lookups in the other regions meanwhile")
+	s.record(s.stillSeen(recent, "the healthy endpoints of us-west stay in the other regions' DNS answers"))
+	s.recordNoFailedLookups(start, "DNS lookups in the other regions during the outage")
 	start = time.Now()
 	if err := s.restart(s.in(victim), false); err != nil {
 		return err
 	}
 	took, err := s.freshAt(ctx, s.in("asia-east")[0], start)
-	s.record(measurement{what: "its replicas are back, no longer stale", since: start, took: took, bound: regionBack, err: err})
+	s.record(measurement{what: "the replicas are back, and their data is fresh", since: start, took: took, bound: regionBack, err: err})
 	s.awaitRecovery(ctx)
 	return ctx.Err()
 }
@@ -157,7 +157,7 @@ func (s *Story) killReplicas(ctx context.Context) error {
 		if !wait.For(ctx, 4*time.Second) {
 			return ctx.Err()
 		}
-		s.recordNoFailedLookups(start, fmt.Sprintf("lookups on the 8 others while the %s %s is dead", one.what, one.replica.Name))
+		s.recordNoFailedLookups(start, fmt.Sprintf("DNS lookups at the other replicas while the %s %s is dead", one.what, one.replica.Name))
 		if err := s.restart([]*Replica{one.replica}, false); err != nil {
 			return err
 		}
@@ -202,12 +202,12 @@ func (s *Story) evacuate(ctx context.Context) error {
 	if err := s.measureRemoval(ctx, "an evacuated region leaves every region's answers", start, evacuateWithin, all); err != nil {
 		return err
 	}
-	s.recordNoFailedLookups(start, "lookups everywhere meanwhile")
+	s.recordNoFailedLookups(start, "DNS lookups during the evacuation")
 	start = time.Now()
 	if _, err := s.Federator(ctx, "evacuate", victim, "--stop", "--socket", socket); err != nil {
 		return err
 	}
-	return s.measureReturn(ctx, "it is back after --stop", start, regionBack, "catalog", s.outside(victim))
+	return s.measureReturn(ctx, "us-west is back in the answers after --stop", start, regionBack, "catalog", s.outside(victim))
 }
 
 func (s *Story) status(ctx context.Context, r *Replica) (*pb.StatusResponse, error) {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
-	"text/tabwriter"
 	"time"
 
 	"github.com/federator/federator/internal/host/cpuwait"
@@ -65,7 +65,7 @@ func RunStory(ctx context.Context, l *Lab) error {
 	err := s.runSteps(ctx)
 	cancel()
 	watching.Wait()
-	s.print()
+	s.summarize()
 	return err
 }
 
@@ -75,7 +75,7 @@ func name(service string, l *Lab) string { return service + ".shop.svc." + l.Zon
 func (s *Story) runSteps(ctx context.Context) error {
 	for _, c := range []struct {
 		title string
-		tell  func(context.Context) error
+		run   func(context.Context) error
 	}{
 		{"look up from every region", s.lookUp},
 		{"share shop/catalog between us-west and eu-central", s.share},
@@ -88,7 +88,7 @@ func (s *Story) runSteps(ctx context.Context) error {
 		{"a drill rehearses the loss of us-west", s.runDrillStep},
 	} {
 		s.progress("== %s", c.title)
-		if err := s.runStep(ctx, c.tell, s.awaitRecovery); err != nil {
+		if err := s.runStep(ctx, c.run, s.awaitRecovery); err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrStory, c.title, err)
 		}
 	}
@@ -98,7 +98,22 @@ func (s *Story) runSteps(ctx context.Context) error {
 func (s *Story) record(f measurement) {
 	f.judge(s.waits)
 	s.measurements = append(s.measurements, f)
-	s.progress("   %s: %s", f.what, f.found())
+	s.progress("   %s", f.describe())
+}
+
+// describe returns the result with its deadline, and marks one that has not passed.
+func (f *measurement) describe() string {
+	text := f.what + ": " + f.found()
+	if f.bound > 0 {
+		text += fmt.Sprintf(" (limit %v)", f.bound)
+	}
+	switch {
+	case f.waited > 0:
+		return fmt.Sprintf("%s; not judged: a process waited %v for a CPU", text, f.waited.Round(time.Millisecond))
+	case !f.ok():
+		return "FAILED: " + text
+	}
+	return text
 }
 
 func (f *measurement) found() string {
@@ -115,9 +130,9 @@ func (f *measurement) found() string {
 
 func (f *measurement) expected() string {
 	if f.bound == 0 {
-		return "without exception"
+		return "no error"
 	}
-	return "< " + f.bound.String()
+	return "under " + f.bound.String()
 }
 
 // failures returns an error for every failed measurement that CPU starvation does not excuse.
@@ -131,23 +146,14 @@ func failures(measurements []measurement) error {
 	return errors.Join(errs...)
 }
 
-func (s *Story) print() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	w := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "\nWHAT\tFOUND\tEXPECTED\tOK")
-	for _, f := range s.measurements {
-		result := "yes"
-		switch {
-		case f.waited > 0:
-			result = fmt.Sprintf("not judged: a process waited %v for a CPU", f.waited.Round(time.Millisecond))
-		case !f.ok():
-			result = "NO"
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", f.what, f.found(), f.expected(), result)
+// summarize counts the results, and repeats those that have not passed.
+func (s *Story) summarize() {
+	others := slices.DeleteFunc(slices.Clone(s.measurements), func(m measurement) bool { return m.ok() })
+	s.Say("\n%d of %d checks passed, with %d DNS lookups in %v.",
+		len(s.measurements)-len(others), len(s.measurements), len(s.watch.lookups), time.Since(s.began).Round(time.Second))
+	for _, m := range others {
+		s.Say("  %s", m.describe())
 	}
-	_ = w.Flush()
-	fmt.Fprintf(s.out, "%d lookups were made in %v\n", len(s.watch.lookups), time.Since(s.began).Round(time.Second))
 }
 
 // catalogPolicy lets two regions share shop/catalog, so that its answers in other

@@ -71,7 +71,7 @@ func (a *app) dev(ctx context.Context, options demo.Options, story bool) error {
 	}
 	lab.StartGateway(ctx)
 	lab.RunClients(ctx, func() {
-		lab.Say("%s\nThe web page shows all of this live, and can kill a region: %s", lab.Guide(), page.URL)
+		lab.Say("%s", lab.Guide(page.URL))
 		page.Ready()
 	})
 	lab.Say("\nstopping the demo")
