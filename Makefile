@@ -107,8 +107,8 @@ THEN_HEADLINES = status=$$?; go run ./test/performance/headlines && exit $$statu
 
 # The flags of make build replace the user's, which may turn off optimizations. BENCH_GOFLAGS= uses those of go env.
 BENCH_GOFLAGS = -trimpath
-bench-report: envoy ## the tables of docs/performance.md; needs nsd and dnsperf; ONLY=Edit: one measurement; SMALL=1: a trial run; AGAINST=COMMIT: list regressions
-	CGO_ENABLED=0 GOFLAGS='$(BENCH_GOFLAGS)' go run ./test/performance/report -only '$(ONLY)' -against '$(AGAINST)' $(if $(SMALL),-small); \
+bench-report: envoy ## the tables of docs/performance.md; needs nsd and dnsperf; ONLY=Edit: one measurement; RUNS=5: medians and ranges; SMALL=1: a trial run; AGAINST=COMMIT: list regressions
+	CGO_ENABLED=0 GOFLAGS='$(BENCH_GOFLAGS)' go run ./test/performance/report -only '$(ONLY)' -against '$(AGAINST)' -runs $(or $(RUNS),1) $(if $(SMALL),-small); \
 		$(THEN_HEADLINES)
 
 LAB_RESULTS = $(or $(FEDERATOR_LAB_RESULTS),$(CURDIR)/bin/$@)
@@ -120,15 +120,15 @@ lab: ## every scenario of the failure lab, into test/lab/README.md; FEDERATOR_SE
 soak: ## faults composed by a seed on one world, for SOAK (default 10m)
 	SOAK=$${SOAK:-10m} $(LAB) -v -run '^TestSoak$$' ./test/lab
 
-verdicts: ## region failure detection beside memberlist, for VERDICTS (20m) of loss and of jitter, into docs/performance.md
-	VERDICTS=$${VERDICTS:-20m} $(LAB) -v -run '^TestRegionsLiveWith' ./test/lab/verdicts; $(THEN_HEADLINES)
+verdicts: ## region failure detection compared with memberlist, for VERDICTS (25m) of loss and of jitter, into docs/performance.md
+	VERDICTS=$${VERDICTS:-25m} $(LAB) -v -run '^TestRegionsLiveWith' ./test/lab/verdicts; $(THEN_HEADLINES)
 
 manual: ## the generated parts of docs/: commands, fields, problems and metrics; and the index of kinds
 	go test ./internal/kinds/builtin -run TheReference -update
 	go test ./docs ./cmd/federator -run TheReference -update
 
 figures: ## all figures of the README; takes about an hour
-	@$(MAKE) --no-print-directory -j1 lab verdicts bench-report ONLY='DNS|SidecarRequests|IngressThroughput'
+	@$(MAKE) --no-print-directory -j1 lab verdicts bench-report RUNS=5 ONLY='DNSServers|SidecarRequests|Capacity'
 
 screenshot: tools ## docs/overview.png, from federator dev; needs Chromium, the ports of dev, and the font Inter to look the same
 	go test -tags e2e -count=1 -run Screenshot ./test/ui -screenshot $(CURDIR)/docs/overview.png

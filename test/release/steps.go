@@ -213,7 +213,7 @@ func steps() []step {
 		{name: "verdicts", command: "make verdicts", measures: true},
 		regressions("requests", "Sidecar.*|GoldenSignalsInASidecar|Gateway.*|Application"),
 		regressions("ingress", "Ingress.*|.*RegionalLimit.*|KubernetesRoute"),
-		regressions("changes", "HealthChange|Edit|KubernetesEdit|KubernetesHealth|RegionLoss|RouteChange.*|DNS"),
+		regressions("changes", "HealthChange|Edit|KubernetesEdit|KubernetesHealth|RegionLoss|RouteChange.*|DNS.*|Capacity"),
 		regressions("replicas", "Idle|RegionAtRest|Memory|Restart|Replay|GoldenSignalsInAReplica"),
 		regressions("imports", "Imports|Regions"),
 		regressions("machines", "Machines"),

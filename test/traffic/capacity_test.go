@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/performance/result"
 )
 
 // resolutionPolicyYAML returns the policy of a service. fields are more fields of its spec, in flow style.
@@ -65,7 +65,7 @@ func TestCapacityFollowsTheDemandOfAGateway(t *testing.T) {
 	c.awaitShares(request{}, map[string]float64{"west": 0.25, "east": 0.75})
 }
 
-// The regions of TestCapacityInTheLossOfARegion are in failover order. The first is the largest.
+// The regions of TestPerformanceCapacity are in failover order. The first is the largest.
 var (
 	fiveRegions = []string{"r1", "r2", "r3", "r4", "r5"}
 	regionSizes = []int{7, 6, 6, 5, 4}
@@ -78,18 +78,36 @@ const (
 	settleTime, observedTime = 5 * time.Second, 20 * time.Second
 )
 
-// TestCapacityInTheLossOfARegion measures the table in docs/failover.md.
-func TestCapacityInTheLossOfARegion(t *testing.T) {
-	suite.Full.Require(t)
+// TestPerformanceCapacity counts the requests that fail after the loss of a region. Each kind of client calls two
+// services of its own, one with a capacity and one without, and all run at the same time.
+func TestPerformanceCapacity(t *testing.T) {
+	result.Require(t)
 	f := fleet.New(t, fleet.Program(t))
 	f.Grow(1, fiveRegions...)
-	// DNS clients that keep one address choose servers at random, and there are too few to even that out.
-	for kind, remains := range map[string]float64{"Envoy": 0.02, "gRPC": 0.02, "DNS": 0.2, "cachedDNS": 0.6} {
-		t.Run(kind, func(t *testing.T) {
-			without, with := loseLargestRegion(t, f, kind, false), loseLargestRegion(t, f, kind, true)
-			if without.share() < 0.05 || with.share() > without.share()*remains {
-				t.Errorf("expected the capacity to prevent a real overload, found %v without it and %v with it", without, with)
-			}
+	cases := []*struct {
+		kind, label   string
+		mayRemain     float64 // the share of the failures that the capacity need not prevent
+		without, with *failures
+	}{
+		{kind: "Envoy", label: "Envoy", mayRemain: 0.02},
+		{kind: "gRPC", label: "gRPC", mayRemain: 0.02},
+		{kind: "DNS", label: "DNS, with a query for each request", mayRemain: 0.2},
+		// These clients choose servers at random, and there are too few to even that out.
+		{kind: "cachedDNS", label: "DNS, keeping one address for the TTL of 5 s", mayRemain: 0.6},
+	}
+	var running sync.WaitGroup
+	for _, c := range cases {
+		running.Go(func() { c.without = loseLargestRegion(t, f, c.kind, false) })
+		running.Go(func() { c.with = loseLargestRegion(t, f, c.kind, true) })
+	}
+	running.Wait()
+	for _, c := range cases {
+		if c.without.share() < 0.05 || c.with.share() > c.without.share()*c.mayRemain {
+			t.Errorf("%s: expected the capacity to prevent a real overload, found %v without it and %v with it", c.kind, c.without, c.with)
+		}
+		result.Record(t, result.Row{
+			Table: "capacity", What: "Failed requests: " + c.label, Unit: result.Percent,
+			Value: 100 * c.with.share(), Baseline: 100 * c.without.share(), BaselineName: "without a capacity",
 		})
 	}
 }
@@ -106,7 +124,7 @@ func (f *failures) String() string {
 // loseLargestRegion returns the failures from settleTime after the loss.
 func loseLargestRegion(t *testing.T, f *fleet.Fleet, kind string, withCapacity bool) *failures {
 	settled := new(failures)
-	t.Run(fmt.Sprint("capacity=", withCapacity), func(t *testing.T) {
+	t.Run(fmt.Sprint(kind, ",capacity=", withCapacity), func(t *testing.T) {
 		s := &scenario{T: t, namespace: fmt.Sprint("ns", scenarios.Add(1)), federation: f, local: fleet.New(t, f.Binary())}
 		policy := "regionOrder: [" + strings.Join(fiveRegions, ", ") + "]"
 		if withCapacity {

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -13,37 +12,40 @@ import (
 // lossColumn is the column of the results of "make verdicts" that the README quotes.
 const lossColumn = "20 % loss"
 
-// headlines returns the README's figures as Markdown, given the text of the three pages.
-func headlines(performanceText, failoverText, labText string) (string, error) {
+// headlines returns the README's figures as Markdown, given the text of the two pages.
+func headlines(performanceText, labText string) (string, error) {
 	performance := &page{path: performancePath, text: performanceText}
-	failover := &page{path: failoverPath, text: failoverText}
 	lab := &page{path: labPath, text: labText}
-	cores := performance.parts(performance.text, `Measured on \S+ with (\d+ cores) `)[0]
+	method := performance.parts(performance.text, `the median of ([5-9]|\d\d+) runs\.\nMeasured on \S+ with (\d+ cores) `)
 	table := result.Table{
-		Header: []string{"question, on " + cores, "answer", "compared with"},
-		Rows: [][]string{
-			overload(failover),
-			regionLoss(performance),
-			falseAlarms(performance),
-			lostWrites(lab),
-			dnsCPU(performance),
-			sidecarCPU(performance),
-			ingressCPU(performance),
-		},
+		Header: []string{"question", "federator", "compared with"},
+		Rows:   [][]string{overload(performance), regionLoss(performance), falseAlarms(performance), dnsCPU(performance), lostWrites(lab)},
 	}
-	text := table.Markdown() + "\n" + sidecarCost(performance)
-	return text, errors.Join(performance.err, failover.err, lab.err)
+	text := fmt.Sprintf("%s\n%s\nA figure with parentheses is the median of %s runs on %s, with its range.\n",
+		table.Markdown(), sidecarCost(performance), method[0], method[1])
+	return text, errors.Join(performance.err, lab.err)
+}
+
+// medianOfRuns returns a result with its range, and refuses that of a single run.
+func medianOfRuns(p *page, row string) string {
+	return p.parts(p.cell(row, "result"), `^(.+ \(.+\))$`)[0]
+}
+
+// baseline returns the value of a row's baseline, without its name.
+func baseline(p *page, row string) string {
+	return p.parts(p.cell(row, "baseline"), `^(.+) \(`)[0]
 }
 
 // overload quotes the DNS clients that keep their answers, which is what most programs do, and the worse result.
 func overload(p *page) []string {
-	clients := func(column string) string {
-		return fmt.Sprintf("Envoy %s, gRPC %s, DNS %s", p.cell("^Envoy$", column), p.cell("^gRPC$", column), p.cell("^DNS, keeping", column))
+	clients := func(figure func(*page, string) string) string {
+		const row = "^Failed requests: "
+		return fmt.Sprintf("Envoy %s, gRPC %s, DNS %s", figure(p, row+"Envoy"), figure(p, row+"gRPC"), figure(p, row+"DNS, keeping"))
 	}
 	return []string{
-		"[How many requests fail](docs/failover.md#losing-a-region-at-70--load) from 5 s after the largest of five regions is lost at 70 % load?",
-		clients("with it") + ", in one run",
-		"the same failover without a capacity: " + clients("without a capacity"),
+		"[How many requests fail](docs/performance.md#losing-a-region-at-70--load) from 5 s after the largest of five regions is lost at 70 % load?",
+		clients(medianOfRuns),
+		"failover without a capacity: " + clients(baseline),
 	}
 }
 
@@ -90,53 +92,20 @@ func lostWrites(p *page) []string {
 	}
 }
 
-// dnsCPU leaves out NXDOMAIN, which is cheaper than the answers that clients wait for.
 func dnsCPU(p *page) []string {
-	var ratios []float64
-	for _, cell := range p.cells("^CPU for a query: (A|SRV),", "ratio") {
-		ratios = append(ratios, number(p, cell))
-	}
-	if len(ratios) == 0 {
-		return nil
-	}
-	return []string{"[How much CPU does a DNS answer take?](docs/performance.md#dns)", span(ratios...), "NSD"}
-}
-
-func sidecarCPU(p *page) []string {
+	const row = "^CPU for an A query, compared with "
 	return []string{
-		"[How much CPU do two sidecars take?](docs/performance.md#sidecars)",
-		fmt.Sprintf("%.2f times as much; with a policy on paths, %s",
-			number(p, p.cell("^CPU of two sidecars for one HTTP request$", "ratio")),
-			overRuns(p, "^CPU of two sidecars for one HTTP request, with a policy on paths$", "That ratio is the least steady")),
-		"two minimal Envoys with mTLS",
+		"[How much CPU does a DNS answer take?](docs/performance.md#dns)",
+		medianOfRuns(p, row+"CoreDNS"),
+		fmt.Sprintf("CoreDNS from its cache: %s; NSD: %s", baseline(p, row+"CoreDNS"), baseline(p, row+"NSD")),
 	}
-}
-
-func ingressCPU(p *page) []string {
-	return []string{
-		"[How much CPU does an ingress gateway take?](docs/performance.md#ingress)",
-		overRuns(p, "^CPU for one request through a gateway with 30 routes$", "ratio of the CPU time with 30 routes"),
-		"a minimal Envoy",
-	}
-}
-
-// overRuns returns the range of a ratio that varies from run to run. The table has only the latest run, which may be
-// the best one. The sentence that contains the words introduction has the range of the earlier runs.
-func overRuns(p *page, row, introduction string) string {
-	prose := strings.Join(strings.Fields(p.text), " ")
-	ends := p.parts(prose, introduction+`[^.]* between (\d+\.\d+) and (\d+\.\d+)`)
-	return span(number(p, ends[0]), number(p, ends[1]), number(p, p.cell(row, "ratio"))) + ", depending on the run"
-}
-
-func span(ratios ...float64) string {
-	return fmt.Sprintf("%.2f to %.2f times as much", slices.Min(ratios), slices.Max(ratios))
 }
 
 func sidecarCost(p *page) string {
-	return fmt.Sprintf("Two sidecars add %s of CPU and a median of %s to an HTTP request, and each needs its own memory: %s.\n",
-		p.cell("^CPU of two sidecars for one HTTP request$", "result"),
-		p.cell("the latency that they add at the 50th percentile$", "result"),
-		p.cell("^Private resident memory$", "result"))
+	return fmt.Sprintf("Two [sidecars](docs/performance.md#sidecars) add %s of CPU and %s of latency to an HTTP request, and each needs %s.",
+		medianOfRuns(p, "^CPU of two sidecars for one HTTP request$"),
+		medianOfRuns(p, "the latency that they add at the 50th percentile$"),
+		strings.Replace(p.cell("^Private resident memory$", "result"), ", ", " and ", 1))
 }
 
 func number(p *page, text string) float64 {

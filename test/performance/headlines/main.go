@@ -1,5 +1,5 @@
 // Command headlines copies the README's figures from the tables that the measurements write into
-// docs/performance.md, docs/failover.md and test/lab/README.md. It measures nothing. Run it from the module's root:
+// docs/performance.md and test/lab/README.md. It measures nothing. Run it from the module's root:
 //
 //	go run ./test/performance/headlines
 package main
@@ -14,7 +14,6 @@ import (
 const (
 	readmePath      = "README.md"
 	performancePath = "docs/performance.md"
-	failoverPath    = "docs/failover.md"
 	labPath         = "test/lab/README.md"
 
 	beginMarker = "<!-- headlines: go run ./test/performance/headlines copies these figures from docs/ -->"
@@ -35,14 +34,14 @@ func main() {
 // currentReadme returns the README of the module at root, with the figures that its docs have now.
 func currentReadme(root string) (string, error) {
 	pages := map[string]string{}
-	for _, path := range []string{readmePath, performancePath, failoverPath, labPath} {
+	for _, path := range []string{readmePath, performancePath, labPath} {
 		text, err := os.ReadFile(filepath.Join(root, path))
 		if err != nil {
 			return "", err
 		}
 		pages[path] = string(text)
 	}
-	figures, err := headlines(pages[performancePath], pages[failoverPath], pages[labPath])
+	figures, err := headlines(pages[performancePath], pages[labPath])
 	if err != nil {
 		return "", err
 	}

@@ -171,7 +171,7 @@ type samples struct {
 
 // steadyBaselines cannot become slower unnoticed. They are programs that no commit changes, and a plain request through a
 // gateway, which has rows of its own. A ratio to them cancels the changing speed of a shared machine.
-var steadyBaselines = []string{"NSD", "a minimal Envoy", "without a limit"}
+var steadyBaselines = []string{"NSD", "CoreDNS", "a minimal Envoy", "without a limit"}
 
 func (s *samples) add(row *result.Row) {
 	s.values = append(s.values, row.Value)

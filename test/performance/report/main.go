@@ -29,8 +29,9 @@ func main() {
 	only := flag.String("only", "", "run only the measurements whose whole name matches this regular expression, such as 'Edit|Idle'")
 	small := flag.Bool("small", false, "run at a small size, and write a copy of the page into "+resultsDir)
 	against := flag.String("against", "", "also measure this commit, in turns, and fail if a row has become worse")
+	runs := flag.Int("runs", 1, "repeat each measurement this often, and write medians with their ranges")
 	flag.Parse()
-	if err := run(*only, *against, *small); err != nil {
+	if err := run(*only, *against, *runs, *small); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -39,7 +40,10 @@ func main() {
 // measurement is a test function. Its name is without testPrefix.
 type measurement struct{ name, dir string }
 
-func run(only, against string, small bool) error {
+func run(only, against string, runs int, small bool) error {
+	if runs < 1 || runs > 1 && against != "" {
+		return errors.New("-runs must be at least 1, and cannot be combined with -against")
+	}
 	measurements, err := findMeasurements(".", only)
 	if err != nil {
 		return err
@@ -57,6 +61,11 @@ func run(only, against string, small bool) error {
 		return err
 	}
 	measure := current.run
+	if runs > 1 {
+		measure = func(m measurement) ([]result.Entry, error) {
+			return repeat(runs, func() ([]result.Entry, error) { return current.run(m) })
+		}
+	}
 	var earlier *earlierCommit
 	if against != "" {
 		if earlier, err = checkOut(against, small); err != nil {
@@ -170,8 +179,16 @@ func updatePage(measure func(measurement) ([]result.Entry, error), m measurement
 	if err != nil {
 		return "", err
 	}
+	if row := entries[0].Row; row != nil && len(row.Runs) == 0 && hasRange(page, row.What) {
+		fmt.Printf("one run does not replace the medians of %s; to write them, add RUNS=5\n", m.name)
+		return page, nil
+	}
 	if page, err = update(page, m.name, entries); err != nil {
 		return "", err
+	}
+	if row := entries[0].Row; row != nil && len(row.Runs) > 1 {
+		text := fmt.Sprintf("A result with a range is the median of %d runs.\n%s", len(row.Runs), describeMachine())
+		return rewrite(page, "machine of repeated runs", replaceBy(text))
 	}
 	return rewrite(page, "machine", replaceBy(describeMachine()))
 }

@@ -3,6 +3,7 @@ package result
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -64,6 +65,9 @@ func Columns() []string {
 
 // Cells returns the row as the page shows it.
 func (r Row) Cells() []string {
+	if len(r.Runs) > 1 {
+		return r.cellsOfRuns()
+	}
 	var baseline, ratio string
 	if r.BaselineName != "" {
 		baseline = fmt.Sprintf("%s (%s)", r.Unit.Format(r.Baseline), r.BaselineName)
@@ -75,6 +79,38 @@ func (r Row) Cells() []string {
 		ratio = fmt.Sprintf("%.2f", r.Value/r.Baseline)
 	}
 	return []string{r.What, r.Unit.Format(r.Value), baseline, ratio}
+}
+
+// cellsOfRuns divides each result by the baseline of its own run, because the speed of a machine changes between runs.
+func (r Row) cellsOfRuns() []string {
+	var values, baselines, ratios []float64
+	for _, run := range r.Runs {
+		values = append(values, run.Value)
+		baselines = append(baselines, run.Baseline)
+		if run.Baseline > 0 {
+			ratios = append(ratios, run.Value/run.Baseline)
+		}
+	}
+	var baseline, ratio string
+	if r.BaselineName != "" {
+		baseline = fmt.Sprintf("%s (%s)", r.Unit.Format(Median(baselines)), r.BaselineName)
+	}
+	switch {
+	case slices.ContainsFunc(r.Runs, Row.inconclusive):
+		ratio = "inconclusive"
+	case len(ratios) == len(r.Runs):
+		ratio = medianAndRange(ratios, func(v float64) string { return fmt.Sprintf("%.2f", v) })
+	}
+	return []string{r.What, medianAndRange(values, r.Unit.Format), baseline, ratio}
+}
+
+func medianAndRange(samples []float64, format func(float64) string) string {
+	lowest := format(slices.Min(samples))
+	highest := format(slices.Max(samples))
+	if lowest == highest {
+		return lowest + " (every run)"
+	}
+	return fmt.Sprintf("%s (%s to %s)", format(Median(samples)), lowest, highest)
 }
 
 // inconclusive reports whether the row has a difference that is smaller than the noise.

@@ -72,6 +72,9 @@ type Row struct {
 	MinRatio float64 // the same, where more is better
 	Max      float64 // the target for Value; 0 for none
 	Min      float64 // the same, where more is better
+
+	// Runs has this row of each run, if the measurement was repeated. The page then shows their medians and ranges.
+	Runs []Row `json:",omitempty"`
 }
 
 // IsRate reports whether a higher value is better, because its unit ends in "/s" or its text counts something "a second".
