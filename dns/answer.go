@@ -28,12 +28,12 @@ type worker struct {
 
 	q       query
 	picks   picks
-	listed  []counterIDs // what an answer from a listing names
+	listed  []counterIDs // the counters to increment after an answer from a listing
 	weigher weigher
-	// The answer in the making.
+	// The remaining fields hold the response that is being built.
 	out        []byte
-	base       int // where the message begins in out
-	limit      int // of out, without the OPT record
+	base       int // the offset of the message in out
+	limit      int // the maximum length of out, which leaves room for the OPT record
 	tcp        bool
 	flags      uint16
 	rcode      int
@@ -256,8 +256,8 @@ func (w *worker) fits(n int) bool {
 	return false
 }
 
-// endpoint answers with the addresses of one endpoint. An endpoint of a headless
-// service that cannot serve does not exist, unless everything is in panic.
+// endpoint answers with the addresses of one endpoint. An endpoint of a headless service that cannot serve does not exist,
+// unless it gets traffic in panic mode.
 func (w *worker) endpoint(d node, t *table) {
 	ready := false
 	var told []netip.Addr // two endpoints may listen on one address

@@ -6,7 +6,7 @@ import "bytes"
 type picks struct {
 	records [maxAddresses][]byte
 	n       int
-	names   [maxAddresses]counterIDs // the places that they are from
+	names   [maxAddresses]counterIDs // the counters of the localities that the records belong to
 	places  int
 }
 
@@ -16,6 +16,12 @@ type randomness struct{ stable, fresh uint64 }
 
 // choose picks the addresses of one family for a client. Both families choose
 // the same localities, unless one of those lacks a family.
+//
+// DNS cannot express weights, so the answers together must add up to the shares of the localities. A single client gets one
+// locality, chosen at random by share. A shared resolver gives its cached answer to all of its clients, so one locality
+// would attract their whole traffic for a TTL. Its answer therefore mixes the localities in proportion. The choice of
+// localities uses only d.stable, because a dual-stack client would otherwise get A and AAAA records of different localities.
+// d.fresh varies the order, because many clients use only the first address.
 func (p *picks) choose(o *outcome, qtype uint16, shared bool, d randomness) {
 	p.n, p.places = 0, 0
 	if own := o.byFamily[familyIndex(qtype)]; own != nil {

@@ -16,12 +16,11 @@ type localityID uint32
 // clusterID numbers a cluster for as long as the server lives. It is 0 for an unknown cluster.
 type clusterID uint32
 
-// localities numbers client localities and clusters. It is used by the goroutine that
-// applies changes only.
+// localities numbers client localities and clusters. Only the goroutine that applies changes uses it.
 type localities struct {
 	ids      map[catalog.Locality]localityID
 	names    []catalog.Locality
-	clusters []string // by clusterID - 1
+	clusters []string // indexed by clusterID - 1
 }
 
 func (l *localities) clusterID(name string) clusterID {
@@ -47,7 +46,7 @@ func (l *localities) id(at catalog.Locality) localityID {
 
 // clients maps client addresses to localities. It is immutable.
 type clients struct {
-	own    clientLocation // of the clients that are in no announced network
+	own    clientLocation // the location of clients that are in no announced network
 	table  bart.Table[clientLocation]
 	v4, v6 edges
 	// podZone is [Config.PodZone], and zones has the location for each of its results.
@@ -59,7 +58,7 @@ type clients struct {
 type clientLocation struct {
 	at      localityID
 	cluster clusterID
-	inside  bool // it is in the replica's own cluster
+	inside  bool // the network belongs to the replica's own cluster
 }
 
 // edges are the sorted addresses at which the longest match can change: the first address of each
@@ -120,9 +119,9 @@ func lastOf(p netip.Prefix) netip.Addr {
 type clientInfo struct {
 	at      localityID
 	cluster clusterID
-	shared  bool // may be a resolver that many clients share
-	inside  bool // in the replica's own cluster
-	scope   int  // of the client subnet (RFC 7871): the bits that the answer depends on
+	shared  bool // the sender may be a resolver that many clients share
+	inside  bool // the sender is in the replica's own cluster
+	scope   int  // the number of bits of the client subnet that the answer depends on (RFC 7871)
 	key     uint64
 }
 

@@ -14,14 +14,14 @@ import (
 // that can affect any service replaces it, which outdates all tables.
 type snapshot struct {
 	generation uint64
-	conditions *catalog.Conditions // when the snapshot was made
+	conditions *catalog.Conditions // the conditions at the time when the snapshot was made
 	// latest are the conditions that tables are built with. They differ from conditions in the
 	// policies of single services, and in what no answer depends on. A policy is stored here before
 	// its service is replaced in the index, so that the new tables never have the old policy.
 	latest     atomic.Pointer[catalog.Conditions]
 	clients    *clients
-	localities []catalog.Locality    // by localityID
-	clusters   []string              // by clusterID
+	localities []catalog.Locality    // indexed by localityID
+	clusters   []string              // indexed by clusterID
 	regions    map[string]localityID // the known regions, as client localities
 }
 

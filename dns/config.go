@@ -31,16 +31,16 @@ const (
 	drawPeriod = time.Second
 )
 
-// Config says what a [Server] serves, and to whom.
+// Config configures a [Server].
 type Config struct {
 	// Zone is the apex, without a trailing dot; empty means [DefaultZone].
 	Zone string
 	// Own is the locality of this replica. Clients that match no network are assumed to be there.
 	Own catalog.Locality
-	// Cluster is the cluster that this replica belongs to. Clients in the networks that
-	// it announces get the addresses of VIPs instead of endpoints, where there are some.
+	// Cluster is the cluster that this replica belongs to. Clients in the networks that it announces get a service's
+	// clusterset IPs from VIPs, if it has any, instead of its endpoints.
 	Cluster string
-	// VIPs are the clusterset IPs of that cluster; nil: it has none.
+	// VIPs provides the clusterset IPs of that cluster. It may be nil.
 	VIPs VIPs
 	// PodZone returns the zone of a pod or node of that cluster, and false for any other address. It takes
 	// precedence over the announced networks, which may lack the pods. It is called for each query, and may be nil.
@@ -48,8 +48,8 @@ type Config struct {
 	// LocalCluster is the cluster of the clients that match no network, for services that prefer
 	// the local cluster. The default is Cluster, which is set only on Kubernetes.
 	LocalCluster string
-	// Listen has one IP:PORT per address, UDP and TCP alike; ":PORT" means every
-	// address, port 0 any free one.
+	// Listen lists the IP:PORT addresses to serve over UDP and TCP. ":PORT" means every address, and port 0 means any free
+	// port.
 	Listen []string
 	// Machine returns the addresses of this machine, the primary one first. If a wildcard address
 	// cannot be opened because another server uses the port on one of them, the server listens on
@@ -62,10 +62,10 @@ type Config struct {
 	// Announced are the addresses of ns.dns.ZONE, at most one for each family. If there are none,
 	// that name has the address that received the query.
 	Announced []netip.Addr
-	// XDS returns the addresses of the name xds.ZONE, which it does not change afterwards;
-	// nil: there is no such name.
+	// XDS returns the addresses of the name xds.ZONE, and must not modify a slice that it has returned. If XDS is nil, the
+	// name does not exist.
 	XDS func() []netip.Addr
-	// TTL of every record, 1 s to 24 h in whole seconds; 0 means [DefaultTTL].
+	// TTL is the time to live of every record: 1 s to 24 h, in whole seconds. Zero means [DefaultTTL].
 	TTL time.Duration
 	// TrustedECS are the senders whose EDNS client subnet (RFC 7871) is used.
 	TrustedECS []netip.Prefix
@@ -80,8 +80,7 @@ type Config struct {
 	// so that the client retries over TCP. 0 means [DefaultRate], and a negative number disables
 	// the limit.
 	Rate int
-	// Rand seeds the draws; nil means a random seed. It is used by one goroutine at
-	// a time.
+	// Rand seeds the random choice of addresses; nil means a random seed. It is used by one goroutine at a time.
 	Rand mathrand.Source
 	// Clock is the wall clock; nil means time.Now.
 	Clock func() time.Time
@@ -90,7 +89,7 @@ type Config struct {
 	Registerer prometheus.Registerer
 }
 
-// withDefaults fills in what was left empty and reports all that is wrong.
+// withDefaults returns the configuration with defaults in its empty fields, and all of its validation errors.
 func (c Config) withDefaults() (Config, error) {
 	c.Zone = strings.ToLower(strings.TrimSuffix(c.Zone, "."))
 	c.Zone = cmp.Or(c.Zone, DefaultZone)

@@ -26,8 +26,8 @@ func (c cookies) append(b, received []byte, from netip.Addr, now time.Time) []by
 	return binary.LittleEndian.AppendUint64(b, c.hash(b[start:], from))
 }
 
-// valid reports whether the cookie proves that the client is where it says it
-// is: ours, at most an hour old, and at most five minutes ahead.
+// valid reports whether a cookie proves that the source address is not spoofed. It must have been issued for that address
+// with this server's secret, and be dated at most an hour in the past or five minutes in the future.
 func (c cookies) valid(received []byte, from netip.Addr, now time.Time) bool {
 	if len(received) != cookieLen || received[8] != 1 {
 		return false

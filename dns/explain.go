@@ -14,11 +14,9 @@ import (
 // maxHosts limits how many names of single endpoints are listed per service.
 const maxHosts = 32
 
-// Answers lists the addresses that DNS answers with, the most likely first.
-// A known client gets one locality, drawn by share, and up to 8 addresses there;
-// a shared resolver up to 8 over all localities; a headless service is answered
-// with all that can serve, the nearest first. res must have been resolved with
-// [locality.Input.DirectOnly].
+// Answers lists the addresses that DNS answers with, the most likely first. A known client gets up to 8 addresses of one
+// locality, which is chosen by share. A shared resolver gets up to 8 from all localities. A headless service is answered
+// with all usable endpoints, the nearest first. res must have been resolved with [locality.Input.DirectOnly].
 func Answers(res locality.Resolution, headless, known bool) []string {
 	out := servedAddresses(res, headless, known)
 	for _, qtype := range []uint16{typeA, typeAAAA} {
@@ -40,7 +38,7 @@ func servedAddresses(res locality.Resolution, headless, known bool) []string {
 	type answer struct {
 		address  string
 		priority int
-		share    uint32 // of its locality
+		share    uint32 // the share of the endpoint's locality
 		weight   uint32
 	}
 	var all []answer
@@ -53,7 +51,7 @@ func servedAddresses(res locality.Resolution, headless, known bool) []string {
 					all = append(all, answer{e.Address.String(), i, l.Weight, e.Weight})
 				}
 			}
-			if known && !headless { // what one answer holds
+			if known && !headless { // one answer has at most maxAddresses of a locality
 				slices.SortStableFunc(all[from:], func(a, b answer) int { return cmp.Compare(b.weight, a.weight) })
 				all = all[:min(len(all), from+maxAddresses)]
 			}
@@ -77,7 +75,7 @@ func servedAddresses(res locality.Resolution, headless, known bool) []string {
 	return out
 }
 
-// shared keeps the addresses of one answer to a resolver that many share.
+// shared filters order down to the addresses of one answer to a shared resolver.
 func shared(res locality.Resolution, order []string) []string {
 	picked := map[string]bool{}
 	for _, e := range locality.Apportion(res, maxAddresses, 0) {
@@ -86,7 +84,7 @@ func shared(res locality.Resolution, order []string) []string {
 	return slices.DeleteFunc(order, func(a string) bool { return !picked[a] })
 }
 
-// Names lists the names under which the zone has a service; see the package documentation.
+// Names lists the DNS names of a service; see the package documentation.
 func Names(s *catalog.Service, zone string) []string {
 	base := s.Name.Name + "." + s.Name.Namespace + ".svc."
 	out := []string{base + zone}
@@ -127,5 +125,5 @@ func hostNames(s *catalog.Service, suffix string) []string {
 	return out
 }
 
-// serves reports whether an endpoint with that health serves someone.
+// serves reports whether an endpoint with health h can get traffic.
 func serves(h catalog.Health) bool { return h == catalog.Healthy || h == catalog.Degraded }

@@ -4,11 +4,11 @@ import (
 	"net/netip"
 )
 
-// The records that do not depend on the catalog. Their names are compressed
-// against the zone in the question.
+// This file writes the records that do not depend on the catalog. Their names are compressed against the zone in the
+// question.
 
-// appendSOA appends the SOA record. at is where the zone's name stands in the
-// message, owner the offset of the record's owner.
+// appendSOA appends the SOA record. owner and at are the offsets of the record's owner and of the zone's name in the
+// message.
 func (s *Server) appendSOA(b []byte, owner, at int) []byte {
 	const mailboxAndNumbers = len("\x0ahostmaster") + 2 + 20
 	b = put16(b, pointerMark|owner)
@@ -93,7 +93,7 @@ func (w *worker) minimal() {
 	w.an++
 }
 
-// optSize is how long the OPT record can become.
+// optSize returns the maximum length of the response's OPT record.
 func (w *worker) optSize() int {
 	if !w.q.edns {
 		return 0
@@ -108,8 +108,8 @@ func (w *worker) optSize() int {
 	return n
 }
 
-// appendOPT answers OPT (RFC 6891): our buffer size, the client's DO bit, its
-// subnet with our scope, a cookie, an extended error.
+// appendOPT appends the OPT record (RFC 6891) with the server's buffer size and the client's DO bit. It adds the client
+// subnet, a cookie and an extended error where they apply.
 func (w *worker) appendOPT(p peer) {
 	b := append(w.out, 0)
 	b = put16(b, typeOPT)

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 )
 
-// mix64 spreads two words over one; it is quick, not secure.
+// mix64 hashes two words into one. It is fast, but not cryptographically secure.
 func mix64(a, b uint64) uint64 {
 	hi, lo := bits.Mul64(a^0x9e3779b97f4a7c15, b^0xd6e8feb86659fd93)
 	return hi ^ lo

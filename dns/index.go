@@ -14,7 +14,7 @@ import (
 type index struct {
 	services   nameTable[prepared]
 	namespaces nameTable[int] // the number of services in each; only the writer reads the number
-	count      atomic.Int64   // of services
+	count      atomic.Int64   // the number of services
 }
 
 func newIndex() *index {
@@ -87,7 +87,7 @@ func (x *index) all(yield func(*prepared) bool) {
 // key when the value is removed, until the table is rehashed.
 type nameTable[T any] struct {
 	seed  maphash.Seed
-	slots atomic.Pointer[[]nameSlot[T]] // a power of two, at most half of them taken
+	slots atomic.Pointer[[]nameSlot[T]] // the length is a power of two, and at most half are taken
 	taken int                           // slots with a key
 	live  int                           // slots with a value
 }

@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 )
 
-// limiter limits how many answers a second a client network gets. It is a table
-// of fixed size: networks that collide share a bound, and nothing grows.
+// limiter limits the answers per second to each client network. Its table has a fixed size, so networks whose hashes collide
+// share a limit.
 type limiter struct {
-	rate    uint32 // 0 means no bound
+	rate    uint32 // 0 means no limit
 	buckets []atomic.Uint64
 }
 
@@ -23,8 +23,8 @@ func newLimiter(rate int) *limiter {
 	return l
 }
 
-// allow counts one answer to a public network (/24 or /56) in the given second
-// and reports whether it is within the bound. salt keeps collisions unpredictable.
+// allow counts one answer to a public network (/24 or /56) in the given second and reports whether it is within the limit.
+// salt keeps collisions unpredictable.
 func (l *limiter) allow(a netip.Addr, second uint32, salt uint64) bool {
 	if l.rate == 0 || a.IsLoopback() || a.IsPrivate() || a.IsLinkLocalUnicast() {
 		return true

@@ -18,7 +18,7 @@ import (
 const (
 	maxReaders  = 16
 	bindRetries = 16
-	readBuffer  = 1 << 20 // a burst waits rather than being lost
+	readBuffer  = 1 << 20 // large enough to queue a burst of queries
 	// reopenEvery is the pause between two attempts to open an address.
 	reopenEvery = 2 * time.Second
 	// maxSeparateAddresses limits how many addresses of the machine are opened one by one.
@@ -38,7 +38,7 @@ type listenAddress struct {
 	// perAddress is true if the wildcard address is in use, so that the server listens on each address
 	// of the machine separately.
 	perAddress bool
-	said       string // what the log has of that
+	said       string // the addresses in the last warning, so that it is not repeated
 }
 
 // listener is an address at which the server listens: one TCP listener, and a few UDP
@@ -47,7 +47,7 @@ type listener struct {
 	at   netip.AddrPort
 	tcp  net.Listener
 	udp  []*udpSocket
-	stop func() bool // keeps it from being closed with the server
+	stop func() bool // cancels the closing of the listener at shutdown
 }
 
 func (o *listener) close() {
@@ -57,8 +57,8 @@ func (o *listener) close() {
 	}
 }
 
-// listen keeps the addresses of Config.Listen open until ctx ends. What is open is
-// served by g, also while something else cannot be opened.
+// listen opens the addresses of Config.Listen, and retries those that fail until ctx ends. Meanwhile, goroutines in g serve
+// the addresses that are open.
 func (s *Server) listen(ctx context.Context, g *errgroup.Group) error {
 	addresses := make([]*listenAddress, len(s.cfg.Listen))
 	for i, a := range s.cfg.Listen {
@@ -91,7 +91,7 @@ func (s *Server) listen(ctx context.Context, g *errgroup.Group) error {
 				s.log.Info("serving DNS", "zone", s.cfg.Zone, "addresses", fmt.Sprint(s.Addr()), "services", s.index.count.Load())
 			})
 			if !slices.ContainsFunc(addresses, func(d *listenAddress) bool { return d.perAddress }) {
-				return nil // it stays so
+				return nil // all addresses are open, and none depends on the machine's interfaces
 			}
 		}
 		select {
@@ -198,7 +198,7 @@ func (s *Server) serve(ctx context.Context, g *errgroup.Group, o *listener) {
 	o.stop = context.AfterFunc(ctx, o.close)
 	for _, u := range o.udp {
 		count := s.shared
-		if len(o.udp) > 1 { // they may be busy at once
+		if len(o.udp) > 1 { // concurrent readers would contend for shared counters
 			count = s.newStats()
 		}
 		worker := s.newWorker(count)
@@ -215,9 +215,8 @@ func unlessClosed(err error) error {
 	return err
 }
 
-// openAt opens one address. Port 0 means any port that is free for both protocols.
-// An IPv4 address may be written as a mapped one (RFC 4291 2.5.5.2): it is what
-// answers call the name server, in A records.
+// openAt opens one address. Port 0 means any port that is free for both protocols. An IPv4-mapped address (RFC 4291 2.5.5.2)
+// is unmapped, so that the name server's own address is served as an A record.
 func openAt(ctx context.Context, a netip.AddrPort, readers int) (o *listener, err error) {
 	a = netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
 	for range bindRetries {
@@ -245,8 +244,7 @@ func try(ctx context.Context, a netip.AddrPort, readers int) (*listener, error) 
 	return &listener{at: bound, tcp: l, udp: udp}, nil
 }
 
-// hostPort is an address for package net. Without a host it means every address also where
-// the kernel has no IPv6, and refuses [::].
+// hostPort formats an address for package net. It leaves out the host [::], which a kernel without IPv6 would refuse.
 func hostPort(a netip.AddrPort) string {
 	if a.Addr() == netip.IPv6Unspecified() {
 		return fmt.Sprintf(":%d", a.Port())
@@ -254,7 +252,8 @@ func hostPort(a netip.AddrPort) string {
 	return a.String()
 }
 
-// network keeps 0.0.0.0 to IPv4, which would mean both families otherwise.
+// network returns the network name for package net. It restricts IPv4 addresses to IPv4, because 0.0.0.0 would otherwise
+// listen on both families.
 func network(protocol string, a netip.AddrPort) string {
 	if a.Addr().Is4() {
 		return protocol + "4"

@@ -19,7 +19,7 @@ import (
 type listing struct {
 	key     listingKey
 	records []byte // whole records, owned by the query's name
-	ends    []int  // the offset behind each record
+	ends    []int  // the offset of the end of each record
 	targets []srvTarget
 	named   []counterIDs
 	weights srvWeights // empty unless the records are SRV records of endpoints
@@ -45,8 +45,7 @@ type srvAddress struct {
 	ip   netip.Addr
 }
 
-// srvWeightOffset is where the weight stands in an SRV record: behind the owner, the
-// fixed fields and the priority.
+// srvWeightOffset is the offset of the weight in an SRV record, after the owner, the fixed fields and the priority.
 const srvWeightOffset = 2 + 10 + 2
 
 // appendSRV adds one SRV record, and those addresses of its target that are not in seen.

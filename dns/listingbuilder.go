@@ -35,7 +35,7 @@ type listedRecord struct {
 	named     []counterIDs
 	recordShare
 	at   catalog.Locality
-	rank int // within its locality
+	rank int // the record's position within its locality
 }
 
 // recordID identifies an SRV record by name and number, and an address record by address.

@@ -19,16 +19,15 @@ var (
 // server thus still has samples.
 const sampleEvery = 64
 
-// stats are the counters of one reader. Readers share none, so that counting
-// costs no cache line between them; scraping adds them up.
+// stats are the counters of one reader. Each reader has its own to avoid cache contention, and a scrape adds them up.
 type stats struct {
 	queries   [len(typeNames)][len(rcodeNames)]atomic.Uint64
 	truncated atomic.Uint64
 	dropped   atomic.Uint64
 	limited   atomic.Uint64
 	latency   [len(latencyBounds) + 1]atomic.Uint64
-	timed     atomic.Uint64 // nanoseconds
-	// For [Server.Tally]. unnamed counts the answers without an endpoint.
+	timed     atomic.Uint64 // the sum of the measured latencies, in nanoseconds
+	// [Server.Tally] reads the following counters. unnamed counts the answers without an endpoint.
 	unnamed, withEndpoints, failed, explicit atomic.Uint64
 	durations                                [len(Histogram{})]atomic.Uint64
 	named, byRegionSet                       counters
@@ -90,7 +89,7 @@ func rcodeIndex(r int) int {
 	return 0
 }
 
-// collector shows a server's counters to Prometheus.
+// collector exports a server's counters to Prometheus.
 type collector struct {
 	s                                            *Server
 	queries, truncated, dropped, limited         *prometheus.Desc
@@ -178,7 +177,7 @@ func (c *collector) collectLatency(all []*stats, ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstHistogram(c.latency, count, float64(nanos)/1e9, buckets)
 }
 
-// publicCollector shows the counters of the server of the public zone.
+// publicCollector exports the counters of the server of the public zone.
 type publicCollector struct{ counters collector }
 
 func newPublicCollector(s *Server) *publicCollector {

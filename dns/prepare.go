@@ -29,25 +29,25 @@ func (k tableKey) cluster() clusterID   { return clusterID(k >> clusterShift) }
 type table struct {
 	key        tableKey
 	generation uint64
-	used       atomic.Bool                // by a query, since it was built or last swept
-	listings   atomic.Pointer[[]*listing] // replaced as a whole
+	used       atomic.Bool                // a query has used the table since it was built or last swept
+	listings   atomic.Pointer[[]*listing] // the slice is copied on write
 	*outcome
 }
 
 // outcome is the result of a resolution. Tables of one service with equal outcomes share one.
 type outcome struct {
-	stale       bool            // some traffic goes where nobody can confirm the state now
-	unconfirmed bool            // nobody can confirm now that there is no more than this
+	stale       bool            // some traffic goes to endpoints whose state cannot be confirmed
+	unconfirmed bool            // endpoints may exist that this replica does not know
 	shares      []share         // localities that serve now
-	upTo        int             // how many addresses tell a shared resolver the shares
+	upTo        int             // the number of addresses in an answer to a shared resolver
 	all         *place          // the endpoints that serve or stand by, nearest tier first; headless only
-	first       [2]int          // how many of all's A and AAAA records serve now
-	named       [2][]counterIDs // what answers with all's A and AAAA records name
+	first       [2]int          // how many of the A and AAAA records in all get traffic now
+	named       [2][]counterIDs // the counters for A and AAAA answers that are taken from all
 	byFamily    [2]*outcome     // replaces shares for A or AAAA if a serving locality lacks that family
 }
 
-// share is a locality with its part of the traffic. A draw below end that is not
-// below the previous share's end goes here; the last end is 1<<32.
+// share is a locality with its part of the traffic. A random 32-bit number selects the first share whose end is above it.
+// The last end is 1<<32.
 type share struct {
 	place *place
 	end   uint64
@@ -56,28 +56,28 @@ type share struct {
 // prepared holds the answers of one service. The service is immutable. Its tables are built when
 // queries need them, and dropped when they are no longer used.
 type prepared struct {
-	newest    atomic.Pointer[table] // of tables; most services have only one
+	newest    atomic.Pointer[table] // the table that was built last; most services have only one
 	service   *catalog.Service
 	hash      uint64
 	ttl       uint32
-	families  [2]bool // whether it has endpoints with A and AAAA records; set by the first build
-	absent    bool    // it has no names, because it is headless and no endpoint is ready
-	byCluster bool    // its answers depend on the client's cluster
+	families  [2]bool // whether the service has IPv4 and IPv6 endpoints; set by the first build
+	absent    bool    // the service has no DNS names, because it is headless and no endpoint is ready
+	byCluster bool    // the answers depend on the client's cluster
 	// clustersetIPs are the service's addresses in this cluster, and vip has their answers.
 	clustersetIPs []netip.Addr
 	vip           atomic.Pointer[vip]
-	vipDue        time.Time // until when clients in this cluster wait for a new service's addresses; zero if they do not
+	vipDue        time.Time // clients in this cluster wait until then for a new service's clusterset IPs; may be zero
 	ramp          locality.Factors
 	tallyIndex    *tallyIndex
 	// backends are the service's own, and those of its versions unless it is headless. They leave
 	// out the clusters in other networks, whose addresses no answer may contain.
 	backends []catalog.Backend
-	// topology is the one that backends was chosen by.
+	// topology is the topology that was used to filter backends.
 	topology *catalog.Topology
 
 	tables atomic.Pointer[[]*table] // ordered by key, replaced as a whole; nil if there are none
 	mu     sync.Mutex               // serialises building
-	gone   bool                     // replaced or forgotten: keeps no more tables
+	gone   bool                     // the service was replaced or removed, so new tables are not stored
 	places []*place                 // shared record sets, pruned when all tables are outdated
 	placed uint64                   // the generation that places belongs to; 0 before the first build
 }
@@ -170,7 +170,7 @@ func (p *prepared) buildTablesInUse(old *prepared, w *snapshot, b *budget) {
 func (p *prepared) resolve(w *snapshot, key tableKey, port uint16) locality.Resolution {
 	at := w.localities[key.locality()]
 	in := locality.Input{Service: p.service, Conditions: w.latest.Load(), Client: at, Ramp: p.ramp, Port: port, Cluster: w.clusters[key.cluster()], DirectOnly: true}
-	if p.topology != nil && !follow.KnowsRegions(in.Conditions, p.service) { // the next snapshot will know them
+	if p.topology != nil && !follow.KnowsRegions(in.Conditions, p.service) { // the service is newer than the conditions, which lack one of its regions
 		in.Conditions = new(*in.Conditions)
 		in.Conditions.Topology = p.topology
 	}
@@ -210,7 +210,7 @@ func (p *prepared) keep(t *table, b *budget) {
 	p.newest.Store(t)
 }
 
-// sweep drops the tables that nobody used since the last sweep.
+// sweep drops the tables that no query has used since the last sweep.
 func (p *prepared) sweep(b *budget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -232,8 +232,8 @@ func (p *prepared) sweep(b *budget) {
 	p.tables.Store(new(next))
 }
 
-// retire gives the tables' budget back. Queries that still hold the service
-// are answered, but leave nothing behind.
+// retire returns the service's tables to the budget. Queries in progress are still answered, but their tables are not
+// stored.
 func (p *prepared) retire(b *budget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -306,8 +306,7 @@ func (p *prepared) outcome(res *locality.Resolution) *outcome {
 	return o
 }
 
-// lacks reports whether an answer for one of the service's families has room for more
-// than the n A and AAAA records that there are.
+// lacks reports whether an answer with n A and AAAA records has room for more, in a family that the service has.
 func (p *prepared) lacks(n [2]int) bool {
 	return p.families[0] && n[0] < maxRecords || p.families[1] && n[1] < maxRecords
 }
@@ -334,7 +333,7 @@ func (o *outcome) addShare(at *place, weight uint32, sum *uint64) {
 	o.upTo = max(1, min(o.upTo, (n*locality.Unit+slack)/int(weight)))
 }
 
-// finish makes the last share end at the end of the line.
+// finish extends the last share to 1<<32, so that rounding leaves no gap.
 func (o *outcome) finish() {
 	if n := len(o.shares); n > 0 {
 		o.shares[n-1].end = 1 << 32

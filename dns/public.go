@@ -43,8 +43,8 @@ func (c publicCatalog) Services() (public []*catalog.Service) {
 	return public
 }
 
-// publicZone is what the server of the public zone has in addition. The keys of its tables are the labels before
-// the zone, in wire form.
+// publicZone holds the additional state of a server for the public zone. The keys of its tables are the labels before the
+// zone, in wire form.
 type publicZone struct {
 	nameServers [][]byte // in wire form, with the root label
 	// clients has only the configured networks. Those that clusters announce are private.

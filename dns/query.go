@@ -5,14 +5,14 @@ import (
 	"net/netip"
 )
 
-// query is what the server needs to know of a query. [query.scan] fills it from a packet, and
-// [query.read] from a message of miekg/dns.
+// query holds the fields of a query that the server uses. [query.scan] fills it from a packet, and [query.read] from a
+// message of miekg/dns.
 type query struct {
 	id       uint16
 	flags    uint16 // the RD and CD bits, which the response repeats
 	question []byte // name, type and class as received; nil if the client only asks for a cookie
 	name     [maxName]byte
-	nameLen  int // of name in lower case, with the root label
+	nameLen  int // the length of name, which is in lower case and includes the root label
 	starts   [128]uint8
 	labels   int
 	qtype    uint16

@@ -13,7 +13,7 @@ import (
 
 const (
 	strideA    = 2 + 10 + 4  // an A record whose owner is a compression pointer
-	strideAAAA = 2 + 10 + 16 // and an AAAA record
+	strideAAAA = 2 + 10 + 16 // the same for an AAAA record
 
 	// maxAddresses limits an answer that is drawn from the endpoints.
 	maxAddresses = 8
@@ -52,7 +52,7 @@ func (f *family) at(point uint64) int {
 	hi, lo := bits.Mul64(f.sums[n-1], point)
 	i, found := slices.BinarySearch(f.sums, hi<<32|lo>>32)
 	if found {
-		i++ // sums[i] is the first point behind record i
+		i++ // sums[i] is the first point after record i
 	}
 	return min(i, n-1)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// Catalog is what a [Server] reads. [catalog.Catalog] is one.
+// Catalog is the source of a [Server]'s data. [catalog.Catalog] implements it.
 type Catalog interface {
 	Service(catalog.ServiceName) *catalog.Service
 	Services() []*catalog.Service
@@ -41,17 +41,17 @@ type Server struct {
 	shares  atomic.Pointer[resolverSets]
 	cookies cookies
 	limit   *limiter
-	seed    uint64 // of the limiter
+	seed    uint64 // the limiter's hash seed
 
 	index      *index
 	tables     *budget
 	tallyIndex tallyIndex
 	snapshot   atomic.Pointer[snapshot]
-	serial     atomic.Uint32 // of the SOA
-	salt       atomic.Uint64 // drawn again every [drawPeriod]
-	second     atomic.Uint32 // the current turn
+	serial     atomic.Uint32 // the serial number of the SOA record
+	salt       atomic.Uint64 // a random number that changes every [drawPeriod]
+	second     atomic.Uint32 // the number of the current draw period
 
-	// Owned by the goroutine that applies changes.
+	// Only the goroutine that applies changes uses these fields.
 	ids     localities
 	rampDue map[catalog.ServiceName]time.Time // when to step a ramp next
 	ramps   locality.SparseRamps
@@ -59,7 +59,7 @@ type Server struct {
 	randMu sync.Mutex
 	rand   mathrand.Source
 	stats  atomic.Pointer[[]*stats]
-	shared *stats // of all TCP connections, and of addresses that hardly anybody asks
+	shared *stats // the counters of all TCP connections, and of addresses with a single UDP reader
 	conns  conns
 	opened sync.Once
 	ready  chan struct{}
@@ -126,8 +126,8 @@ func (s *Server) Run(ctx context.Context) error {
 // Ready is closed when the sockets are open.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// Addr returns the addresses served, UDP and TCP alike, in the order of
-// Config.Listen; nil until [Server.Ready].
+// Addr returns the addresses that are served over UDP and TCP, in the order of Config.Listen. It returns nil until the
+// server is ready.
 func (s *Server) Addr() []netip.AddrPort {
 	select {
 	case <-s.ready:
@@ -158,7 +158,7 @@ func (s *Server) newWorker(st *stats) *worker {
 	return &worker{s: s, stats: st, rand: *mathrand.NewPCG(s.random(), s.random())}
 }
 
-// newStats adds counters to those that are scraped.
+// newStats creates a set of counters and includes it in the metrics.
 func (s *Server) newStats() *stats {
 	s.randMu.Lock()
 	defer s.randMu.Unlock()

@@ -27,8 +27,7 @@ type Tally struct {
 	// Named counts, by region, the answers that contain an endpoint of the region. SRV answers and
 	// those of headless services include standby endpoints.
 	Named map[string]uint64
-	// Latency is how long UDP answers took inside the server, of a sample: all while
-	// they are few, one in 64 at least.
+	// Latency is the time that the server spent on UDP answers. Under load, it is measured for one answer in 64.
 	Latency Histogram
 }
 
@@ -48,8 +47,7 @@ func (t Tally) Since(older Tally) Tally {
 
 func less(n, by uint64) uint64 { return n - min(n, by) }
 
-// Histogram counts durations: index i those from 2^(i-1) up to but not including
-// 2^i nanoseconds, the last also all longer ones.
+// Histogram counts durations. Bucket i covers [2^(i-1), 2^i) nanoseconds, and the last bucket also counts all longer ones.
 type Histogram [36]uint64
 
 // Quantile returns the upper bound of the bucket that holds the q-quantile, q from
@@ -94,12 +92,11 @@ func (s *Server) Tally() Tally {
 	return t
 }
 
-// Named returns how many answers so far name an endpoint of a scope.
+// Named returns how many answers so far contained an endpoint of a scope.
 //
-// For a cluster it is an upper bound: an answer that is drawn from two of its zones
-// may count twice, and one that names a locality which clusters share counts for each
-// of them.
-// What a drill has taken out altogether is named by no answer, and counted in none.
+// For a cluster, the result is an upper bound. An answer with two of its zones may count twice, and an answer with a
+// locality that several clusters share counts for each of them. A scope that a drill has removed completely is in no answer,
+// so its count does not grow.
 func (s *Server) Named(scope catalog.Scope) uint64 {
 	var n, twice uint64
 	all := *s.stats.Load()
@@ -154,7 +151,7 @@ type areaKey struct {
 
 // tallyArea is a region if whole is set, and otherwise the localities of an answer.
 type tallyArea struct {
-	spots     []tallyLocality // one if whole
+	spots     []tallyLocality // has exactly one element if whole is set
 	whole     bool
 	regionSet uint32
 }
@@ -165,8 +162,7 @@ type tallyLocality struct {
 	clusters []string
 }
 
-// within reports whether a counter belongs to the scope. That of a region does only if no
-// locality is singled out.
+// within reports whether a counter belongs to the scope. A region's counter does only if the scope names no zone or cluster.
 func (c tallyEntry) within(s *catalog.Scope) bool {
 	if c.whole && (s.Zone != "" || s.Cluster != "") || s.Service != (catalog.ServiceName{}) && s.Service != *c.service {
 		return false
@@ -387,8 +383,7 @@ func (p *prepared) expects(qtype uint16) bool {
 	return p.families[familyIndex(qtype)] || p.families == [2]bool{}
 }
 
-// familiesOf tells for which of A and AAAA a service has endpoints, whatever their
-// health.
+// familiesOf reports whether a service has IPv4 and IPv6 endpoints, whatever their health.
 func familiesOf(backends []catalog.Backend) (has [2]bool) {
 	for i := range backends {
 		if backends[i].Set == nil {

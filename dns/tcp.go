@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	tcpIdle      = 10 * time.Second // for the next query (RFC 7766 6.2.3)
+	tcpIdle      = 10 * time.Second // how long a connection may wait for its next query (RFC 7766 6.2.3)
 	tcpWrite     = 5 * time.Second
 	maxConns     = 1024
 	maxPerClient = 64
 	maxPipelined = 10_000 // queries on one connection
 )
 
-// conns counts TCP connections, in all and by client.
+// conns counts TCP connections, in total and for each client.
 type conns struct {
 	open    atomic.Int64
 	refused atomic.Uint64

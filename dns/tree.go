@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// kind tells the nodes of the zone apart.
+// kind is the type of a node of the zone.
 type kind uint8
 
 const (
@@ -21,20 +21,20 @@ const (
 	nodeEndpoint             // one endpoint of a service
 )
 
-// node is what a name stands for.
+// node is the result of looking up a name in the zone.
 type node struct {
 	kind    kind
 	active  bool // the name is below active.ZONE
 	service *prepared
 	pin     tableKey // region to pin with [pinned], or 0
 	port    catalog.Port
-	// The label and cluster that name an endpoint; a cluster only if headless.
+	// label, address and cluster identify an endpoint. label and cluster are set only for a headless service.
 	label   []byte
 	address netip.Addr
 	cluster string
 }
 
-// names is a query's name below the zone: labels[0] is the leftmost.
+// names gives access to the labels of a query's name below the zone. Label 0 is the leftmost.
 type names struct {
 	q *query
 	n int // labels below the zone
@@ -233,7 +233,7 @@ func (d *node) any(ok func(b *catalog.Backend, i int) bool) bool {
 	return false
 }
 
-// anyOpen reports whether a cluster has an endpoint that its source does not withhold.
+// anyOpen reports whether a cluster has an endpoint that is not closed; see [catalog.Backend.Closed].
 func anyOpen(b *catalog.Backend) bool {
 	for i := range b.Set.Endpoints {
 		if !b.Closed(i) {

@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// openUDP opens sockets that share a port. The port must not be in use by
-// anyone else: sharing would silently halve the queries.
+// openUDP opens n sockets that share a port. It first checks that the port is free, because sharing it with another server
+// would silently send some of the queries there.
 func openUDP(ctx context.Context, a netip.AddrPort, n int) ([]*udpSocket, error) {
 	var plain net.ListenConfig
 	probe, err := plain.ListenPacket(ctx, network("udp", a), hostPort(a))
@@ -33,14 +33,14 @@ func openUDP(ctx context.Context, a netip.AddrPort, n int) ([]*udpSocket, error)
 			return nil, err
 		}
 		u := &udpSocket{conn: c.(*net.UDPConn), local: a.Addr()}
-		_ = u.conn.SetReadBuffer(readBuffer) // a smaller one serves too
+		_ = u.conn.SetReadBuffer(readBuffer) // the default size works too
 		out = append(out, u)
 	}
 	return out, nil
 }
 
-// udpSocket is one socket and its address, unspecified where the answer's source
-// has to be looked up packet by packet.
+// udpSocket is one socket and its address. If that is a wildcard, the source address of each response is taken from its
+// query.
 type udpSocket struct {
 	conn  *net.UDPConn
 	local netip.Addr
@@ -63,7 +63,7 @@ func (u *udpSocket) serve(ctx context.Context, w *worker) error {
 	}
 }
 
-// timed is answer with a sample of the answers timed, see [sampleEvery].
+// timed calls [worker.answer], and measures the duration of some of the calls; see [sampleEvery].
 func (w *worker) timed(packet []byte, p peer, out []byte) []byte {
 	if turn := w.s.second.Load(); w.turn != turn {
 		w.turn, w.count, w.unusual = turn, 0, 0

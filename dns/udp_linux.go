@@ -8,11 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// canShare: several sockets can be bound to one port.
+// canShare is true if several sockets can be bound to one port.
 const canShare = true
 
-// controlUDP sets the socket options: a shared port, and for a wildcard address
-// the address that each packet came to.
+// controlUDP sets SO_REUSEPORT. For a wildcard address, it also asks the kernel for the destination address of each packet.
 func controlUDP(wildcard bool) func(network, address string, c syscall.RawConn) error {
 	return func(network, _ string, c syscall.RawConn) error {
 		var failed error
@@ -34,10 +33,9 @@ func controlUDP(wildcard bool) func(network, address string, c syscall.RawConn) 
 	}
 }
 
-// replyFrom returns the address that a packet came to. It turns the control
-// message into one that makes the reply leave from there, which is the same
-// message but for the interface: that the routes choose, unless the address is
-// link-local.
+// replyFrom returns the destination address of a received packet. It also edits the control message in place, so that a
+// reply sent with it has that address as its source. The interface is cleared so that the routing table chooses one, unless
+// the address is IPv6 link-local.
 func replyFrom(control []byte) netip.Addr {
 	if len(control) < unix.SizeofCmsghdr {
 		return netip.Addr{}
@@ -47,7 +45,7 @@ func replyFrom(control []byte) netip.Addr {
 	data := control[unix.SizeofCmsghdr:]
 	switch {
 	case level == unix.IPPROTO_IP && kind == unix.IP_PKTINFO && len(data) >= unix.SizeofInet4Pktinfo:
-		clear(data[:4]) // ifindex; then spec_dst, the local address
+		clear(data[:4]) // ipi_ifindex, which is followed by the local address ipi_spec_dst
 		return netip.AddrFrom4([4]byte(data[4:8]))
 	case level == unix.IPPROTO_IPV6 && kind == unix.IPV6_PKTINFO && len(data) >= unix.SizeofInet6Pktinfo:
 		a := netip.AddrFrom16([16]byte(data[:16])).Unmap()

@@ -44,8 +44,8 @@ type udpReader struct {
 	queries, responses [batchSize]mmsghdr
 	slots              [batchSize]slot
 	unsent             []mmsghdr
-	errno              syscall.Errno // of the last recvmmsg
-	fullBatches        int           // since the last partial one
+	errno              syscall.Errno // the result of the last recvmmsg
+	fullBatches        int           // the number of full batches since the last partial one
 
 	// The methods as function values, which would otherwise be allocated for each use.
 	onReadable, onWritable func(fd uintptr) bool

@@ -9,8 +9,7 @@ import (
 
 // VIPs provides the clusterset IPs of the services in one Kubernetes cluster.
 type VIPs interface {
-	// Lookup returns the addresses of a service, none if it has none (yet). Nobody
-	// changes what it returned.
+	// Lookup returns the addresses of a service, if it has any. Neither side may modify the result.
 	Lookup(catalog.ServiceName) []netip.Addr
 	// Changed is readable when there are services whose addresses have changed, which
 	// Take returns. The server is their only reader.
@@ -24,7 +23,7 @@ type VIPs interface {
 // without a clusterset IP has no records, even if endpoints have it.
 type vip struct {
 	a, aaaa []byte     // whole records, owned by the query's name
-	n       [2]int     // how many
+	n       [2]int     // the number of records in a and aaaa
 	srv     []*listing // one for each named port, and one for all ports
 }
 
@@ -36,7 +35,7 @@ func (s *Server) vipsChanged() <-chan struct{} {
 	return s.cfg.VIPs.Changed()
 }
 
-// applyVIPs takes over the services whose addresses have changed.
+// applyVIPs updates the services whose clusterset IPs have changed.
 func (s *Server) applyVIPs(now time.Time) {
 	names := s.cfg.VIPs.Take()
 	t := s.unchangedConditions(now)
@@ -50,8 +49,8 @@ func (s *Server) applyVIPs(now time.Time) {
 	}
 }
 
-// lookupVIP returns the addresses of a service here. A headless one has none, also
-// while an import says otherwise that is not up to date yet.
+// lookupVIP returns the clusterset IPs of a service. A headless service has none, even if its outdated import still lists
+// some.
 func (s *Server) lookupVIP(service *catalog.Service) []netip.Addr {
 	if s.cfg.VIPs == nil || service.Headless {
 		return nil
@@ -70,7 +69,7 @@ func (s *Server) vipDue(old, next *prepared, now time.Time) time.Time {
 		return time.Time{}
 	case old != nil:
 		return old.vipDue
-	case s.snapshot.Load() == nil: // it was there when the server started
+	case s.snapshot.Load() == nil: // the service already existed when the server started
 		return time.Time{}
 	}
 	return now.Add(vipPatience)
@@ -140,7 +139,7 @@ func (w *worker) answerWithVIP(d node) bool {
 		counts = true
 	}
 	if counts {
-		w.stats.unnamed.Add(1) // where they lead is not for DNS to say
+		w.stats.unnamed.Add(1) // DNS does not know which endpoints a clusterset IP leads to
 	}
 	return true
 }

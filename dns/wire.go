@@ -87,7 +87,7 @@ func head(b []byte, rrtype int, ttl uint32, length int) []byte {
 	return put16(b, length)
 }
 
-// appendAddress appends everything of an A or AAAA record but its owner.
+// appendAddress appends an A or AAAA record without its owner name.
 func appendAddress(b []byte, a netip.Addr, ttl uint32) []byte {
 	raw := a.AsSlice()
 	if len(raw) == 4 {

@@ -39,7 +39,7 @@ func AllowWorkload(trustDomain string) Authoriser {
 	})
 }
 
-// AllowID admits exactly one party.
+// AllowID admits exactly one identity.
 func AllowID(want ID) Authoriser {
 	return allow(want.String(), func(id ID) bool { return id == want })
 }

@@ -62,8 +62,8 @@ func leafTemplate(id ID, dnsNames []string, ips []net.IP, now time.Time, ttl tim
 	}
 }
 
-// sign makes the certificate; a nil parent signs itself. The serial number is
-// random (RFC 5280 4.1.2.2), chosen by crypto/x509.
+// sign creates a certificate, which is self-signed if parent is nil. The serial number is random (RFC 5280 4.1.2.2), chosen
+// by crypto/x509.
 func sign(template, parent *x509.Certificate, pub crypto.PublicKey, signer crypto.Signer) (*x509.Certificate, error) {
 	parent = cmp.Or(parent, template)
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, pub, signer)
@@ -85,7 +85,7 @@ func ParseCertificate(der []byte) (*x509.Certificate, error) {
 	return c, nil
 }
 
-// ParseCertificates does so for each of several.
+// ParseCertificates calls [ParseCertificate] for each certificate.
 func ParseCertificates(ders [][]byte) ([]*x509.Certificate, error) {
 	out := make([]*x509.Certificate, 0, len(ders))
 	for _, der := range ders {
@@ -107,7 +107,7 @@ func DER(certificates []*x509.Certificate) [][]byte {
 	return ders
 }
 
-// PEM writes DER certificates as the text of a file.
+// PEM encodes DER certificates in PEM format.
 func PEM(certificates ...[]byte) []byte {
 	var text []byte
 	for _, der := range certificates {

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// TimeError says that a certificate is not valid now by this machine's clock,
-// which may as well mean that a clock is wrong.
+// TimeError reports that a certificate is not valid by this machine's clock. The cause may be a wrong clock on either side.
 type TimeError struct {
 	// Subject says whose certificate it is.
 	Subject             string
@@ -16,8 +15,8 @@ type TimeError struct {
 	Now time.Time
 }
 
-// Apart is how far Now lies outside the validity: the clocks differ by at least
-// this, unless an expired certificate was simply not renewed.
+// Apart returns how far Now lies outside the validity period. The clocks differ by at least that much, unless the
+// certificate expired because it was not renewed.
 func (e *TimeError) Apart() time.Duration {
 	if e.Now.Before(e.NotBefore) {
 		return e.NotBefore.Sub(e.Now).Round(time.Second)
@@ -41,7 +40,7 @@ func checkTime(subject string, c *x509.Certificate, now time.Time) error {
 	return window{c.NotBefore, c.NotAfter}.check(subject, now)
 }
 
-// window is a span of validity, both ends included.
+// window is a validity period that includes both ends.
 type window struct{ from, to time.Time }
 
 func (w window) check(subject string, now time.Time) error {

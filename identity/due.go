@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// dueTime remembers when a certificate is to be renewed, so that its jitter is
-// drawn once for each.
+// dueTime caches the renewal time of a certificate, so that the random jitter is chosen only once for each certificate.
 type dueTime struct {
 	leaf *x509.Certificate
 	at   time.Time

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// BundleEndpointID is the SPIFFE ID of every bundle endpoint of a trust domain. It is no [ID], so no
-// replica accepts it, and no workload can be given it.
+// BundleEndpointID is the SPIFFE ID of every bundle endpoint of a trust domain. It is not a valid [ID], so no replica
+// accepts it, and no workload can be given it.
 func BundleEndpointID(trustDomain string) *url.URL {
 	return &url.URL{Scheme: "spiffe", Host: trustDomain, Path: "/bundle-endpoint"}
 }
 
-// SignBundleEndpoint returns the chain leaf, intermediate, root in DER.
+// SignBundleEndpoint issues a bundle endpoint's certificate. It returns the leaf, the intermediate and the root in DER.
 func (i *Intermediate) SignBundleEndpoint(pub crypto.PublicKey, now time.Time) ([][]byte, error) {
 	id := AuthorityID(i.trustDomain)
 	template := leafTemplate(id, nil, nil, now, WorkloadTTL)

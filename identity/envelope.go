@@ -33,7 +33,7 @@ func (r *Root) signEnvelope(what, domain string, content any) ([]byte, error) {
 	return signed, err
 }
 
-// openEnvelope does not check the signature: the key for that is in the content.
+// openEnvelope parses an envelope. The caller must verify the signature, because the key is part of the content.
 func openEnvelope(what string, signed []byte) (e envelope, err error) {
 	if len(signed) > maxList {
 		return e, fmt.Errorf("%s of %d bytes: expected at most %d", what, len(signed), maxList)

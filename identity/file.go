@@ -8,8 +8,7 @@ import (
 	"path/filepath"
 )
 
-// WriteFile replaces a file so that after a crash either the old or the new
-// content is there in full: temporary file, fsync, rename, fsync of the directory.
+// WriteFile replaces a file atomically, so that it has either the old or the new content after a crash.
 func WriteFile(path string, content []byte, mode fs.FileMode) (err error) {
 	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {

@@ -51,14 +51,13 @@ func (g *Guard) admit(conn io.Closer, cs tls.ConnectionState) error {
 	return err
 }
 
-// guarded is the peer of a connection, and how many revocations concerned it when it was last
-// found trusted.
+// guarded is the peer of a connection, with the result of [revocationsOf] at the time when the peer was last verified.
 type guarded struct {
 	*chain
 	revocations int
 }
 
-// revocationsOf counts those that match a chain or name its region.
+// revocationsOf counts the revocations that match a chain or name its region.
 func revocationsOf(l List, c *chain) (n int) {
 	for i := range l.Revoked {
 		if r := &l.Revoked[i]; r.Region == c.region || r.matches(c) {
@@ -77,7 +76,7 @@ func (g *Guard) Close() { g.cancel() }
 // keys that an old connection used.
 func (g *Guard) sweep() {
 	for _, conn := range g.distrusted() {
-		_ = conn.Close() // outside the lock: it may call release
+		_ = conn.Close() // Close may call release, so the lock must not be held
 	}
 }
 

@@ -9,10 +9,10 @@ import (
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
 )
 
-// Kind says what sort of party an [ID] names.
+// Kind is the type of identity that an [ID] names.
 type Kind string
 
-// The parties of a trust domain.
+// The kinds of identity in a trust domain.
 const (
 	Replica   Kind = "replica"   // spiffe://TD/federator/REGION/NAME
 	Operator  Kind = "operator"  // spiffe://TD/operator/NAME
@@ -30,7 +30,7 @@ type ID struct {
 	// Region is set for replicas, Namespace for workloads.
 	Region    string
 	Namespace string
-	// Name is the replica's, the operator's or the service account's.
+	// Name is the name of the replica, the operator or the service account.
 	Name string
 }
 
@@ -104,7 +104,7 @@ func fromPath(td string, p []string) (ID, bool) {
 // String returns the URI, for example spiffe://acme.example/federator/us-west/a.
 func (id ID) String() string { return "spiffe://" + id.TrustDomain + id.path() }
 
-// URL returns the ID as it stands in a certificate.
+// URL returns the ID as the URI SAN of a certificate.
 func (id ID) URL() *url.URL {
 	return &url.URL{Scheme: "spiffe", Host: id.TrustDomain, Path: id.path()}
 }
@@ -121,7 +121,7 @@ func (id ID) path() string {
 	return ""
 }
 
-// Validate reports whether the ID survives being written and read back.
+// Validate returns an error unless [ParseID] accepts the ID's URL and returns the same ID.
 func (id ID) Validate() error {
 	got, err := ParseID(id.URL())
 	if err != nil {
@@ -146,7 +146,7 @@ func ValidateTrustDomain(td string) error {
 	return nil
 }
 
-// isLabel reports whether s is a DNS label: replica and region names are.
+// isLabel reports whether s is a DNS label, as the names of replicas and regions must be.
 func isLabel(s string) bool {
 	if len(s) == 0 || len(s) > 63 || s[0] == '-' || s[len(s)-1] == '-' {
 		return false

@@ -15,7 +15,7 @@ type Intermediate struct {
 	Region      string
 	Epoch       uint64
 	Certificate *x509.Certificate
-	// Root signed Certificate; it ends the chains that are handed out.
+	// Root is the issuer of Certificate, and the last certificate of each issued chain.
 	Root *x509.Certificate
 
 	trustDomain   string
@@ -29,7 +29,7 @@ type ReplicaRequest struct {
 	PublicKey crypto.PublicKey
 	DNSNames  []string
 	IPs       []net.IP
-	// TTL zero means [ReplicaTTL]; it is cut to what the intermediate has left.
+	// TTL defaults to [ReplicaTTL]. It is limited to the remaining lifetime of the intermediate.
 	TTL time.Duration
 }
 
@@ -37,7 +37,7 @@ type ReplicaRequest struct {
 type OperatorRequest struct {
 	Name      string
 	PublicKey crypto.PublicKey
-	// TTL zero means [OperatorTTL]; it is cut to what the intermediate has left.
+	// TTL defaults to [OperatorTTL]. It is limited to the remaining lifetime of the intermediate.
 	TTL time.Duration
 	// Grant ties the certificate to one grant of the operator's role. It becomes the serial number
 	// attribute of the subject, and may be empty.
@@ -79,7 +79,7 @@ func OpenIntermediate(certDER, rootDER, key []byte) (*Intermediate, error) {
 // TrustDomain is the name of the domain that the intermediate belongs to.
 func (i *Intermediate) TrustDomain() string { return i.trustDomain }
 
-// KeyID is what the list names the intermediate by.
+// KeyID returns the ID of the intermediate's key, which identifies it in the trust list.
 func (i *Intermediate) KeyID() KeyID { return CertKeyID(i.Certificate) }
 
 // MarshalKey encodes the private key, to be given to [Seal] and nothing else.
@@ -88,7 +88,7 @@ func (i *Intermediate) MarshalKey() ([]byte, error) { return MarshalKey(i.key) }
 // Signer is the unsealed key, for [ProveUnseal].
 func (i *Intermediate) Signer() crypto.Signer { return i.key }
 
-// SignReplica returns the chain leaf, intermediate, root in DER.
+// SignReplica issues a replica's certificate. It returns the leaf, the intermediate and the root in DER.
 func (i *Intermediate) SignReplica(r ReplicaRequest, now time.Time) ([][]byte, error) {
 	id := ReplicaID(i.trustDomain, i.Region, r.Name)
 	if err := checkNames(r.DNSNames, r.IPs); err != nil {
@@ -97,7 +97,7 @@ func (i *Intermediate) SignReplica(r ReplicaRequest, now time.Time) ([][]byte, e
 	return i.signLeaf(leafTemplate(id, r.DNSNames, r.IPs, now, ttlOr(r.TTL, ReplicaTTL)), id, r.PublicKey, now)
 }
 
-// SignOperator returns the chain leaf, intermediate, root in DER.
+// SignOperator issues an operator's certificate. It returns the leaf, the intermediate and the root in DER.
 func (i *Intermediate) SignOperator(r OperatorRequest, now time.Time) ([][]byte, error) {
 	id := OperatorID(i.trustDomain, r.Name)
 	template := leafTemplate(id, nil, nil, now, ttlOr(r.TTL, OperatorTTL))
@@ -105,10 +105,9 @@ func (i *Intermediate) SignOperator(r OperatorRequest, now time.Time) ([][]byte,
 	return i.signLeaf(template, id, r.PublicKey, now)
 }
 
-// SignRequest answers a replica's request for the identity that it names, which
-// must be of this region; ttl zero means [ReplicaTTL]. Whether the key may have
-// that identity is for the caller to know: from a redeemed token, or because it
-// is the replica's recorded key. A voter signs its own request with it.
+// SignRequest issues a certificate for the identity in a request, which must be a replica of this region. A ttl of zero
+// means [ReplicaTTL]. The caller must have checked that the key may have that identity: either a token was redeemed for it,
+// or it is the replica's recorded key.
 func (i *Intermediate) SignRequest(r *Request, ttl time.Duration, now time.Time) ([][]byte, error) {
 	if r.ID.Kind != Replica || r.ID.TrustDomain != i.trustDomain || r.ID.Region != i.Region {
 		return nil, fmt.Errorf("request for %s: expected a replica of region %s in %s", r.ID, i.Region, i.trustDomain)

@@ -24,7 +24,7 @@ func CertKeyID(c *x509.Certificate) KeyID { return sha256.Sum256(c.RawSubjectPub
 // SPKIKeyID is the KeyID of a DER SubjectPublicKeyInfo, as recorded for replicas.
 func SPKIKeyID(spki []byte) KeyID { return sha256.Sum256(spki) }
 
-// KeyIDs does as [CertKeyID] for several certificates.
+// KeyIDs returns the [CertKeyID] of each certificate.
 func KeyIDs(certificates []*x509.Certificate) []KeyID {
 	var ids []KeyID
 	for _, c := range certificates {
@@ -56,7 +56,7 @@ func ParseKeyID(s string) (KeyID, error) {
 
 func (id KeyID) String() string { return hex.EncodeToString(id[:]) }
 
-// Short is enough of the text form to tell keys apart.
+// Short returns the first 12 hex digits, for display.
 func (id KeyID) Short() string { return hex.EncodeToString(id[:6]) }
 
 // IsZero reports whether the id names no key.
@@ -87,12 +87,12 @@ func MarshalKey(key crypto.Signer) ([]byte, error) {
 	return b, nil
 }
 
-// KeyPEM writes what [MarshalKey] made as the text of a file.
+// KeyPEM encodes the result of [MarshalKey] in PEM format.
 func KeyPEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }
 
-// ParseKey decodes what [MarshalKey] made; it accepts P-256 keys only.
+// ParseKey decodes the result of [MarshalKey]. It accepts only P-256 keys.
 func ParseKey(b []byte) (*ecdsa.PrivateKey, error) {
 	key, err := x509.ParsePKCS8PrivateKey(b)
 	if err != nil {
@@ -122,7 +122,7 @@ func checkP256(pub crypto.PublicKey) error {
 	return nil
 }
 
-// checkPair reports whether the key is the certificate's.
+// checkPair returns an error unless the private key belongs to the certificate.
 func checkPair(c *x509.Certificate, key crypto.Signer) error {
 	spki, err := MarshalPublic(key.Public())
 	if err != nil {

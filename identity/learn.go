@@ -12,8 +12,11 @@ import (
 // Learn applies a signed list and a signed lineage; either may be empty. The lineage lets the
 // verifier follow any number of root rotations that it has missed. If both fail, the error is that
 // of the list.
+//
+// The order matters in both directions. A lineage may retire the root that signed the list, so the list is tried first,
+// while that root is still trusted. But a replica that has missed a rotation does not know the list's signer until the
+// lineage introduces it, so a list with an unknown signer is tried again afterwards.
 func (v *Verifier) Learn(list, lineage []byte) (changed bool, err error) {
-	// The list comes first, because the lineage may retire the root that signed it.
 	if len(list) > 0 {
 		changed, err = v.Update(list)
 	}
@@ -37,7 +40,8 @@ func (v *Verifier) updateLineage(signed []byte) (bool, error) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	// Two regions that take over at once sign the same version. All must choose the same one.
+	// Two regions that take over at once sign the same version. Comparing the bytes makes every replica choose the same
+	// lineage.
 	if cmp.Or(cmp.Compare(l.Version, v.lineage.Version), bytes.Compare(l.signed, v.lineage.signed)) <= 0 {
 		return false, nil
 	}
@@ -48,12 +52,14 @@ func (v *Verifier) updateLineage(signed []byte) (bool, error) {
 	return true, nil
 }
 
-// maySign reports whether a root is trusted to sign. The caller holds the lock.
+// maySign reports whether a root may sign a list or a lineage. It must be a known root, the signer of the current lineage,
+// or a successor of one of those. A retired root may not, and its successions are ignored, so that an old key that leaks
+// cannot appoint a new root. The caller holds the lock.
 func (v *Verifier) maySign(root KeyID, successions []Succession) bool {
 	return follow(append(KeyIDs(v.roots), v.lineage.signer), successions, v.lineage.Retired)[root]
 }
 
-// Lineage returns the lineage in effect, to read only; Version is 0 if there is none.
+// Lineage returns the current lineage, which the caller must not modify. Its Version is 0 if there is none.
 func (v *Verifier) Lineage() Lineage {
 	v.mu.RLock()
 	defer v.mu.RUnlock()

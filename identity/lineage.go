@@ -21,7 +21,7 @@ type Lineage struct {
 	Root []byte `json:"root"`
 	// Successions are ordered by age, the oldest first.
 	Successions []Succession `json:"successions,omitempty"`
-	// Retired roots sign no list and no lineage any more.
+	// Retired lists the roots that may no longer sign a list or a lineage.
 	Retired []KeyID `json:"retired,omitempty"`
 	// Withdrawn roots were stolen, or certified a stolen CA. They are in no bundle, and a pin of
 	// one does not lead to a successor. The list may still contain them, because it also names the
@@ -32,7 +32,7 @@ type Lineage struct {
 	Bridges [][]byte `json:"bridges,omitempty"`
 	// Upstreams are the second certificates of roots, from a company's CA or an offline root.
 	Upstreams []Upstream `json:"upstreams,omitempty"`
-	// Plan has the phases of all keys. Only replicas read it.
+	// Plan has the rotation phases of all keys. Only replicas read it.
 	Plan json.RawMessage `json:"plan,omitempty"`
 }
 
@@ -56,8 +56,8 @@ func (r *Root) SignLineage(l Lineage) ([]byte, error) {
 	return r.signEnvelope("lineage", domainLineage, l)
 }
 
-// ReadLineage parses a signed lineage and verifies it against its own root. Whether that root is
-// trusted is for [Verifier.Learn] to say.
+// ReadLineage parses a signed lineage and verifies it against its own root. [Verifier.Learn] decides whether that root is
+// trusted.
 func ReadLineage(signed []byte) (Lineage, error) {
 	l, err := openLineage(signed)
 	return l.Lineage, err
@@ -101,7 +101,7 @@ func (l *verifiedLineage) read(e envelope) error {
 	return err
 }
 
-// Leads reports whether somebody with these pins can follow the successions to a root.
+// Leads reports whether a client with these pins can follow the successions to a root.
 func (l Lineage) Leads(pins []KeyID, root KeyID) bool {
 	return follow(pins, l.Successions, l.Withdrawn)[root]
 }

@@ -43,7 +43,7 @@ func (l List) Lists(intermediate KeyID) bool {
 	return slices.ContainsFunc(l.Intermediates, func(in ListedIntermediate) bool { return in.KeyID == intermediate })
 }
 
-// ListsRegion reports whether a region, as it was founded in an epoch, has such an intermediate.
+// ListsRegion reports whether the list has an intermediate for a region and epoch.
 func (l List) ListsRegion(region string, epoch uint64) bool {
 	return slices.ContainsFunc(l.Intermediates, func(in ListedIntermediate) bool { return in.Region == region && in.Epoch == epoch })
 }
@@ -55,21 +55,20 @@ type ListedIntermediate struct {
 	KeyID  KeyID  `json:"keyID"`
 }
 
-// Revocation withdraws trust from every chain that matches all the fields that
-// it sets. Useful ones: KeyID alone (a stolen key), Region and Epoch (a removed
-// region), ID and Serial (one certificate of a replica), ID alone (a name that
+// Revocation withdraws trust from every chain that matches all the fields that it sets. Typical combinations are KeyID alone
+// (a stolen key), Region and Epoch (a removed region), ID and Serial (one certificate of a replica), ID alone (a name that
 // must never come back).
 type Revocation struct {
-	// KeyID is of the leaf's or of the intermediate's key.
+	// KeyID matches the key of the leaf or of the intermediate.
 	KeyID KeyID `json:"keyID,omitzero"`
-	// Serial of the leaf or of the intermediate, in lower-case hex.
+	// Serial matches the serial number of the leaf or of the intermediate, in lower-case hex.
 	Serial string `json:"serial,omitempty"`
 	// ID is the leaf's SPIFFE ID.
 	ID string `json:"id,omitempty"`
-	// Region and Epoch are the signing intermediate's; Epoch zero means every epoch.
+	// Region and Epoch match those of the intermediate. An Epoch of zero matches every epoch.
 	Region string `json:"region,omitempty"`
 	Epoch  uint64 `json:"epoch,omitempty"`
-	// Reason is for people.
+	// Reason is free text for operators.
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at"`
 }
@@ -114,8 +113,8 @@ func compareRevoked(a, b Revocation) int {
 		strings.Compare(a.Serial, b.Serial), bytes.Compare(a.KeyID[:], b.KeyID[:]), a.At.Compare(b.At), strings.Compare(a.Reason, b.Reason))
 }
 
-// verifiedList is a list whose signature by one of its own roots has been verified.
-// Whether that root is trusted is for the caller to say.
+// verifiedList is a list whose signature by one of its own roots has been verified. The caller must check that the root is
+// trusted.
 type verifiedList struct {
 	list    List
 	roots   []*x509.Certificate
@@ -124,7 +123,7 @@ type verifiedList struct {
 	signed  []byte
 }
 
-// openList parses and checks a signed list from outside.
+// openList parses and validates an untrusted signed list.
 func openList(signed []byte) (*verifiedList, error) {
 	e, err := openEnvelope("trust list", signed)
 	if err != nil {

@@ -24,11 +24,11 @@ type Statement string
 const (
 	// NextKey is the SubjectPublicKeyInfo of a replica's next key, signed with its present one.
 	NextKey Statement = "federator next key v1\x00"
-	// RegionReport is what a region acknowledges of the rotations.
+	// RegionReport is a region's acknowledgement of key rotations.
 	RegionReport Statement = "federator region report v1\x00"
-	// RegionObjects is what a region has written of the objects of the federation.
+	// RegionObjects are the federation-wide objects that a region has written.
 	RegionObjects Statement = "federator region objects v1\x00"
-	// WorkloadCall is what a workload asks for, signed with the key of its certificate.
+	// WorkloadCall is a workload's request, signed with the key of its certificate.
 	WorkloadCall Statement = "federator workload call v1\x00"
 	// MachineRequest is a machine's request for a certificate, signed with its key on record.
 	MachineRequest Statement = "federator machine request v1\x00"
@@ -60,7 +60,7 @@ func ProveUnseal(nonce []byte, key crypto.Signer) ([]byte, error) {
 	return signDomain(domainProof, nonce, key)
 }
 
-// CheckProof checks the answer to a nonce that the caller made and uses once.
+// CheckProof verifies the result of [ProveUnseal]. The caller must have generated the nonce, and must not reuse it.
 func CheckProof(nonce, proof []byte, intermediate *x509.Certificate) error {
 	if err := checkNonce(nonce); err != nil {
 		return err

@@ -27,15 +27,15 @@ const (
 	lastRetry  = time.Minute
 )
 
-// RenewFunc has a request certified and returns leaf, intermediate, root in DER:
-// by a voter of the region, or on a voter by its own [Intermediate].
+// RenewFunc gets a certificate request signed, and returns the leaf, the intermediate and the root in DER. A voter signs
+// with its own [Intermediate], and other replicas ask a voter of their region.
 type RenewFunc func(ctx context.Context, request []byte) (chain [][]byte, err error)
 
-// Renewer keeps the certificate of a [Source] fresh. Fill it and call Run.
+// Renewer renews the certificate of a [Source] before it expires. Set its fields and call Run.
 type Renewer struct {
 	Source   *Source
 	Verifier *Verifier
-	// ID, DNSNames and IPs are what is asked for.
+	// ID, DNSNames and IPs are the names to request.
 	ID       ID
 	DNSNames []string
 	IPs      []net.IP
@@ -51,12 +51,11 @@ type Renewer struct {
 	due   dueTime
 }
 
-// RenewerState is what status and check show.
+// RenewerState is the state of renewal, as the status and check commands show it.
 type RenewerState struct {
 	// NotBefore and NotAfter bound the certificate in use; zero if there is none.
 	NotBefore, NotAfter time.Time
-	// Life is how long that certificate was meant to be used when it was issued:
-	// without the time by which it was backdated.
+	// Life is the lifetime of that certificate, without the backdating.
 	Life time.Duration
 	// RenewAt is when it will be renewed.
 	RenewAt time.Time
@@ -67,13 +66,13 @@ type RenewerState struct {
 	LastError error
 }
 
-// RenewerMetrics are the figures of a renewer.
+// RenewerMetrics are the Prometheus metrics of a renewer.
 type RenewerMetrics struct {
 	notAfter prometheus.Gauge
 	renewals *prometheus.CounterVec
 }
 
-// NewRenewerMetrics registers the figures; reg may be nil.
+// NewRenewerMetrics registers the metrics; reg may be nil.
 func NewRenewerMetrics(reg prometheus.Registerer) *RenewerMetrics {
 	m := &RenewerMetrics{
 		notAfter: prometheus.NewGauge(prometheus.GaugeOpts{
@@ -99,11 +98,11 @@ func (r *Renewer) Run(ctx context.Context) error {
 	for {
 		left := r.untilDue()
 		if left <= 0 {
-			_ = r.RenewNow(ctx) // recorded there
+			_ = r.RenewNow(ctx) // RenewNow logs and records its error
 			left = r.untilDue()
 		}
-		// Still due: the attempt failed, or this clock runs so far ahead that the
-		// new certificate is due already.
+		// If renewal is still due, either the attempt failed, or this clock runs so far ahead that the new certificate is
+		// due already.
 		if left <= 0 {
 			left = r.retryIn(pause.NextBackOff())
 		} else {
@@ -115,7 +114,7 @@ func (r *Renewer) Run(ctx context.Context) error {
 	}
 }
 
-// newPause returns the pauses between failed attempts, without randomness of its own.
+// newPause returns the backoff between failed attempts. [Renewer.retryIn] adds the jitter.
 func newPause() *backoff.ExponentialBackOff {
 	b := backoff.NewExponentialBackOff()
 	b.InitialInterval, b.MaxInterval, b.Multiplier, b.RandomizationFactor = firstRetry, lastRetry, 2, 0
@@ -123,8 +122,7 @@ func newPause() *backoff.ExponentialBackOff {
 	return b
 }
 
-// retryIn spreads a pause over 75 to 100 % of itself, and keeps it well within
-// the life of short certificates.
+// retryIn limits a pause to an eighth of the certificate's lifetime, and subtracts up to 25 % of jitter.
 func (r *Renewer) retryIn(pause time.Duration) time.Duration {
 	if leaf := r.Source.Leaf(); leaf != nil {
 		pause = min(pause, max(firstRetry, Life(leaf)/8))
@@ -179,7 +177,7 @@ func (r *Renewer) accept(raw [][]byte) error {
 	}
 	if unsaved := r.Source.Replace(raw); unsaved != nil {
 		if r.Source.use(raw) != nil {
-			return unsaved // it is no certificate for this key
+			return unsaved // the chain itself is unusable, for example because it is for another key
 		}
 		// The disk may be full. Use the certificate anyway, because peers would reject this replica
 		// without it.
@@ -226,7 +224,7 @@ func (r *Renewer) untilDue() time.Duration {
 	defer r.mu.Unlock()
 	leaf := r.Source.Leaf()
 	r.Metrics.notAfter.Set(unixOrZero(r.Source.NotAfter()))
-	if leaf == nil || r.Now().Before(leaf.NotBefore) { // a clock that was ahead has dated it
+	if leaf == nil || r.Now().Before(leaf.NotBefore) { // a certificate that is not valid yet was issued by a clock that was ahead
 		return 0
 	}
 	return r.due.of(leaf, r.Jitter).Sub(r.Now())

@@ -17,7 +17,7 @@ import (
 // Limits of a certificate request.
 const (
 	maxRequest  = 8 << 10 // bytes
-	maxSubjects = 16      // DNS names, and again IP addresses
+	maxSubjects = 16      // applies separately to DNS names and to IP addresses
 )
 
 // Request is a parsed certificate request with a valid signature. The issuer decides which of the
@@ -35,8 +35,8 @@ type Request struct {
 // KeyID identifies the key that the request is for.
 func (r *Request) KeyID() KeyID { return SPKIKeyID(r.SPKI) }
 
-// NewRequest makes a PKCS #10 request, signed with the key. The zero ID asks for
-// a key to be certified without naming an identity (an intermediate's).
+// NewRequest makes a PKCS #10 request, signed with the key. An intermediate passes the zero ID, because its request names no
+// identity.
 func NewRequest(key crypto.Signer, id ID, dnsNames []string, ips []net.IP) ([]byte, error) {
 	if err := checkNames(dnsNames, ips); err != nil {
 		return nil, err
@@ -55,8 +55,8 @@ func NewRequest(key crypto.Signer, id ID, dnsNames []string, ips []net.IP) ([]by
 	return der, nil
 }
 
-// ParseRequest parses a PKCS #10 request from outside: at most 8 KiB, ECDSA
-// P-256, its signature valid, at most one SPIFFE ID, no e-mail addresses, no CA.
+// ParseRequest parses an untrusted PKCS #10 request. The request must be at most 8 KiB long, have a valid ECDSA P-256
+// signature, name at most one SPIFFE ID and no e-mail address, and not ask for CA permissions.
 func ParseRequest(der []byte) (*Request, error) {
 	if len(der) > maxRequest {
 		return nil, fmt.Errorf("certificate request of %d bytes: expected at most %d", len(der), maxRequest)
@@ -138,8 +138,7 @@ func isHostname(s string) bool {
 	return true
 }
 
-// NamesAt returns what a certificate names for a server that is reached at HOST:PORT: its
-// DNS name, or its address.
+// NamesAt returns the subject alternative name for a server at HOST:PORT, which is either a DNS name or an IP address.
 func NamesAt(hostPort string) (names []string, ips []net.IP) {
 	host, _, _ := net.SplitHostPort(hostPort)
 	if ip := net.ParseIP(host); ip != nil {

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// Root is the anchor of the trust domain. Its key signs intermediates and
-// lists; it exists in memory only where and while that is done.
+// Root is the anchor of the trust domain. Its key signs intermediates and lists, and is unsealed only for that purpose.
 type Root struct {
 	// Certificate is self-signed and public.
 	Certificate *x509.Certificate
@@ -60,13 +59,13 @@ func OpenRoot(certDER, key []byte) (*Root, error) {
 // TrustDomain is the name of the domain that the root anchors.
 func (r *Root) TrustDomain() string { return r.trustDomain }
 
-// KeyID is what tokens pin.
+// KeyID returns the ID of the root's key, which join tokens pin.
 func (r *Root) KeyID() KeyID { return CertKeyID(r.Certificate) }
 
 // MarshalKey encodes the private key, to be given to [Seal] and nothing else.
 func (r *Root) MarshalKey() ([]byte, error) { return MarshalKey(r.key) }
 
-// SignIntermediate is [Root.SignIntermediateFor] for [IntermediateTTL].
+// SignIntermediate calls [Root.SignIntermediateFor] with [IntermediateTTL].
 func (r *Root) SignIntermediate(region string, epoch uint64, pub crypto.PublicKey, now time.Time) (*x509.Certificate, error) {
 	return r.SignIntermediateFor(region, epoch, pub, IntermediateTTL, now)
 }
@@ -83,8 +82,8 @@ func (r *Root) SignIntermediateFor(region string, epoch uint64, pub crypto.Publi
 	return r.certify(authorityTemplate(r.trustDomain, regionSubject(region, epoch, pub), 0, now, ttl), pub, now)
 }
 
-// Recertify gives an intermediate another certificate, whichever root signed the one it has. Its
-// leaves are valid under both.
+// Recertify issues a new certificate for an existing intermediate, which another root may have signed. The intermediate's
+// leaves are valid under both certificates.
 func (r *Root) Recertify(intermediate *x509.Certificate, ttl time.Duration, now time.Time) (*x509.Certificate, error) {
 	return r.certify(r.sameAuthority(intermediate, ttl, now), intermediate.PublicKey, now)
 }
@@ -115,7 +114,7 @@ func (r *Root) sameAuthority(old *x509.Certificate, ttl time.Duration, now time.
 	return template
 }
 
-// Test has the root certify a CA that is thrown away, and tests that one.
+// Test checks that the root can sign: it creates a temporary CA and calls [Intermediate.Test].
 func (r *Root) Test(now time.Time) error {
 	ca, err := r.TestCA(now)
 	if err != nil {

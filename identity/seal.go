@@ -18,12 +18,11 @@ const (
 	maxRecipients = 256
 )
 
-// ErrNotRecipient is wrapped when a blob was not sealed to the key at hand.
+// ErrNotRecipient is wrapped when a blob was not sealed to the given key.
 var ErrNotRecipient = errors.New("not sealed to this key")
 
-// SealKey opens what was sealed to it (an age X25519 identity). Every replica
-// has one in its data directory; the recovery key of the root is another, which
-// is printed once and kept by people.
+// SealKey decrypts sealed secrets. It is an age X25519 identity. Every replica has one in its data directory. The root's
+// recovery key is also a SealKey, which is printed once for the operators to store.
 type SealKey struct{ identity *age.X25519Identity }
 
 // NewSealKey makes a key.
@@ -35,8 +34,7 @@ func NewSealKey() (*SealKey, error) {
 	return &SealKey{identity: id}, nil
 }
 
-// ParseSealKey reads what Secret returned. Case and white space, as people
-// type and editors wrap, do not matter.
+// ParseSealKey parses the result of [SealKey.Secret]. It ignores case and white space, because the key may be typed by hand.
 func ParseSealKey(s string) (*SealKey, error) {
 	if len(s) > 1024 {
 		return nil, errors.New("sealing key: too long")
@@ -73,9 +71,8 @@ func parseRecipient(s string) (age.Recipient, error) {
 	return r, nil
 }
 
-// Seal encrypts a secret of up to 64 KiB so that each of the recipients, and
-// nobody else, can read it. It does not say who sealed it: what comes out of
-// [Unseal] must still be checked (OpenRoot and OpenIntermediate do).
+// Seal encrypts a secret of up to 64 KiB so that only the recipients can read it. It does not authenticate the sender, so
+// the result of [Unseal] must be verified, as OpenRoot and OpenIntermediate do.
 func Seal(secret []byte, recipients ...string) ([]byte, error) {
 	if len(secret) > maxSecret {
 		return nil, fmt.Errorf("seal: secret of %d bytes: expected at most %d", len(secret), maxSecret)

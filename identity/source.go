@@ -25,14 +25,13 @@ const (
 	maxPEM      = 64 << 10 // bytes
 )
 
-// ErrNoSVID: the source has a key but no certificate yet.
+// ErrNoSVID means that the source has a key but no certificate yet.
 var ErrNoSVID = errors.New("no certificate yet: this replica has not joined")
 
-// Source is a party's own identity: its key and its current
-// certificate. Both can be replaced at any moment without disturbing
-// connections. It is safe for concurrent use.
+// Source holds the identity of this process: its key and its current certificate. Both can be replaced at any moment without
+// disturbing connections. It is safe for concurrent use.
 type Source struct {
-	dir string // empty: memory only
+	dir string // empty if nothing is stored on disk
 	now atomic.Pointer[svid]
 
 	mu   sync.Mutex
@@ -141,8 +140,8 @@ func (s *Source) Signer() crypto.Signer {
 	return s.key
 }
 
-// NextKey returns the key that is to replace the present one, and makes and stores it first if
-// there is none. It takes over when [Source.Replace] is given a certificate for it.
+// NextKey returns the key that will replace the current one. It creates and stores that key if necessary. The key becomes
+// current when [Source.Replace] gets a certificate for it.
 func (s *Source) NextKey() (crypto.Signer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,8 +174,8 @@ func (s *Source) Replace(raw [][]byte) error { return s.take(raw, s.dir != "") }
 
 func (s *Source) use(raw [][]byte) error { return s.take(raw, false) }
 
-// take writes the certificate before it moves the next key into place. After a crash in between,
-// [OpenSource] finds both and does the rest.
+// take installs a chain. It writes the certificate before it renames the next key, so that [OpenSource] can complete the
+// change after a crash between the two steps.
 func (s *Source) take(raw [][]byte, store bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

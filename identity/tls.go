@@ -23,7 +23,7 @@ type TLS struct {
 	Skew func(ID) (time.Duration, bool)
 }
 
-// ErrALPN: the peers agree on no protocol of this port.
+// ErrALPN means that the client and the server have no protocol in common.
 var ErrALPN = errors.New("no common ALPN protocol")
 
 // Server serves several protocols on one port, told apart by ALPN. A client of
@@ -86,12 +86,12 @@ func (t TLS) verify(cs tls.ConnectionState, authorise Authoriser) error {
 	return authorise(id)
 }
 
-// withSkew adds what was measured to an error that only a clock has caused.
+// withSkew adds the peer's measured clock skew to a [TimeError].
 func (t TLS) withSkew(err error, cs tls.ConnectionState) error {
 	if _, clock := errors.AsType[*TimeError](err); !clock || t.Skew == nil {
 		return err
 	}
-	id, _ := checkLeaf(cs.PeerCertificates[0]) // it has passed already
+	id, _ := checkLeaf(cs.PeerCertificates[0]) // VerifyPeer has already accepted the leaf
 	skew, measured := t.Skew(id)
 	switch {
 	case !measured:
@@ -102,8 +102,8 @@ func (t TLS) withSkew(err error, cs tls.ConnectionState) error {
 	return fmt.Errorf("%w; the peer's clock was measured to be %s ahead of this one", err, brief.About(skew))
 }
 
-// PeerID is the identity that a finished mutual handshake has proven. It must
-// only be asked of connections made with a configuration of this package.
+// PeerID returns the peer's identity after a mutual handshake. It does not verify the chain, so the connection must use a
+// TLS configuration from this package.
 func PeerID(cs tls.ConnectionState) (ID, error) {
 	if !cs.HandshakeComplete || len(cs.PeerCertificates) == 0 {
 		return ID{}, errors.New("connection has no authenticated peer")

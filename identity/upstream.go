@@ -43,7 +43,7 @@ func (v *Verifier) Upstream(chain [][]byte) [][]byte {
 
 // NewRootRequest asks another CA to certify a key as a root of the trust domain.
 func NewRootRequest(trustDomain string, key crypto.Signer) ([]byte, error) {
-	// crypto/x509 has no fields for these two in a request, so they are taken from a certificate.
+	// crypto/x509 has no fields for key usage and basic constraints in a request, so they are taken from a certificate.
 	model, err := sign(rootTemplate(trustDomain, key.Public(), time.Now(), time.Minute), nil, key.Public(), key)
 	if err != nil {
 		return nil, err
@@ -57,8 +57,8 @@ func NewRootRequest(trustDomain string, key crypto.Signer) ([]byte, error) {
 	return x509.CreateCertificateRequest(rand.Reader, request, key)
 }
 
-// NewRootLike makes a root of a key that another CA has certified. It takes the subject and the key
-// identifier from that certificate, so that what the root signs leads to both.
+// NewRootLike creates a root for a key that another CA has certified. It copies the subject and the key identifier from that
+// certificate, so that the root's intermediates verify against either certificate.
 func NewRootLike(trustDomain string, second *x509.Certificate, key crypto.Signer, ttl time.Duration, now time.Time) (*Root, error) {
 	if err := checkPair(second, key); err != nil {
 		return nil, fmt.Errorf("root: %w", err)

@@ -14,17 +14,17 @@ import (
 	"time"
 )
 
-// What callers branch on.
+// Errors that callers can test for with errors.Is.
 var (
 	// ErrNoList means that no trust list is known yet, so no peer can be verified.
 	ErrNoList = errors.New("no trust list known yet")
-	// ErrStaleList: the list offered is older than the one in effect.
+	// ErrStaleList means that the list offered is older than the one in effect.
 	ErrStaleList = errors.New("older trust list")
-	// ErrListConflict: two different lists carry the same sequence.
+	// ErrListConflict means that two different lists carry the same sequence.
 	ErrListConflict = errors.New("conflicting trust list")
-	// ErrUntrustedList: no known root signed the list.
+	// ErrUntrustedList means that no known root signed the list.
 	ErrUntrustedList = errors.New("trust list is not signed by a known root")
-	// ErrRevoked: the certificate, its key or its signer is revoked.
+	// ErrRevoked means that the certificate, its key or its signer is revoked.
 	ErrRevoked = errors.New("revoked")
 )
 
@@ -43,8 +43,8 @@ type Verifier struct {
 	nextID   int
 }
 
-// NewVerifier returns a verifier that knows the given roots (proven by pin, or
-// made here) and waits for a list signed by one of them.
+// NewVerifier returns a verifier that accepts a first list signed by one of the roots. The caller must have created the
+// roots or checked them against a pin.
 func NewVerifier(trustDomain string, roots ...*x509.Certificate) *Verifier {
 	return &Verifier{trustDomain: trustDomain, roots: roots, watchers: map[int]func(){}}
 }
@@ -93,6 +93,12 @@ func (v *Verifier) TrustDomain() string { return v.trustDomain }
 // Update applies a signed list. The list must be signed by a known root, and have a higher sequence
 // than the current one. Applying the current list again changes nothing. The watchers run before
 // Update returns.
+//
+// The list may come from any peer, so only its signature and its sequence decide. Every valid list verifies against a root
+// that it contains, which proves nothing: the signer must have been trusted before the list arrived. A lower sequence is
+// rejected, because replaying an old list would undo revocations. A different list with the same sequence is reported as a
+// conflict, because neither is known to be the newer one. An accepted list replaces the known roots, which is how a rotation
+// adds and removes them.
 func (v *Verifier) Update(signed []byte) (changed bool, err error) {
 	o, err := openList(signed)
 	if err != nil {
@@ -170,7 +176,7 @@ func (v *Verifier) notify() {
 	}
 }
 
-// List returns the list in effect, to read only; Sequence is 0 if there is none.
+// List returns the current list, which the caller must not modify. Its Sequence is 0 if there is none.
 func (v *Verifier) List() List {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -230,7 +236,7 @@ func (v *Verifier) verifyParsed(c *chain, now time.Time) (ID, error) {
 	return c.id, nil
 }
 
-// trust applies the rules that need the list, and returns when the chain is valid.
+// trust applies the rules that need the list, and returns the validity period of the chain.
 func (v *Verifier) trust(c *chain) (window, error) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()

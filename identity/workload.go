@@ -24,8 +24,8 @@ const maxAccount = 253
 type WorkloadRequest struct {
 	Namespace, ServiceAccount string
 	PublicKey                 crypto.PublicKey
-	// TTL is MinWorkloadTTL to MaxWorkloadTTL, zero means WorkloadTTL; it is cut to
-	// what the intermediate has left.
+	// TTL must be between MinWorkloadTTL and MaxWorkloadTTL, and defaults to WorkloadTTL. It is limited to the remaining
+	// lifetime of the intermediate.
 	TTL time.Duration
 }
 
@@ -37,9 +37,8 @@ func (i *Intermediate) LimitWorkloads(limit time.Duration) *Intermediate {
 	return &limited
 }
 
-// SignWorkload returns the chain leaf, intermediate, root in DER. The leaf names its
-// one SPIFFE ID and no DNS name or address: who calls it knows it by that ID.
-// That the key belongs to a pod of that account is for the caller to know.
+// SignWorkload issues a workload's certificate, which has a SPIFFE ID and no DNS name or address. It returns the leaf, the
+// intermediate and the root in DER. The caller must have checked that the key belongs to a pod of the service account.
 func (i *Intermediate) SignWorkload(r WorkloadRequest, now time.Time) ([][]byte, error) {
 	if err := validateWorkload(r.Namespace, r.ServiceAccount); err != nil {
 		return nil, err
@@ -61,7 +60,7 @@ const (
 	podBackdate = 2 * time.Minute
 )
 
-// SignPod is SignWorkload by the rules of Kubernetes' pod certificates. The TTL is an hour to
+// SignPod is like SignWorkload, but follows the rules for Kubernetes pod certificates. The TTL must be between an hour and
 // [PodTTL], and includes the backdating.
 func (i *Intermediate) SignPod(r WorkloadRequest, now time.Time) ([][]byte, error) {
 	if err := validateWorkload(r.Namespace, r.ServiceAccount); err != nil {
@@ -93,8 +92,8 @@ func leafName(id ID) string {
 	return name
 }
 
-// CheckWorkload reports whether a request may become the certificate of a service
-// account: it names nothing, or that very identity, and no DNS name or address.
+// CheckWorkload returns an error unless the request is acceptable for the workload id. It must name either that identity or
+// none, and no DNS name or address.
 func (r *Request) CheckWorkload(id ID) error {
 	if id.Kind != Workload {
 		return fmt.Errorf("%s: expected a workload", id)
@@ -121,7 +120,7 @@ func validateWorkload(namespace, account string) error {
 		return fmt.Errorf("service account of %d bytes: expected 1 to %d", len(account), maxAccount)
 	}
 	for part := range strings.SplitSeq(account, ".") {
-		// Unlike in host names the parts have no length of their own.
+		// Unlike the labels of a host name, the parts have no length limit.
 		if part == "" || part[0] == '-' || part[len(part)-1] == '-' || strings.ContainsFunc(part, notInName) {
 			return fmt.Errorf("service account %.80q: expected lower-case letters, digits, hyphens and dots", account)
 		}

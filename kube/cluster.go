@@ -92,7 +92,7 @@ func (c *Cluster) NewInformer(resource schema.GroupVersionResource) cache.Shared
 	client := c.listWatcher.Resource(resource)
 	list := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return client.List(ctx, o) }
 	i := informer(&unstructured.Unstructured{}, 0, list, client.Watch)
-	_ = i.SetTransform(strip) // fails only for an informer that runs
+	_ = i.SetTransform(strip) // fails only if the informer is already running
 	return &trackedInformer{i, c.monitor.listWatch}
 }
 

@@ -18,7 +18,7 @@ const (
 	queryBurst       = 600
 )
 
-// Access says how to reach the API server of the own cluster.
+// Access says how to reach the API server of the local cluster.
 type Access struct {
 	// Kubeconfig is a kubeconfig file. Empty means the service account of the pod
 	// that this process runs in.

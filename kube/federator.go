@@ -18,7 +18,7 @@ import (
 // Federator is a client of federator's own API group.
 type Federator struct{ v1alpha1 *FederatorV1alpha1 }
 
-// FederatorV1alpha1 is a client of one version of it.
+// FederatorV1alpha1 is a client of version v1alpha1 of that group.
 type FederatorV1alpha1 struct {
 	client rest.Interface
 	codec  runtime.ParameterCodec
@@ -41,13 +41,13 @@ func NewFederator(config *rest.Config) (*Federator, error) {
 	return &Federator{&FederatorV1alpha1{client, runtime.NewParameterCodec(scheme)}}, nil
 }
 
-// FederatorV1alpha1 returns the client of the version.
+// FederatorV1alpha1 returns the client of version v1alpha1.
 func (f *Federator) FederatorV1alpha1() *FederatorV1alpha1 { return f.v1alpha1 }
 
 // ResolutionPolicies is a client of ResolutionPolicies.
 type ResolutionPolicies = gentype.ClientWithList[*v1alpha1.ResolutionPolicy, *v1alpha1.ResolutionPolicyList]
 
-// ResolutionPolicies returns the client of those of one namespace, or of all.
+// ResolutionPolicies returns a client for one namespace, or for all if the namespace is empty.
 func (c *FederatorV1alpha1) ResolutionPolicies(namespace string) *ResolutionPolicies {
 	return gentype.NewClientWithList(v1alpha1.ResourceResolutionPolicies, c.client, c.codec, namespace,
 		func() *v1alpha1.ResolutionPolicy { return &v1alpha1.ResolutionPolicy{} },
@@ -57,7 +57,7 @@ func (c *FederatorV1alpha1) ResolutionPolicies(namespace string) *ResolutionPoli
 // Drills is a client of Drills.
 type Drills = gentype.ClientWithList[*v1alpha1.Drill, *v1alpha1.DrillList]
 
-// Drills returns the client of those of one namespace, or of all.
+// Drills returns a client for one namespace, or for all if the namespace is empty.
 func (c *FederatorV1alpha1) Drills(namespace string) *Drills {
 	return gentype.NewClientWithList(v1alpha1.ResourceDrills, c.client, c.codec, namespace,
 		func() *v1alpha1.Drill { return &v1alpha1.Drill{} },
@@ -106,7 +106,7 @@ func (f *FederatorInformers) informer(resource string, of runtime.Object, list c
 	defer f.mu.Unlock()
 	if f.asked[resource] == nil {
 		i := informer(of, 0, list, watches)
-		_ = i.SetTransform(strip) // fails only for an informer that runs
+		_ = i.SetTransform(strip) // fails only if the informer is already running
 		f.asked[resource] = i
 	}
 	return f.asked[resource]
@@ -124,7 +124,7 @@ func (f *FederatorInformers) Start(done <-chan struct{}) {
 	}
 }
 
-// Shutdown waits until they have ended.
+// Shutdown waits until the informers have stopped.
 func (f *FederatorInformers) Shutdown() {
 	if f != nil {
 		f.running.Wait()

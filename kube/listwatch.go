@@ -117,7 +117,7 @@ func newRetryingListWatch() *retryingListWatch {
 // wrap returns a copy of config whose requests are intercepted by p.
 func (p *retryingListWatch) wrap(config *rest.Config) *rest.Config {
 	c := rest.CopyConfig(config)
-	c.Timeout = 0 // a watch goes on; connections have a keep-alive
+	c.Timeout = 0 // a timeout would end watches; keep-alives detect dead connections
 	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &retryingTransport{p, next} })
 	return c
 }
@@ -233,7 +233,7 @@ func (p *retryingListWatch) setFault(key resourceKey, f *fault) {
 type informerRequest struct {
 	resourceKey
 	watch    bool
-	version  string // what it holds
+	version  string // the resource version that the informer holds
 	nextPage bool   // the next page of a list
 }
 
@@ -262,7 +262,7 @@ func (p *retryingListWatch) admit(a informerRequest) (round uint64, ok bool) {
 	if l.listed != p.round && !a.isFullList() && !a.nextPage {
 		return 0, false
 	}
-	if a.watch && l.taken != p.round { // it watches on from a list that it holds now
+	if a.watch && l.taken != p.round { // a watch shows that the informer has received the list
 		l.taken = p.round
 		wait.Wake(p.changed)
 	}

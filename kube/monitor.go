@@ -150,13 +150,13 @@ func (l *apiMonitor) update() {
 // outage is the state of a current or recent outage. Its methods are pure: they use no clock
 // and no connection.
 type outage struct {
-	lastErr   error     // of the last check
-	failed    int       // checks in a row that failed
+	lastErr   error     // the error of the last probe
+	failed    int       // the number of consecutive failed probes
 	since     time.Time // start of the outage; zero if there is none
-	confirmed bool      // more than a single slow probe
+	confirmed bool      // the outage is more than a single slow probe
 	reported  bool      // the outage has been reported
 	relisting bool      // the informers are relisting
-	highest   uint64    // version of the store
+	highest   uint64    // the highest resource version that the store has reported
 }
 
 var errRelisting = errors.New("kubernetes: the API server is available again; reloading all objects")

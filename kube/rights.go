@@ -36,13 +36,13 @@ const (
 
 // Denial is a permission that this process needs and does not have.
 type Denial struct {
-	// Verb, Resource and Group are as in a rule of RBAC: Resource has its subresource
-	// behind a slash, and Group is "" for the core API.
+	// Verb, Resource and Group have the form of an RBAC rule: a subresource follows a slash, and Group is "" for the core
+	// API.
 	Verb, Resource, Group string
 	// Namespace and Name are those of the first denied request. They are empty if it was not
 	// restricted to a namespace or name.
 	Namespace, Name string
-	// Since is when it was refused first.
+	// Since is the time of the first denial.
 	Since time.Time
 }
 
@@ -75,10 +75,10 @@ func (d Denial) Role() string {
 
 type right struct{ verb, resource, group string }
 
-// denied is what is remembered of a denial.
+// denied is the stored form of a denial.
 type denied struct {
 	Denial
-	last     time.Time // when it was refused last
+	last     time.Time // the time of the latest denial
 	reported bool
 	review   authorization.SelfSubjectAccessReviewInterface
 }

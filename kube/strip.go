@@ -45,7 +45,7 @@ func stripPod(p *corev1.Pod) *corev1.Pod {
 	return p
 }
 
-// onlyKills keeps when containers were killed for lack of memory.
+// onlyKills reduces container statuses to the times of OOM kills.
 func onlyKills(statuses []corev1.ContainerStatus) (kept []corev1.ContainerStatus) {
 	for _, s := range statuses {
 		for _, ended := range []*corev1.ContainerStateTerminated{s.State.Terminated, s.LastTerminationState.Terminated} {

@@ -12,7 +12,7 @@ const (
 	// warnAgain is the minimum interval between log lines for the same warning. A warning about
 	// an unknown field comes with every write.
 	warnAgain = time.Hour
-	// maxWarnings bounds how many are remembered.
+	// maxWarnings limits the number of distinct warnings that are remembered.
 	maxWarnings = 100
 )
 

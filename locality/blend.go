@@ -19,7 +19,7 @@ import "slices"
 // The endpoints of the scope still exist, so they still count for panic mode. The second resolution
 // panics only if the first does, or if almost nothing is available outside the scope.
 
-// without returns the plan as it is once the drill has taken all of its scope.
+// without returns a copy of the plan from which the drill's whole scope is removed.
 func (p *plan) without() *plan {
 	rest := *p
 	rest.places, rest.regions = slices.Clone(p.places), slices.Clone(p.regions)
@@ -28,8 +28,7 @@ func (p *plan) without() *plan {
 	return &rest
 }
 
-// blend replaces the shares of p, which are those without the drill, by the blend
-// with those of rest.
+// blend mixes the shares of p, which ignore the drill, with those of rest, which lack the drill's whole scope.
 func (p *plan) blend(rest *plan, levels []level) {
 	after := rest.levels(rest.rank())
 	spread(after, p.overprovisioning(), p.thresholdAfter(levels, after))
@@ -37,7 +36,8 @@ func (p *plan) blend(rest *plan, levels []level) {
 	places, others := p.places[p.ranked():], rest.places[rest.ranked():]
 	share := min(uint64(p.drill.Share), Unit)
 	var whole, kept uint64
-	// What is not the scope's, by place and kind, in millionths of millionths.
+	// parts holds the shares of the endpoints outside the scope, in units of 1/Unit². Each place has two entries, for its
+	// healthy and its degraded endpoints.
 	parts := make([]uint64, 2*len(places))
 	for i := range places {
 		at := &places[i]
@@ -47,7 +47,7 @@ func (p *plan) blend(rest *plan, levels []level) {
 			then = others[j].share
 			at.panic = at.panic || others[j].panic && then.sum() > 0
 		}
-		if at.panic { // then every endpoint serves
+		if at.panic { // in panic mode every endpoint serves, whatever its health
 			at.share, mine, then = at.share.asOne(), mine.asOne(), then.asOne()
 		}
 		parts[2*i] = (at.share.healthy-mine.healthy)*(Unit-share) + then.healthy*share
@@ -79,11 +79,10 @@ func (p *plan) thresholdAfter(before, after []level) uint64 {
 	return 0
 }
 
-// asOne is the share of all endpoints, whatever their health.
+// asOne merges the degraded share into the healthy one, as panic mode requires.
 func (s shares) asOne() shares { return shares{healthy: s.sum()} }
 
-// drilledShare is the part of the place's share that its drilled endpoints have by
-// their weights.
+// drilledShare returns the part of the place's share that goes to endpoints in the drill's scope.
 func (at *place) drilledShare() shares {
 	part := func(whole, weight, all uint64) uint64 {
 		if weight == 0 {

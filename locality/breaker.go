@@ -76,7 +76,7 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 		}
 		m.add(&res, origin{}, portion{part - below, part - below}, nil)
 		m.addExclusions(&res, "")
-		m.res.Omitted, below = res.Omitted, part // the last one omits only what all of them omit
+		m.res.Omitted, below = res.Omitted, part // the last resolution omits only what all of them omit
 	}
 	return m.finish()
 }

@@ -97,7 +97,7 @@ func (p *plan) pools(levels []level) []uint64 {
 	for i, at := range places {
 		at.pool = 2 * i
 		capacity[at.pool] = mulDiv(capacityOf(p.policy.Capacity, at.weightHealthy)*rateUnit, at.factor, Unit)
-		if levels[at.level].degraded > 0 { // the public zone may not use them
+		if levels[at.level].degraded > 0 { // preferWorkingGateways may have excluded the degraded endpoints
 			capacity[at.pool+1] = capacityOf(p.policy.Capacity, at.weightDegraded) * rateUnit
 		}
 	}
@@ -109,7 +109,7 @@ func capacityOf(c *catalog.Capacity, weight uint64) uint64 {
 	return min(uint64(min(c.RequestsPerEndpoint, maxRequestsPerEndpoint))*weight, maxPoolRate)
 }
 
-// claim turns a copy of a plan into that of other clients, and returns what they ask of each pool.
+// claim returns the claim of the clients in d.Client on each pool. It overwrites p, which must be a copy.
 func (p *plan) claim(d catalog.Demand, pools int) claim {
 	p.client = d.Client
 	p.preferred = "" // demand is not known by cluster

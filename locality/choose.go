@@ -67,8 +67,8 @@ func (p *plan) dropOthersIfIsolated() {
 	}
 }
 
-// dropZeroWeights leaves out the places that the policy weighs 0. If nothing that
-// may serve were left, the policy's weights do not count at all.
+// dropZeroWeights excludes the places that have weight 0 in the policy. If that would leave no usable endpoint, it ignores
+// all of the policy's weights.
 func (p *plan) dropZeroWeights() {
 	if len(p.policy.Weights) == 0 {
 		return

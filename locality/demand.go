@@ -105,7 +105,7 @@ func DemandOf(s *catalog.Service, c *catalog.Conditions) []catalog.Demand {
 // Load is the traffic of all clients in one locality of a service, in requests per second.
 type Load struct {
 	catalog.Locality
-	// Version is that of [Locality.Version].
+	// Version is the same as [Locality.Version].
 	Version *traffic.Target
 	// Endpoints counts the available endpoints, and Capacity is what they can serve.
 	Endpoints int

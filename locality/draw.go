@@ -8,17 +8,16 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Table draws localities of a resolution with their effective weights. The zero
-// Table is empty. Values are immutable and may be shared.
+// Table picks localities of a resolution at random, by their effective weights. The zero Table is empty. Values are
+// immutable and may be shared.
 type Table struct {
-	// Localities with a weight, in the order of the resolution.
+	// Localities lists the localities that get traffic, in the order of the resolution.
 	Localities []catalog.Locality
 	// ends holds the cumulative weights; the last is Unit.
 	ends []uint32
 }
 
-// NewTable makes the table of a resolution. It keeps nothing of res alive but
-// the names of the localities.
+// NewTable builds the table of a resolution. The table does not retain the endpoints of res.
 func NewTable(res Resolution) Table {
 	var t Table
 	var end uint32
@@ -36,8 +35,8 @@ func NewTable(res Resolution) Table {
 	return t
 }
 
-// Pick returns the index in t.Localities that the random number r draws, or -1
-// if the table is empty. Uniform r make locality i come up with its weight.
+// Pick returns the index in t.Localities that the random number r selects, or -1 if the table is empty. If r is uniformly
+// distributed, each locality is selected in proportion to its weight.
 func (t Table) Pick(r uint32) int {
 	if len(t.ends) == 0 {
 		return -1
@@ -54,7 +53,7 @@ func (t Table) Weight(i int) uint32 {
 	return t.ends[i] - t.ends[i-1]
 }
 
-// Equal reports whether both tables draw alike.
+// Equal reports whether both tables have the same localities and weights.
 func (t Table) Equal(o Table) bool {
 	return slices.Equal(t.Localities, o.Localities) && slices.Equal(t.ends, o.ends)
 }
@@ -75,8 +74,8 @@ func Apportion(res Resolution, n int, seed uint64) []Endpoint {
 	return ApportionFunc(res, n, seed, nil)
 }
 
-// ApportionFunc is [Apportion] over the endpoints for which keep is true, such as
-// those of one address family. A locality without any is as if it had no weight.
+// ApportionFunc is [Apportion] over the endpoints for which keep is true, such as those of one address family. Localities
+// without such an endpoint are skipped.
 func ApportionFunc(res Resolution, n int, seed uint64, keep func(*catalog.Endpoint) bool) []Endpoint {
 	if n <= 0 {
 		return nil

@@ -65,7 +65,7 @@ func (p *plan) admitDrill() {
 // noteOtherDrills records the drills that are ignored because another one has precedence.
 func (p *plan) noteOtherDrills() {
 	drills := p.in.Conditions.Drills
-	if p.drill == nil || len(drills) < 2 { // none acts where drills are left out, see Availability
+	if p.drill == nil || len(drills) < 2 { // Availability sets p.drill to nil even if drills exist
 		return
 	}
 	var others []*catalog.DrillInForce
@@ -81,7 +81,7 @@ func (p *plan) noteOtherDrills() {
 	}
 }
 
-// touches reports whether an endpoint that is still in is in the scope.
+// touches reports whether the scope contains an endpoint that is not excluded yet.
 func (p *plan) touches(s *catalog.Scope) bool {
 	for i := range p.in.Service.Backends {
 		b := &p.in.Service.Backends[i]
@@ -103,10 +103,9 @@ func (p *plan) touches(s *catalog.Scope) bool {
 // isIn reports whether a place has not been left out.
 func (p *plan) isIn(at *place) bool { return !p.regions[at.region].out && at.level != dropped }
 
-// undrilled is what remains of a place once the drill has taken all it takes.
+// undrilled counts the endpoints of a place that are outside the drill's scope.
 func (p *plan) undrilled(at *place) endpointCounts { return at.endpointCounts.less(at.drilled) }
 
-// ignoreDrill ignores the drill.
 func (p *plan) ignoreDrill() {
 	p.drill = nil
 	for i := range p.places {
@@ -114,7 +113,7 @@ func (p *plan) ignoreDrill() {
 	}
 }
 
-// takeOut takes the scope of the drill out of the service altogether.
+// takeOut removes the drill's whole scope from the plan.
 func (p *plan) takeOut() {
 	for i := range p.places {
 		at := &p.places[i]
@@ -130,7 +129,7 @@ func (p *plan) takeOut() {
 	p.omitted = append(p.omitted, drilled(p.drill, ""))
 }
 
-// effect describes the drill that acts, if one does.
+// effect returns the drill that applies to the service, or nil.
 func (p *plan) effect() *Drill {
 	if p.drill == nil {
 		return nil

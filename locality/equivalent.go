@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Equivalent reports whether every service resolves alike under both conditions:
-// round-trip times count by their order and the groups that they form, and gateways only by the paths that they make.
+// Equivalent reports whether every service resolves the same under both conditions. It compares round-trip times only by
+// their order and the groups that they form, and gateways only by the resulting paths.
 func Equivalent(a, b *catalog.Conditions) bool {
 	if a == b {
 		return true
@@ -22,14 +22,15 @@ func Equivalent(a, b *catalog.Conditions) bool {
 	}
 	x, y := *a, *b
 	x.RTT, y.RTT, x.Distances, y.Distances = nil, nil, nil, nil
-	x.Prefixes, x.Networks, y.Prefixes, y.Networks = nil, nil, nil, nil // which place clients
+	x.Prefixes, x.Networks, y.Prefixes, y.Networks = nil, nil, nil, nil // these only locate clients
 	x.Topology, y.Topology = nil, nil
 	alike := func(x, y map[string]time.Duration) bool { return sameOrder(x, y) && sameGroups(x, y, a.Spreads) }
 	return reflect.DeepEqual(&x, &y) && alike(a.RTT, b.RTT) && maps.EqualFunc(a.Distances, b.Distances, alike) &&
 		samePaths(a.Topology, b.Topology)
 }
 
-// sameGroups reports whether each spread has the same regions within it, given that the regions rank alike.
+// sameGroups reports whether both sets of round-trip times form the same groups for each spreadWithin value. It assumes that
+// they order the regions in the same way.
 func sameGroups(a, b map[string]time.Duration, spreads []time.Duration) bool {
 	if len(spreads) == 0 || maps.Equal(a, b) {
 		return true

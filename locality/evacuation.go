@@ -41,7 +41,7 @@ func resolveSet(in Input, options setOptions) Resolution {
 			res = resolveUnderBreakers(layer, options)
 		}
 		m.add(&res, origin{}, portion{part - below, part - below}, nil)
-		m.res.Omitted, below = res.Omitted, part // the last one omits only what all of them omit
+		m.res.Omitted, below = res.Omitted, part // the last resolution omits only what all of them omit
 	}
 	m.res.Ignored = whole.Ignored
 	mixed := m.finish()
@@ -100,7 +100,7 @@ func (r *Resolution) scopedEvacuation(o Omission) *catalog.ActiveEvacuation {
 	return nil
 }
 
-// evacuation is one of either kind.
+// evacuation is the common form of a region's evacuation and a scoped evacuation.
 type evacuation struct {
 	scope  catalog.Scope
 	name   string // see [Omission.Evacuation]
@@ -117,7 +117,8 @@ func (e evacuation) omission() Omission {
 	return Omission{Locality: at, Cluster: e.scope.Cluster, Cause: Evacuated, Evacuation: e.name}
 }
 
-// evacuations returns those of operators, the oldest first, and then those of namespaces.
+// evacuations returns the evacuations that operators started, the oldest first, followed by those from Kubernetes
+// namespaces.
 func (p *plan) evacuations() []evacuation {
 	var operators, namespaces []evacuation
 	for region, e := range p.in.Conditions.Evacuations {
@@ -136,7 +137,7 @@ func (p *plan) evacuations() []evacuation {
 	return append(operators, namespaces...)
 }
 
-// evacuate excludes what is evacuated. It ignores an evacuation that would leave no usable endpoint, or that is not
+// evacuate excludes the evacuated scopes. It ignores an evacuation that would leave no usable endpoint, or that is not
 // forced and would break a safety rule.
 func (p *plan) evacuate() {
 	if len(p.in.Conditions.Evacuations)+len(p.in.Service.Evacuations) == 0 {
@@ -171,7 +172,7 @@ func (p *plan) evacuate() {
 	}
 }
 
-// ignoreAsDecided ignores an exclusion if an earlier resolution has, and reports whether it did.
+// ignoreAsDecided reports whether an earlier resolution ignored an exclusion, and if so records it as ignored here too.
 func (p *plan) ignoreAsDecided(o Omission) bool {
 	i := slices.IndexFunc(p.decided, o.sameExclusion)
 	if i >= 0 {

@@ -26,7 +26,7 @@ const (
 	StepOutcome  StepKind = "outcome"  // what holds for the answer as a whole
 )
 
-// Step is one inclusion or omission in words.
+// Step describes one inclusion or exclusion.
 type Step struct {
 	Kind StepKind `json:"kind"`
 	// Locality is the region or region/zone that the step is about, if any.
@@ -83,7 +83,7 @@ func Remarks(res Resolution) []string {
 	e.noEndpoints()
 	var out []string
 	for _, s := range e.steps {
-		if !slices.Contains(out, s.Text) { // regions have several zones
+		if !slices.Contains(out, s.Text) { // the zones of a stale region all produce the same remark
 			out = append(out, s.Text)
 		}
 	}
@@ -99,7 +99,7 @@ func (e *explainer) say(kind StepKind, at, format string, args ...any) {
 	e.steps = append(e.steps, Step{kind, at, fmt.Sprintf(format, args...)})
 }
 
-// conditions is never nil in a resolution that Resolve made.
+// conditions returns the resolution's conditions, which are empty for a Resolution that Resolve did not create.
 func (e *explainer) conditions() *catalog.Conditions {
 	if e.res.in.Conditions == nil {
 		return &catalog.Conditions{}
@@ -306,7 +306,7 @@ func (e *explainer) staleness(l *Locality) string {
 	return "the region or its source cannot confirm the state now"
 }
 
-// endpoints names those that do not serve.
+// endpoints adds a step for each endpoint that gets no traffic, up to maxNamed.
 func (e *explainer) endpoints(l *Locality) {
 	idle := 0
 	for i := range l.Endpoints {

@@ -13,11 +13,9 @@ func mulDiv(a, b, c uint64) uint64 {
 	return q
 }
 
-// split divides whole into integer parts in proportion to the weights and calls
-// set for each part. The parts sum to whole exactly: what rounding down leaves
-// goes one by one to the largest remainders, the first ones where equal
-// (Hamilton's method, which keeps every part within one of its exact value).
-// Nothing is set if all weights are zero.
+// split divides whole into integer parts in proportion to the weights, and calls set for each part. The parts add up to
+// exactly whole. Each part is rounded down, and the remaining units go to the parts with the largest remainders, earlier
+// parts first (Hamilton's method). If all weights are zero, set is not called.
 func split(whole uint64, n int, weight func(int) uint64, set func(int, uint64)) {
 	var sum uint64
 	for i := range n {

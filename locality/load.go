@@ -1,16 +1,15 @@
 package locality
 
-// This file is Envoy's arithmetic, number for number, as its documentation
-// (load balancing: priority levels, degraded endpoints, panic threshold,
-// locality weighted) and its LoadBalancerBase have it, in integers.
+// This file reproduces Envoy's load calculation in integers. It follows LoadBalancerBase, and Envoy's documentation of
+// priority levels, degraded endpoints, the panic threshold and locality weights.
 
-// level is what the load of one priority is computed from, and the result.
+// level holds the endpoint counts of one priority, and the load that is computed from them.
 type level struct {
-	total, healthy, degraded uint64 // endpoints
+	total, healthy, degraded uint64 // numbers of endpoints
 	admitted                 uint64 // healthy endpoints times ramp factor, in parts per million
 
 	health, degradedHealth          uint64 // percent, 0 to 100
-	load, healthyLoad, degradedLoad uint64 // percent; load = healthyLoad + sickLoad
+	load, healthyLoad, degradedLoad uint64 // percent; load = healthyLoad + degradedLoad
 	panic                           bool
 }
 
@@ -22,10 +21,14 @@ func availability(overprovisioning, part, total, unit uint64) uint64 {
 	return min(100, overprovisioning*part/(total*unit))
 }
 
-// spread sets the loads of all levels.
+// spread sets the loads of all levels, which always add up to 100.
 //
-// While capacity ramps up, loads follow what is admitted, but panic is decided
-// on what is really there: letting traffic back slowly is no reason for panic.
+// Normally each level takes as much as its health allows, and passes the rest to the next. If every level is in panic mode,
+// health is ignored, so that a broken health check cannot send all traffic to a few endpoints. If not, but every
+// availability rounds down to 0, there is nothing to divide by, and one level gets everything.
+//
+// During a ramp, loads follow the admitted capacity, but panic mode depends on the real health. Otherwise a healthy locality
+// that is ramping up could cause panic mode, which sends traffic to dead endpoints.
 func spread(levels []level, overprovisioning, panicThreshold uint64) {
 	if len(levels) == 0 {
 		return
@@ -49,9 +52,8 @@ func spread(levels []level, overprovisioning, panicThreshold uint64) {
 	loadByHealth(levels, overprovisioning, ramped)
 }
 
-// markPanic decides which levels are in panic: those with less than threshold
-// percent available, but none while the levels together can take all traffic. It
-// reports whether all of them are.
+// markPanic puts each level in panic mode that has less than threshold percent of its endpoints available, unless the levels
+// together can take all traffic. It reports whether all levels are in panic mode.
 func markPanic(levels []level, available, threshold uint64) bool {
 	all := true
 	for i := range levels {
@@ -62,8 +64,8 @@ func markPanic(levels []level, available, threshold uint64) bool {
 	return all
 }
 
-// loadByHosts spreads the load by the number of endpoints, whatever their
-// health; the first level gets what rounding leaves.
+// loadByHosts spreads the load by the number of endpoints, whatever their health; the first level gets the rounding
+// remainder.
 func loadByHosts(levels []level) {
 	var hosts uint64
 	for i := range levels {
@@ -80,9 +82,8 @@ func loadByHosts(levels []level) {
 	levels[0].healthyLoad += left
 }
 
-// loadFirstServing is for panic turned off and next to nothing available: all
-// load goes to the first level where anybody is. Envoy sends it to level 0 and
-// fails if nobody is there; with nobody anywhere, so do we.
+// loadFirstServing gives all load to the first level with an available endpoint, or to level 0 if there is none. It applies
+// when panic mode is off and every availability rounds down to 0. Envoy always chooses level 0 in that case.
 func loadFirstServing(levels []level) {
 	first := &levels[0]
 	for i := range levels {
@@ -99,12 +100,11 @@ func loadFirstServing(levels []level) {
 	}
 }
 
-// loadByHealth fills the levels in order, healthy ones first and then degraded
-// ones with what is left, normalised if they cannot take it all. The first that
-// is available gets what rounding leaves.
+// loadByHealth assigns load to the healthy endpoints of each level in order, and the rest to the degraded ones. If they
+// cannot take all traffic, their loads are scaled up to 100. The first available level gets the rounding remainder.
 func loadByHealth(levels []level, overprovisioning, ramped uint64) {
 	health := func(l *level) uint64 { return availability(overprovisioning, l.admitted, l.total, Unit) }
-	if ramped == 0 { // rounded away: then the ramp does not matter
+	if ramped == 0 { // the admitted capacity rounds down to 0, so ignore the ramp
 		health = func(l *level) uint64 { return l.health }
 		for i := range levels {
 			ramped += levels[i].health

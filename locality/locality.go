@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// Unit is the whole that shares and factors are parts of: parts per million.
+// Unit is 100 % of a share or a factor, which are in parts per million.
 const Unit = 1_000_000
 
 // The built-in defaults of a [catalog.Policy].
@@ -22,12 +22,11 @@ const (
 type Input struct {
 	Service    *catalog.Service
 	Conditions *catalog.Conditions
-	// Client is where the client asks from; without a region it is the replica's
-	// own region.
+	// Client is the client's locality. If its region is empty, the replica's own region is used.
 	Client catalog.Locality
 	// Pin, when set, is the only region that may serve.
 	Pin string
-	// Ramp says how much of returning capacity is admitted; see [Ramp].
+	// Ramp limits the traffic to localities that have just recovered; see [Ramp].
 	Ramp Factors
 	// Port is the TCP port of the service that the client connects to. It selects the split, and
 	// fills in [Endpoint.Port]. It is 0 for clients that get only addresses; they follow a split
@@ -63,8 +62,7 @@ type Resolution struct {
 	Client  catalog.Locality    `json:"client"`
 	// Policy is the name of the policy in effect, "" for the built-in defaults.
 	Policy string `json:"policy,omitempty"`
-	// Priorities never has an empty one, so their indices have no gaps. Their
-	// loads sum to 100, unless there are none.
+	// Priorities is the failover order. No priority is empty, and the loads add up to 100.
 	Priorities []Priority `json:"priorities,omitempty"`
 	// Omitted lists the localities that must not serve, and why.
 	Omitted []Omission `json:"omitted,omitempty"`
@@ -73,12 +71,12 @@ type Resolution struct {
 	Ignored []Omission `json:"ignored,omitempty"`
 	// Stale is true if some traffic goes to endpoints whose state cannot be confirmed now.
 	Stale bool `json:"stale,omitempty"`
-	// Degraded: some traffic goes to degraded endpoints.
+	// Degraded is true if some traffic goes to degraded endpoints.
 	Degraded bool `json:"degraded,omitempty"`
-	// Panic: some traffic goes to a priority in panic.
+	// Panic is true if some traffic goes to a priority in panic mode.
 	Panic bool `json:"panic,omitempty"`
-	// Drill is the drill that acts on the service, if it touches anything that could
-	// serve here and is not ignored.
+	// Drill is the drill that applies to the service. It is nil if the drill is ignored, or if its scope has no endpoint
+	// that this client could use.
 	Drill *Drill `json:"drill,omitempty"`
 	// Versions lists the backends of the splits that apply, including those without traffic.
 	Versions []Version `json:"versions,omitempty"`
@@ -104,7 +102,7 @@ type Version struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// Drill is a drill as it acts on one service.
+// Drill describes the effect of a drill on one service.
 type Drill struct {
 	ID    string        `json:"id"`
 	Scope catalog.Scope `json:"scope"`
@@ -120,9 +118,9 @@ type Priority struct {
 	DegradedLoad uint32 `json:"degradedLoad,omitempty"`
 	// Health is min(100, floor(overprovisioning * healthy / total)), before any ramp.
 	Health uint32 `json:"health"`
-	// Panic: health is ignored here and every endpoint serves.
+	// Panic is true if this priority ignores health, so that every endpoint gets traffic.
 	Panic bool `json:"panic,omitempty"`
-	// Weighted: its regions share it by the weights of the policy.
+	// Weighted is true if the policy's weights divide this priority among its regions.
 	Weighted   bool       `json:"weighted,omitempty"`
 	Localities []Locality `json:"localities"`
 }
@@ -131,16 +129,15 @@ type Priority struct {
 // resolution for each Version, and once more if the client's own cluster is preferred.
 type Locality struct {
 	catalog.Locality
-	// Version is that of all its endpoints; see [Endpoint.Version].
+	// Version is the version that all its endpoints belong to; see [Endpoint.Version].
 	Version *traffic.Target `json:"version,omitempty"`
 	// OwnCluster is true if it holds the endpoints of the client's cluster, which are preferred.
 	OwnCluster bool `json:"ownCluster,omitempty"`
 	// Why is the reason for the region's rank. RTT is set if that is [ByMeasurement].
 	Why Reason        `json:"why"`
 	RTT time.Duration `json:"rtt,omitempty"`
-	// Configured is the weight within the priority before health, in parts per
-	// million of the priority: what the policy says, by default in proportion to
-	// the weights of the endpoints.
+	// Configured is the locality's share of its priority regardless of health, in parts per million. It follows the policy's
+	// weights, or by default the weights of the endpoints.
 	Configured uint32 `json:"configured"`
 	// Weight is the effective share of all traffic, in parts per million.
 	Weight uint32 `json:"weight"`
@@ -150,8 +147,8 @@ type Locality struct {
 	Total    int `json:"total"`
 	Healthy  int `json:"healthy"`
 	Degraded int `json:"degraded,omitempty"`
-	// Drilled counts the endpoints that the drill takes traffic from. Once it takes
-	// all of it they are listed, but neither serve nor count in Total.
+	// Drilled counts the endpoints that the drill takes traffic from. If it takes all their traffic, they remain in
+	// Endpoints but do not count in Total.
 	Drilled int `json:"drilled,omitempty"`
 	// Admitted is the part of the healthy capacity that is let in, in parts per
 	// million; less than [Unit] while the locality ramps up.
@@ -171,7 +168,7 @@ type Endpoint struct {
 	Weight uint32 `json:"weight"`
 	// Health is the effective health.
 	Health catalog.Health `json:"health"`
-	// Drilled: it is in the scope of the drill that acts.
+	// Drilled is true if the endpoint is in the scope of [Resolution.Drill].
 	Drilled bool `json:"drilled,omitempty"`
 	// Evacuating is the part of its traffic that a partial evacuation moves, in parts per million.
 	Evacuating uint32 `json:"evacuating,omitempty"`
@@ -185,8 +182,8 @@ type Endpoint struct {
 	Remote *Remote `json:"remote,omitempty"`
 }
 
-// Omission is a locality that is left out. Zone is empty where the whole region
-// is, Cluster is set where a drill or an evacuation takes only the endpoints of that cluster.
+// Omission is an excluded locality. Zone is empty if the whole region is excluded. Cluster is set if a drill or an
+// evacuation excludes only the endpoints of that cluster.
 type Omission struct {
 	catalog.Locality
 	Cluster string `json:"cluster,omitempty"`
@@ -208,20 +205,20 @@ func (o Omission) String() string {
 	return catalog.Scope{Region: o.Region, Zone: o.Zone, Cluster: o.Cluster}.String()
 }
 
-// Serving is a set of the endpoints that serve in a locality.
+// Serving is a bit set that says which endpoints of a locality get traffic.
 type Serving uint8
 
-// The parts of a [Serving].
+// The bits of a [Serving].
 const (
-	ServeHealthy  Serving = 1 << iota // the healthy ones
-	ServeDegraded                     // the degraded ones
-	ServeAll                          // every one, for panic
-	// ServeUndrilled: none of those that a drill has taken out.
+	ServeHealthy  Serving = 1 << iota // the healthy endpoints
+	ServeDegraded                     // the degraded endpoints
+	ServeAll                          // all endpoints, in panic mode
+	// ServeUndrilled excludes the endpoints that a drill has removed.
 	ServeUndrilled
 )
 
-// String returns "none", "healthy", "degraded", "healthy+degraded" or "all", and
-// "undrilled" behind it if those taken out by a drill are not meant.
+// String returns "none", "healthy", "degraded", "healthy+degraded" or "all". It appends ", undrilled" if [ServeUndrilled] is
+// set.
 func (s Serving) String() string {
 	if s&ServeUndrilled != 0 {
 		return (s &^ ServeUndrilled).String() + ", undrilled"
@@ -258,7 +255,7 @@ const (
 	SameRegion                  // the client's own region
 	ByPolicy                    // the region order of the policy
 	ByMeasurement               // the measured round-trip time
-	ByName                      // nothing known: the name
+	ByName                      // alphabetical order, if nothing else applies
 )
 
 var reasonNames = [...]string{"same-zone", "same-region", "policy-order", "round-trip-time", "name"}
@@ -277,13 +274,13 @@ type Cause uint8
 // NoPath if there is no lane to try. The others are ignored, the last first, if they would leave no endpoint.
 // Evacuations, breakers, holds and drills are also ignored if they would break a safety rule ([Safety]).
 const (
-	NotPinned    Cause = iota // the name asked for pins another region
+	NotPinned    Cause = iota // the queried name is pinned to another region
 	NotAllowed                // the policy's failoverRegions do not list it
 	RegionOut                 // neither its replicas nor its endpoints answer from here
-	WeIsolated                // we are cut off from every other region
-	Evacuated                 // an operator took the region out
+	WeIsolated                // this region is cut off from every other region
+	Evacuated                 // an evacuation excludes it
 	ZeroWeight                // the policy gives it weight 0
-	Drilled                   // a drill takes it away, for practice
+	Drilled                   // a drill excludes it
 	Failing                   // its breaker is open, because too many requests fail there
 	NoPath                    // it is in another network, and the path to it is not up or has no open lane
 	OtherNetwork              // it is in another network, and the client cannot use gateways

@@ -18,7 +18,7 @@ import (
 type mixer struct {
 	res      Resolution
 	groups   []*group
-	backends []catalog.Backend // of all resolutions
+	backends []catalog.Backend // the backends of all added resolutions
 	members  map[endpointKey]*member
 }
 
@@ -185,7 +185,7 @@ func (m *mixer) finish() Resolution {
 		groups = groups[n:]
 	}
 	if len(levels) > 0 {
-		m.res.Priorities[0].Load = 100 // if no endpoint can serve
+		m.res.Priorities[0].Load = 100 // split overwrites this, unless no endpoint can serve
 	}
 	split(100, len(levels), func(i int) uint64 { return levels[i].sum() }, func(i int, load uint64) {
 		p := &m.res.Priorities[i]

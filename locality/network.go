@@ -26,7 +26,7 @@ type Remote struct {
 	way  *way
 }
 
-// way is shared by the endpoints of one set.
+// way is the path and the lanes to an endpoint set in another network. The set's endpoints share it.
 type way struct {
 	network string
 	path    catalog.Path
@@ -92,7 +92,7 @@ func InOwnNetwork(backends []catalog.Backend, t *catalog.Topology) []catalog.Bac
 // networkView is what a client can reach. The zero value reaches every region directly.
 type networkView struct {
 	topology *catalog.Topology
-	network  string // of the client
+	network  string // the client's network
 	// directOnly is true if the client cannot use gateways.
 	directOnly bool
 	// assumePaths is true if the client is in another network than this replica, which knows neither
@@ -175,7 +175,7 @@ func (p *plan) excludeUnreachable() {
 	}
 }
 
-// chooseOnFlatNetwork returns a copy of the plan that has chosen as if there were one network.
+// chooseOnFlatNetwork returns a copy of the plan whose exclusions are applied as if all regions were in one network.
 func (p *plan) chooseOnFlatNetwork() *plan {
 	flat := *p
 	flat.regions, flat.places = slices.Clone(p.regions), slices.Clone(p.places)

@@ -12,13 +12,13 @@ type plan struct {
 	in      Input
 	client  catalog.Locality
 	policy  catalog.Policy
-	name    string // of the policy
+	name    string
 	regions []region
 	places  []place
 	omitted []Omission
 	ignored []Omission
-	drill   *catalog.DrillInForce // that acts on the service, nil if none does
-	// distances of the regions for this client, and the region from which they are.
+	drill   *catalog.DrillInForce // the drill that applies to the service, or nil
+	// distances are the round-trip times that rank the regions, and measuredIn is the region that measured them.
 	distances  map[string]time.Duration
 	measuredIn string
 	// preferred is the client's cluster if it ranks before the other clusters of its region.
@@ -30,8 +30,8 @@ type plan struct {
 	view    networkView
 	// laneless are the endpoints in other networks that are left out because no lane to them is open.
 	laneless []lanelessEndpoint
-	// flat is set if there are safety rules and the client cannot use the service's other networks.
-	// The rules concern the whole service, so they are evaluated there.
+	// flat is the same plan without network boundaries. It is set if there are safety rules and the client cannot use the
+	// service's other networks; see [plan.broken].
 	flat *plan
 	// demandPart selects the demand that falls on these endpoints.
 	demandPart demandPart
@@ -87,17 +87,17 @@ func (p *plan) apply(o setOptions) {
 type region struct {
 	name           string
 	firstPlace     int    // where its places begin in plan.places, until those are ranked
-	total, serving uint64 // endpoints, and those not known to be dead
+	total, serving uint64 // the number of all endpoints, and of those not known to be dead
 	laneless       uint64 // endpoints that count only in total; see plan.laneless
 	remote         bool   // in another network than the client
 	out            bool   // left out of the priority order
 	stale          bool
 	why            Reason
-	position       int  // in the policy's order
-	fixed          bool // that position also ranks it before the client's region
+	position       int  // the index in the policy's region order, or -1
+	fixed          bool // the policy's order is fixed, so position also ranks it against the client's region
 	rtt            time.Duration
-	rank           int // in the priority order, once ranked
-	level          int // the priority that it opens for its group, or [unranked]
+	rank           int // the index in the final order of regions; set by plan.rank
+	level          int // the priority of the group whose best region this is, or [unranked]
 	// weighted is true if the policy's weights list the region or one of its zones, and zoned if
 	// they list a zone. ownWeight is true if they list the region itself, with weight.
 	weighted, zoned, ownWeight bool
@@ -109,30 +109,28 @@ type place struct {
 	catalog.Locality
 	region         int            // index into plan.regions
 	level          int            // index into the priorities, below 0 if left out
-	endpointCounts                // of all its endpoints that count
-	drilled        endpointCounts // of those that the drill takes traffic from
-	gone           uint64         // endpoints that the drill has taken out: they no longer count
-	factor         uint64         // ramp, parts per million
-	weight         uint64         // among the places of its region
-	configured     uint64         // parts per million of the level
+	endpointCounts                // the endpoints that have not been removed
+	drilled        endpointCounts // the endpoints in the drill's scope
+	gone           uint64         // the number of endpoints that the drill has removed from endpointCounts
+	factor         uint64         // the ramp factor, in parts per million
+	weight         uint64         // the weight among the places of the region
+	configured     uint64         // the configured share of the level, in parts per million
 	share          shares
 	kept           shares // the part of share that is left to the drilled endpoints
 	panic          bool
 	stale          bool
-	own            bool // it holds the endpoints of the preferred cluster
+	own            bool // the place holds the endpoints of the preferred cluster
 	pool           int  // see [plan.pools]
-	first, next    int  // where its endpoints go
+	first, next    int  // the place's first and next free index in the result's endpoints
 }
 
-// endpointCounts counts endpoints, and sums their weights: of all, the healthy and the
-// degraded ones.
+// endpointCounts holds the number of endpoints in each health state, and the sums of their weights.
 type endpointCounts struct {
 	total, healthy, degraded, dead           uint64
 	weightAll, weightHealthy, weightDegraded uint64
 }
 
-// shares are parts per million of all traffic. In panic, healthy is that of all
-// endpoints.
+// shares are parts per million of all traffic. In panic mode, healthy is the share of all endpoints.
 type shares struct{ healthy, degraded uint64 }
 
 func (s shares) sum() uint64 { return s.healthy + s.degraded }
@@ -172,8 +170,8 @@ func (p *plan) isPreferred(b *catalog.Backend) bool {
 	return p.preferred != "" && b.Set.Cluster == p.preferred && b.Region == p.client.Region
 }
 
-// The policy's bounds are enforced here too: it may come from a region that does
-// not validate as we do, and the integers of package locality must not overflow.
+// overprovisioning returns the policy's percentage, clamped to the valid range. The policy may come from a region that
+// validates differently, and a larger value could overflow.
 func (p *plan) overprovisioning() uint64 {
 	if p.policy.OverprovisioningPercent == 0 {
 		return DefaultOverprovisioning
@@ -292,7 +290,7 @@ func (t *endpointCounts) add(o endpointCounts) {
 	t.weightDegraded += o.weightDegraded
 }
 
-// less returns the counts without those of o, which are among them.
+// less subtracts o, which must count a subset of the same endpoints.
 func (t endpointCounts) less(o endpointCounts) endpointCounts {
 	return endpointCounts{
 		t.total - o.total, t.healthy - o.healthy, t.degraded - o.degraded, t.dead - o.dead,

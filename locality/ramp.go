@@ -9,16 +9,14 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// The ramp of returning capacity: it starts at rampFloor of the rise and is
-// recomputed rampSteps times on its way, but not more often than rampPause.
+// A ramp admits rampFloor of an increase at once, and the rest in rampSteps steps that are at least rampPause apart.
 const (
 	rampFloor = Unit / 10
 	rampSteps = 20
 	rampPause = 100 * time.Millisecond
 )
 
-// maxRamp limits how many localities one ramp remembers; what is beyond is
-// admitted in full.
+// maxRamp limits how many localities one ramp remembers. Further localities are admitted in full.
 const maxRamp = 1024
 
 // Ramp returns traffic gradually to the recovered localities of one service, so that one recovered
@@ -41,7 +39,7 @@ type rampState struct {
 	at       catalog.Locality
 	target   uint32
 	admitted uint32
-	from     uint32    // admitted when the ramp began
+	from     uint32    // the value of admitted when the ramp began
 	since    time.Time // zero when not ramping
 }
 
@@ -64,7 +62,7 @@ func (r *Ramp) Step(now time.Time, over time.Duration, target map[catalog.Locali
 	return r.factors(now, over)
 }
 
-// factors returns what is admitted of the localities that are ramping up, and when to look again.
+// factors returns the factors of the localities that are ramping up, and the time of the next step.
 func (r *Ramp) factors(now time.Time, over time.Duration) (Factors, time.Time) {
 	var factors Factors
 	var next time.Time
@@ -119,14 +117,14 @@ func (c *rampState) step(now time.Time, over time.Duration, target uint32) {
 // factor is the admitted part of a locality that is ramping up.
 func (c *rampState) factor() uint32 { return uint32(uint64(c.admitted) * Unit / uint64(c.target)) }
 
-// reached is how far the ramp has come: linear, from a tenth of the rise.
+// reached returns the availability that the ramp admits now. It grows linearly, starting at a tenth of the increase.
 func (c *rampState) reached(now time.Time, over time.Duration) uint32 {
 	gone := min(max(now.Sub(c.since), 0), over)
 	part := rampFloor + mulDiv(Unit-rampFloor, uint64(gone), uint64(over))
 	return c.from + uint32(uint64(c.target-c.from)*part/Unit)
 }
 
-// next is when the ramp should be looked at again.
+// next returns the time of the next step.
 func (c *rampState) next(now time.Time, over time.Duration) time.Time {
 	pause := max(over/rampSteps, rampPause)
 	left := c.since.Add(over).Sub(now)
@@ -164,7 +162,7 @@ type Ramps struct {
 
 type serviceRamps struct {
 	own Ramp
-	// backend is the service whose endpoints own has seen. A rollout replaces it.
+	// backend is the service whose endpoints the ramp in the field own tracks. A rollout replaces it.
 	backend  catalog.ServiceName
 	versions map[traffic.Target]*Ramp
 }
@@ -213,8 +211,8 @@ func (r *serviceRamps) step(now time.Time, over time.Duration, in Input) (Factor
 	return factors, next
 }
 
-// Step steps the ramp of in.Service, over the time its policy says. in.Client and
-// in.Ramp do not matter. The results are those of [Ramp.Step].
+// Step advances the ramp of in.Service, whose policy sets the duration. in.Client and in.Ramp do not matter. The results are
+// those of [Ramp.Step].
 func (r *Ramps) Step(now time.Time, in Input) (Factors, time.Time) {
 	if in.Service == nil || in.Conditions == nil {
 		return nil, time.Time{}
@@ -237,7 +235,7 @@ func (r *Ramps) Drop(name catalog.ServiceName) { delete(r.services, name) }
 // Len returns the number of services that are remembered.
 func (r *Ramps) Len() int { return len(r.services) }
 
-// RampOf returns over how long returning capacity ramps under a policy.
+// RampOf returns the duration of a ramp under a policy.
 func RampOf(p catalog.Policy) time.Duration {
 	if p.Ramp == nil {
 		return DefaultRamp

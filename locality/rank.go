@@ -10,7 +10,7 @@ import (
 // Levels of places that are not in the priority order.
 const (
 	unranked = -1
-	dropped  = -2 // weighs 0, or a drill has taken it out
+	dropped  = -2 // the place is excluded, although its region may not be
 )
 
 // rank assigns a priority level to every locality, without gaps. It sorts the localities by level,
@@ -141,7 +141,7 @@ func (p *plan) enterOwn(r *region, level int) int {
 	return level
 }
 
-// enter gives the places of r a level. It reports whether there was any place to enter.
+// enter assigns a level to the places of r that are not excluded, and reports whether there are any.
 func (p *plan) enter(r *region, level int) bool {
 	any := false
 	for i := range p.places {

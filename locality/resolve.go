@@ -107,9 +107,9 @@ func (p *plan) ranked() int {
 	return i
 }
 
-// share divides the load of one level among its places: by configured weight
-// times min(1, overprovisioning * available), or in panic by what there is. A group
-// of regions divides it by the weights of the available endpoints.
+// share divides the load of one level among its places. A place normally counts with its configured weight times min(1,
+// overprovisioning * available fraction). In panic mode it counts with the weights of all its endpoints, and in a group of
+// regions with the weights of its available endpoints.
 func (p *plan) share(l *level, places []place) {
 	const percent = Unit / 100
 	p.configure(places)
@@ -170,7 +170,7 @@ func (p *plan) fill(res *Resolution) {
 	}
 }
 
-// describe sets everything of a locality but its endpoints.
+// describe fills in all fields of a locality except its endpoints.
 func (p *plan) describe(to *Locality, at *place) {
 	r := &p.regions[at.region]
 	*to = Locality{
@@ -272,8 +272,7 @@ func (at *place) endpointWeight(ep *catalog.Endpoint, h catalog.Health, s Servin
 	return uint32(max(1, mulDiv(weightOf(ep), part*scale, sum)))
 }
 
-// of returns the share of the endpoints that an endpoint of the given health is
-// one of.
+// of returns the share that the endpoints with health h divide among them.
 func (s shares) of(h catalog.Health, serving Serving) uint64 {
 	if h == catalog.Degraded && serving&ServeAll == 0 {
 		return s.degraded
@@ -281,7 +280,7 @@ func (s shares) of(h catalog.Health, serving Serving) uint64 {
 	return s.healthy
 }
 
-// weightOf returns the sum of their weights.
+// weightOf returns the total weight of the endpoints that divide the result of [shares.of].
 func (t *endpointCounts) weightOf(h catalog.Health, serving Serving) uint64 {
 	switch {
 	case serving&ServeAll != 0:

@@ -18,8 +18,8 @@ type Standing struct {
 	Total int `json:"total"`
 }
 
-// Breaks returns which rule is not met, such as "1 region serving, the policy asks
-// for 2"; "" if all are.
+// Breaks describes the first rule that is not met, such as "1 region serving, the policy asks for 2". It returns "" if all
+// rules are met.
 func (s Standing) Breaks(rule catalog.Safety) string {
 	percent := int(min(rule.MinEndpointsPercent, 100))
 	switch {
@@ -35,14 +35,14 @@ func (s Standing) Breaks(rule catalog.Safety) string {
 // remove its whole scope.
 type Judgement struct {
 	Standing
-	// Policy is the name of the policy in effect, "" for none, and Rule what it says.
+	// Policy is the name of the policy in effect, or "". Rule holds its safety rules.
 	Policy string         `json:"policy,omitempty"`
 	Rule   catalog.Safety `json:"rule,omitzero"`
-	// Broken is what [Standing.Breaks] says of the rule, forced or not.
+	// Broken is the result of [Standing.Breaks] for Rule, even if an exclusion was forced.
 	Broken string `json:"broken,omitempty"`
-	// Drill is the drill that acts, nil if none touches what could serve.
+	// Drill is the drill that applies to the service, or nil; see [Resolution.Drill].
 	Drill *Drill `json:"drill,omitempty"`
-	// Ignored lists what is ignored, and why; the same as [Resolution.Ignored].
+	// Ignored lists the exclusions that were not applied; see [Resolution.Ignored].
 	Ignored []Omission `json:"ignored,omitempty"`
 }
 
@@ -180,8 +180,14 @@ func (p *plan) standing(remains func(*place) endpointCounts) Standing {
 	return s
 }
 
-// broken returns which rule of the policy would not be met if an exclusion left only this of the
-// places, as a [Omission.Rule]; "" if none.
+// broken returns the safety rule that an exclusion would break, as an [Omission.Rule], or "". remains counts the endpoints
+// of a place that the exclusion would leave.
+//
+// Regions start evacuations independently, so two that are each safe may together drain a service. Every replica therefore
+// checks each exclusion against what the earlier ones have left, in the same order, and ignores the same ones.
+//
+// The result must not depend on the kind of client either. A client that cannot use gateways sees fewer regions, and would
+// ignore an evacuation that other clients follow. Its plan copies the decision from p.flat, which counts all networks.
 func (p *plan) broken(exclusion Omission, remains func(*place) endpointCounts) string {
 	if p.policy.Safety == nil {
 		return ""

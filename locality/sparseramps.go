@@ -20,9 +20,8 @@ type rampingSet struct {
 	entries []rampState
 }
 
-// Step steps the ramps of a service whose input was before at its last step, and is now after.
-// before.Service is nil for a new service, and after.Service for a deleted one. The results are
-// those of [Ramps.Step].
+// Step advances the ramps of a service, given the input of its last step and its current input. before.Service is nil for a
+// new service, and after.Service for a deleted one. The results are those of [Ramps.Step].
 func (r *SparseRamps) Step(now time.Time, before, after Input) (Factors, time.Time) {
 	if before.Service == nil {
 		return nil, time.Time{} // a new service is admitted in full

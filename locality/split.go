@@ -84,7 +84,7 @@ func AllBackends(s *catalog.Service) []catalog.Backend {
 // splitter resolves the backends of the splits of one port.
 type splitter struct {
 	in   Input  // its Service and Conditions are not nil
-	port uint16 // whose splits apply; set also if in.Port is 0
+	port uint16 // the port whose splits apply; it is set even if in.Port is 0
 }
 
 // backend is one backend of a split while it is resolved.
@@ -92,7 +92,7 @@ type backend struct {
 	Version
 	target traffic.Target
 	weight uint64
-	in     Input // for its endpoints, under the name and the policies of the parent
+	in     Input // resolves the backend's endpoints under the name and the policies of the parent
 	res    Resolution
 }
 
@@ -247,7 +247,7 @@ func heaviest(backends []*backend, ok func(*backend) bool) (best *backend) {
 func achieve(backends []*backend, stable *backend) {
 	anyReady := slices.ContainsFunc(backends, func(b *backend) bool { return b.res.ready() })
 	kept := make([]uint64, len(backends))
-	var given uint64 // to the stable backend
+	var given uint64 // the weight that moves to the stable backend
 	for i, b := range backends {
 		switch {
 		case b.weight == 0:
@@ -290,8 +290,8 @@ func (r *Resolution) ready() bool {
 
 func isAvailable(h catalog.Health) bool { return h == catalog.Healthy || h == catalog.Degraded }
 
-// excluded returns the part of a version's traffic that exclusions would take if they had not been
-// ignored for leaving it no endpoint. Exclusions that the stable version ignores too do not count.
+// excluded returns the part of a version's traffic that it keeps only because an exclusion would have left it no endpoint,
+// and describes that exclusion. Exclusions that the stable version also ignores do not count.
 func (r *Resolution) excluded(stable *Resolution) (lost uint64, cause string) {
 	for _, o := range r.Ignored {
 		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, o.sameExclusion) {

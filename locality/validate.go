@@ -22,9 +22,9 @@ const (
 	maxFailbackDelay       = 24 * time.Hour
 )
 
-// FieldError is what is wrong with one field of a policy.
+// FieldError is a validation error in one field of a policy.
 type FieldError struct {
-	// Path leads to the field, or into it: its name, then keys and indexes.
+	// Path is the name of the field, followed by any keys and indexes within it.
 	Path []string
 	err  error
 }
@@ -35,8 +35,7 @@ func (e *FieldError) Unwrap() error { return e.err }
 // FieldPath returns Path.
 func (e *FieldError) FieldPath() []string { return e.Path }
 
-// ValidatePolicy returns everything that is wrong with a policy under the given
-// name, in the order of the fields; nil if nothing is. Each error is a
+// ValidatePolicy returns all validation errors of a policy and its name, in the order of the fields. Each error is a
 // [FieldError] that names the field, what was expected and what was found.
 func ValidatePolicy(name string, p catalog.Policy) []error {
 	v := &validator{}
@@ -81,7 +80,7 @@ func ValidatePolicy(name string, p catalog.Policy) []error {
 	return v.errs
 }
 
-// field is where a mistake is: as text, and as the steps that lead there.
+// field is the location of a validation error, as text and as a path.
 type field struct {
 	text string
 	path []string

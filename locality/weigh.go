@@ -5,7 +5,7 @@ import "strings"
 // MaxWeight is the largest weight that a policy can give a locality.
 const MaxWeight = 1_000_000
 
-// weigh notes what the policy's weights say of each region and place.
+// weigh sets the weights of the regions and places from the policy.
 func (p *plan) weigh() {
 	for i := range p.regions {
 		r := &p.regions[i]
@@ -35,9 +35,8 @@ func (p *plan) namesZoneOf(name string) bool {
 	return false
 }
 
-// zoneWeight is the weight of a place among the places of its region: what the
-// policy says of the zone; 1 where it speaks of other zones of the region only;
-// else the sum of the endpoints' weights, so that all of them count alike.
+// zoneWeight returns the weight of a place within its region. That is the policy's weight for the zone, or 1 if the policy
+// lists only other zones of the region. If it lists none, the result is the sum of the endpoints' weights.
 func (p *plan) zoneWeight(at *place) uint64 {
 	r := &p.regions[at.region]
 	switch {
@@ -52,9 +51,8 @@ func (p *plan) zoneWeight(at *place) uint64 {
 	return 1
 }
 
-// configure sets the configured weight of the places of one level, in parts per
-// million of the level. A weight of a region is divided among its zones; without
-// one, the weights of the zones stand for themselves.
+// configure sets the configured weight of the places of one level, in parts per million of the level. A region's weight is
+// divided among its zones. If the region has no weight, the weights of its zones are used directly.
 func (p *plan) configure(level []place) {
 	raw := func(i int) uint64 {
 		at := &level[i]

@@ -18,7 +18,7 @@ func cancelOnHangup(cmd *cobra.Command) {
 	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
 	context.AfterFunc(ctx, func() {
 		stop()
-		signal.Reset(syscall.SIGHUP) // a second one ends the process at once
+		signal.Reset(syscall.SIGHUP) // a second SIGHUP ends the process at once
 	})
 	cmd.SetContext(ctx)
 }

@@ -31,7 +31,7 @@ func printShortHelp(root *cobra.Command) {
 	out := root.OutOrStdout()
 	fmt.Fprintf(out, "%s\n\nUsage: federator COMMAND [flags]\n\n", introduction)
 	for name := range strings.FieldsSeq(dailyCommands) {
-		cmd, _, _ := root.Find([]string{name}) // a test finds each of them
+		cmd, _, _ := root.Find([]string{name}) // a test checks that these commands exist
 		fmt.Fprintf(out, "  %-8s %s\n", name, cmd.Short)
 	}
 	fmt.Fprint(out, `

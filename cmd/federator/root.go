@@ -103,7 +103,7 @@ func (a *app) root() *cobra.Command {
 func (a *app) prepare(cmd *cobra.Command) error {
 	cancelOnHangup(cmd)
 	// Disable core dumps, which would contain private keys. Lowering a limit cannot fail.
-	if cmd.Annotations[usage.StartsProgram] == "" { // such a command disables only its own
+	if cmd.Annotations[usage.StartsProgram] == "" { // such a command disables core dumps only for itself
 		_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{})
 	}
 	warnings, err := usage.CheckLine(cmd, a.args)

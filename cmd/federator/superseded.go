@@ -40,7 +40,7 @@ const supersededBy = "superseded-by"
 // hideSuperseded hides those commands, and lets their own help name the replacement.
 func hideSuperseded(root *cobra.Command) {
 	for _, s := range superseded {
-		cmd, _, _ := root.Find(strings.Fields(s.command)) // a test finds each of them
+		cmd, _, _ := root.Find(strings.Fields(s.command)) // a test checks that these commands exist
 		if cmd.Annotations == nil {
 			cmd.Annotations = map[string]string{}
 		}

@@ -29,7 +29,7 @@ const (
 	reviewBurst      = 100
 )
 
-// Reviewer has the API server of one cluster review tokens.
+// Reviewer verifies tokens with TokenReviews at the API server of one cluster.
 type Reviewer struct {
 	core     kubernetes.Interface
 	cluster  string
@@ -52,7 +52,7 @@ func New(core kubernetes.Interface, cluster, trustDomain string) *Reviewer {
 func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 	claims, err := Read(token)
 	if err != nil {
-		return Pod{}, refused("%w", err) // not worth the API server's time
+		return Pod{}, refused("%w", err) // a malformed token needs no review
 	}
 	audience := r.audienceFor(claims)
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
@@ -70,7 +70,7 @@ func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 	answer, err := r.core.AuthenticationV1().TokenReviews().Create(ctx, review, metav1.CreateOptions{})
 	if err != nil {
 		err = r.unavailable(err, token)
-		if !errors.Is(ctx.Err(), context.Canceled) { // the pod went away
+		if !errors.Is(ctx.Err(), context.Canceled) { // a caller that gave up says nothing about the API server
 			r.recordResult(err)
 		}
 		return Pod{}, err

@@ -31,14 +31,14 @@ const GatewayAudience = podtoken.GatewayAudience
 // Pod identifies the pod that a token was issued to, as reported by the API server.
 type Pod struct {
 	Namespace, ServiceAccount string
-	// Name and UID are the pod's.
+	// Name and UID identify the pod.
 	Name, UID string
 	// Node is the pod's node, and Credential is the token's ID in the API server's audit log.
 	// Both are only logged, and are empty if the API server omits them.
 	Node, Credential string
 }
 
-// The keys of what an API server adds to the user of a bound token.
+// The keys of the extra user information that an API server returns for a bound token.
 const (
 	podNameKey    = "authentication.kubernetes.io/pod-name"
 	podUIDKey     = "authentication.kubernetes.io/pod-uid"

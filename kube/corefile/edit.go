@@ -20,17 +20,17 @@ const (
 // Stub is a zone that is forwarded.
 type Stub struct {
 	Zone string
-	// Port is where the block listens, as [File.Port] has it. Empty means 53.
+	// Port is the block's port, in the form that [File.Port] returns. Empty means 53.
 	Port string
 	// To are the addresses of its servers.
 	To []netip.Addr
 }
 
-// staleCache keeps names resolving while no replica answers, and otherwise hides as little as CoreDNS allows.
+// staleCache keeps names resolving while no replica answers, and otherwise caches as briefly as CoreDNS allows.
 //
-// An answer is fresh for one second, the shortest time, and each use of it then fetches the next one. After that
-// second CoreDNS asks a replica first, and uses the old answer only if that fails. A cached failure would take the
-// place of the old answer. Negative answers are kept too, because resolvers wait for both A and AAAA.
+// An answer is fresh for one second, the shortest time, and each use of it then fetches the next one. After that second
+// CoreDNS asks a replica first, and uses the old answer only if that fails. A cached failure would take the place of the old
+// answer. Negative answers are kept too, because resolvers wait for both A and AAAA.
 const staleCache = `    cache 1 {
         prefetch 1 1m 90%
         serve_stale 1h verify
@@ -125,7 +125,7 @@ func cut(text string) (remainder, error) {
 		return remainder{}, fmt.Errorf("expected one line %q and one %q after it, found %d and %d: the marker lines were edited; restore or remove them manually", begin, end, len(starts), len(ends))
 	}
 	from := starts[0]
-	if grew && from > 0 && ends[0] == len(text) { // what was written behind it since needs the end of that line
+	if grew && from > 0 && ends[0] == len(text) { // remove the added newline, unless text now follows the block
 		from--
 	}
 	return remainder{text[:from] + text[ends[0]:], from}, nil

@@ -5,18 +5,17 @@ import (
 	"strings"
 )
 
-// token is a word of a Corefile, and the line it begins on, from 1.
+// token is a word of a Corefile, with its line number. The first line is 1.
 type token struct {
 	text   string
 	line   int
 	quoted bool
 }
 
-// brace reports whether it is the brace itself, and not a word that has one.
+// brace reports whether the token is the given brace, as opposed to a word that contains one.
 func (t token) brace(b string) bool { return !t.quoted && t.text == b }
 
-// lex splits a Corefile into words: by blanks, with comments left out and quotes
-// taken off, as CoreDNS does.
+// lex splits a Corefile into words at white space. Like CoreDNS, it drops comments and removes quotes.
 func lex(text string) ([]token, error) {
 	var out []token
 	line := 1
@@ -52,7 +51,7 @@ func lex(text string) ([]token, error) {
 	return out, nil
 }
 
-// quoted reads a word in quotes, and says how many bytes and line ends it has.
+// quoted reads a quoted word, and also returns the number of bytes and newlines that it spans.
 func quoted(text string) (word string, n, lines int, err error) {
 	var b strings.Builder
 	for i := 1; i < len(text); i++ {

@@ -12,22 +12,21 @@ import (
 // File is a parsed Corefile.
 type File struct {
 	Blocks []Block
-	// Imports are the patterns of the files that it includes beside its blocks.
+	// Imports are the file patterns of the top-level import statements.
 	Imports []string
 }
 
 // Block is a server block, or a snippet.
 type Block struct {
-	// Keys are the zones, with ports, as they are written; the name in parentheses for
-	// a snippet.
+	// Keys are the block's zones and ports as written. For a snippet, the key is its name in parentheses.
 	Keys []string
-	// Line is where it begins.
+	// Line is the block's first line.
 	Line int
 	// Directives are the plugins with their arguments.
 	Directives []Directive
 }
 
-// Directive is a line of a block, with all that is in its braces.
+// Directive is a line of a block, including any nested block.
 type Directive struct {
 	Name string
 	Args []string
@@ -74,7 +73,7 @@ type parser struct {
 func (p *parser) done() bool  { return p.at >= len(p.tokens) }
 func (p *parser) peek() token { return p.tokens[p.at] }
 
-// rest takes the words up to the end of the line.
+// rest consumes the words up to the end of the line.
 func (p *parser) rest() []token {
 	from := p.at
 	for !p.done() && p.peek().line == p.tokens[from].line {
@@ -187,7 +186,7 @@ func (f *File) IncludesServers() string {
 // standardPort is where CoreDNS listens for a key that names no port.
 const standardPort = "53"
 
-// port is how a key may name one: as a number, or as a variable of the environment.
+// port matches the port of a key, which is a number or an environment variable.
 var port = regexp.MustCompile(`^(\d{1,5}|\{\$\w+\}|\{%\w+%\})$`)
 
 // Port returns the port of the root zone's block as written, or "53". The cluster's clients
@@ -203,7 +202,7 @@ func (f *File) Port() string {
 	return standardPort
 }
 
-// zoneOf is the zone of a key: without scheme, port and the dot at its end.
+// zoneOf returns the zone of a key, without the scheme, the port and the trailing dot.
 func zoneOf(key string) string {
 	if _, rest, ok := strings.Cut(key, "://"); ok {
 		key = rest

@@ -44,7 +44,7 @@ const defaultAffinity = 10800
 type Verdict struct {
 	// Service is the namespace and name of the export, and of what it exports.
 	Service catalog.ServiceName
-	// UID and Generation tell which version of the export this is about.
+	// UID and Generation identify the version of the export that was processed.
 	UID        types.UID
 	Generation int64
 	// Valid is true if the service is published to the federation.
@@ -59,7 +59,7 @@ type Verdict struct {
 type serviceObjects struct {
 	cluster string
 	export  *mcs.ServiceExport
-	service *corev1.Service // nil: there is none
+	service *corev1.Service // nil if the Service does not exist
 	slices  []*discoveryv1.EndpointSlice
 	// zone is the zone of a node, "" if it is not known.
 	zone func(node string) string
@@ -138,10 +138,10 @@ type omissions struct {
 	names     int // slices with names instead of addresses
 	addresses int // endpoints without a usable address
 	partial   int // endpoints that miss a port of the service
-	total     int // endpoints, where there are too many
+	total     int // the number of endpoints, if it exceeds the limit
 	// keys are the omitted labels, annotations and identities, each with the reason.
 	keys []string
-	// local: the internal traffic policy is Local.
+	// local is true if the internal traffic policy is Local.
 	local     bool
 	protocols int // application protocols of ports that are too long
 }

@@ -101,7 +101,7 @@ func unwrapDeleted(object any) any {
 	return object
 }
 
-// serviceOf is the service that a slice says it belongs to.
+// serviceOf returns the service that a slice's label names.
 func serviceOf(slice *discoveryv1.EndpointSlice) (catalog.ServiceName, bool) {
 	name := slice.Labels[discoveryv1.LabelServiceName]
 	return catalog.ServiceName{Namespace: slice.Namespace, Name: name}, name != ""

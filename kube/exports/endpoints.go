@@ -20,7 +20,7 @@ const managedByUs = "federator.dev"
 // sliceEndpoint is one address of a service, merged from one or more slices.
 type sliceEndpoint struct {
 	endpoint catalog.Endpoint
-	pod      string // its UID, "" where the endpoint is no pod
+	pod      string // the pod's UID, or "" if the endpoint is not a pod
 	listens  *portNumbers
 }
 
@@ -31,9 +31,8 @@ type portNumbers struct {
 	overrides map[string]uint16
 }
 
-// mergeEndpoints merges the slices of a service. An address that several list is one
-// endpoint: a moving endpoint is in two slices for a moment, and readers merge
-// (KEP-752).
+// mergeEndpoints merges the slices of a service. An address that is in several slices becomes one endpoint, because an
+// endpoint that moves is briefly in two slices (KEP-752).
 func mergeEndpoints(in serviceObjects, set *catalog.EndpointSet, left *omissions) []catalog.Endpoint {
 	byAddress := map[netip.Addr]*sliceEndpoint{}
 	for _, slice := range oldestFirst(in.slices) {

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics is what the source counts.
+// metrics are the Prometheus metrics of the source.
 type metrics struct {
 	endpoints prometheus.Gauge
 }
@@ -24,7 +24,7 @@ func newMetrics(reg prometheus.Registerer, v *verdicts) (*metrics, error) {
 			"or TooManyPorts.", []string{"reason"}, nil)}))
 }
 
-// exportsCollector counts the exports when it is asked.
+// exportsCollector counts the exports at each scrape.
 type exportsCollector struct {
 	verdicts *verdicts
 	desc     *prometheus.Desc

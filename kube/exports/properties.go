@@ -47,11 +47,11 @@ func nodeLocal(service *corev1.Service) bool {
 
 // metadataFilter selects the valid labels and annotations that fit into the size limit.
 type metadataFilter struct {
-	bytesLeft int      // in bytes
-	omitted   []string // what was not taken over, and why
+	bytesLeft int
+	omitted   []string // the omitted keys, each with the reason
 }
 
-// The reasons besides those of the catalog.
+// Reasons to omit a key, in addition to those that the catalog defines.
 var (
 	errReserved = errors.New("its domain is reserved")
 	errMany     = fmt.Errorf("there are more than %d", catalog.MaxExportedPairs)

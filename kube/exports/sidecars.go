@@ -32,7 +32,7 @@ func (s *Source) watchSidecars(o Options, endpointSlices cache.SharedIndexInform
 	mark := func(pod any) {
 		keys, _ := indexAddresses(unwrapDeleted(pod))
 		for _, key := range keys {
-			found, _ := s.objects.slices.ByIndex(byAddress, key) // the index is there
+			found, _ := s.objects.slices.ByIndex(byAddress, key) // fails only for an unknown index
 			for _, slice := range found {
 				s.dirty.sliceHandler().OnAdd(slice, false)
 			}
@@ -103,7 +103,7 @@ func (s *sidecars) marker(namespace string, published *catalog.EndpointSet) func
 
 // podOf returns the pod with a UID, or else the newest pod that has an address and has not finished, or nil.
 func (s *sidecars) podOf(namespace string, address netip.Addr, uid string) (newest *corev1.Pod) {
-	found, _ := s.pods.ByIndex(byAddress, namespace+"/"+address.String()) // the index is there
+	found, _ := s.pods.ByIndex(byAddress, namespace+"/"+address.String()) // fails only for an unknown index
 	for _, object := range found {
 		pod := object.(*corev1.Pod)
 		finished := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed

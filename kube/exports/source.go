@@ -42,13 +42,13 @@ type Link interface {
 	Changed() <-chan struct{}
 }
 
-// Options is what a [Source] works with.
+// Options configures a [Source].
 type Options struct {
-	// Cluster is not running yet: the source asks for its informers.
+	// Cluster must not be running yet, because the source registers informers with it.
 	Cluster *kube.Cluster
 	// Link is the connection that the informers use.
 	Link Link
-	// Name is what the federation calls the cluster.
+	// Name is the cluster's name in the federation.
 	Name string
 	// Published is used in place of the ServiceExports while those cannot be read. It may be
 	// nil.
@@ -60,7 +60,7 @@ type Options struct {
 	Builtin catalog.ServiceName
 	// Sidecars, if set, makes the source watch pods, and mark the endpoints that have a transparent sidecar.
 	Sidecars interface {
-		// Of reports whether a pod has one, and which ports that does not capture.
+		// Of reports whether a pod has a sidecar, and which ports the sidecar does not capture.
 		Of(*corev1.Pod) (has bool, excluded []uint16)
 	}
 	Log     *slog.Logger
@@ -69,7 +69,7 @@ type Options struct {
 
 // Published looks up the services that a cluster has already published.
 type Published interface {
-	// PublishedOf returns what is published of a Service, nil for nothing.
+	// PublishedOf returns the published endpoint set of a Service, or nil.
 	PublishedOf(catalog.ServiceName) *catalog.EndpointSet
 }
 
@@ -86,7 +86,7 @@ type Source struct {
 	backends backendSet
 	builtin  catalog.ServiceName
 	sidecars *sidecars // nil unless they are enabled
-	// needed are the handlers of Services and EndpointSlices, others the rest.
+	// needed are the handlers of Services and EndpointSlices, which must sync before the first update. others are optional.
 	needed, others []cache.DoneChecker
 	published      func(catalog.ServiceName) *catalog.EndpointSet
 	lacking        func(resource string) (since time.Time, err error)
@@ -94,11 +94,11 @@ type Source struct {
 
 var _ source.Source = (*Source)(nil)
 
-// objects is what the informers hold.
+// objects gives access to the informers' caches.
 type objects struct {
 	exports, services, nodes cache.Store
 	slices                   cache.Indexer
-	// The exports, and the nodes, are there.
+	// These report whether the ServiceExports and the nodes have been listed.
 	exportsListed, nodesListed cache.InformerSynced
 }
 
@@ -110,8 +110,7 @@ func (o objects) allNodes() []*corev1.Node {
 	return nodes
 }
 
-// New asks the cluster's informers for what the source needs. Call it before the
-// cluster runs.
+// New creates a source and registers its informers. Call it before the cluster runs.
 func New(o Options) (*Source, error) {
 	s := &Source{
 		name: o.Name, link: o.Link, log: o.Log.With("cluster", o.Name), dirty: newDirty(), verdicts: newVerdicts(),
@@ -177,8 +176,8 @@ func (s *Source) Exports() []Verdict { return s.verdicts.list() }
 // Verdict returns the verdict on a service's ServiceExport, or false if there is none.
 func (s *Source) Verdict(name catalog.ServiceName) (Verdict, bool) { return s.verdicts.get(name) }
 
-// Zones counts the nodes of every zone, those without one under ""; nil until all
-// nodes are known.
+// Zones returns the number of nodes in each zone. Nodes without a zone are counted under "". The result is nil until the
+// nodes have been listed.
 func (s *Source) Zones() map[string]int {
 	if !s.objects.nodesListed() {
 		return nil

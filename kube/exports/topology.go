@@ -12,8 +12,7 @@ import (
 	"github.com/federator/federator/internal/kube/podzones"
 )
 
-// maxPrefixes bounds the client networks of a cluster, which the region's Raft
-// does too.
+// maxPrefixes limits the client networks of a cluster. The region's Raft state has the same limit.
 const maxPrefixes = 4096
 
 // topology holds the zones and client networks of the nodes.
@@ -43,7 +42,7 @@ func topologyOf(nodes []*corev1.Node) topology {
 	for _, all := range []networks{pods, hosts} {
 		for _, prefix := range slices.SortedFunc(maps.Keys(all), comparePrefixes) {
 			if len(p.prefixes) == maxPrefixes {
-				break // the rest are placed as clients of the region
+				break // clients in the remaining networks get the replica's own locality
 			}
 			p.prefixes = append(p.prefixes, catalog.ClientPrefix{Prefix: prefix, Zone: all[prefix]})
 		}
@@ -84,7 +83,7 @@ func podNetworks(n *corev1.Node) []netip.Prefix {
 	return out
 }
 
-// hostAddresses are the addresses of a node inside its cluster, each as a network.
+// hostAddresses returns a node's internal addresses as single-address prefixes.
 func hostAddresses(n *corev1.Node) []netip.Prefix {
 	var out []netip.Prefix
 	for _, a := range n.Status.Addresses {

@@ -62,11 +62,11 @@ func (w *worker) recheck() {
 		w.work()
 	case !w.listed:
 		w.mark(w.objects.exports.List())
-		for _, set := range w.sent { // some may be exported no more
+		for _, set := range w.sent { // their exports may have been deleted meanwhile
 			w.dirty.service(set.Service)
 		}
 		w.work()
-		w.listed = true // only now: from here on, a missing service is withdrawn
+		w.listed = true // from now on, a service without an export is withdrawn
 		w.publish()
 		return
 	}

@@ -13,7 +13,7 @@ import (
 type verdicts struct {
 	mu      sync.Mutex
 	all     map[catalog.ServiceName]Verdict
-	updated map[catalog.ServiceName]struct{} // since they were last taken
+	updated map[catalog.ServiceName]struct{} // the services that changed since the last call of Source.Turned
 	changed chan struct{}
 }
 

@@ -20,7 +20,7 @@ type worker struct {
 	out func(source.Update)
 	// batchTimer fires when the current batch is due.
 	batchTimer *time.Timer
-	due        bool // settle is running
+	due        bool // batchTimer is running
 	// begun is true once the required informers have synced. stale is true if the last update
 	// was an error.
 	begun, stale   bool
@@ -153,7 +153,7 @@ func (w *worker) objectsOf(name catalog.ServiceName, export *mcs.ServiceExport) 
 	if w.sidecars != nil {
 		in.sidecar = w.sidecars.marker(name.Namespace, w.published(name))
 	}
-	found, _ := w.objects.slices.ByIndex(byService, key) // the index is there
+	found, _ := w.objects.slices.ByIndex(byService, key) // fails only for an unknown index
 	for _, object := range found {
 		in.slices = append(in.slices, object.(*discoveryv1.EndpointSlice))
 	}

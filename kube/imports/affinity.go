@@ -6,11 +6,10 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// affinity is for how many seconds connections of one client address go to one
-// endpoint; 0 is no session affinity.
+// affinity is the timeout of a ClientIP session affinity in seconds. Zero means no affinity.
 type affinity uint32
 
-// kubernetes is the affinity as Service and ServiceImport have it.
+// kubernetes converts the affinity to the fields of a Service or a ServiceImport.
 func (a affinity) kubernetes() (corev1.ServiceAffinity, *corev1.SessionAffinityConfig) {
 	if a == 0 {
 		return corev1.ServiceAffinityNone, nil
@@ -23,8 +22,7 @@ func (a affinity) kubernetes() (corev1.ServiceAffinity, *corev1.SessionAffinityC
 // affinity returns the session affinity of the oldest export.
 func (in *Input) affinity() affinity { return affinity(in.oldest().Set.AffinitySeconds) }
 
-// oldest returns the export that decides where exports disagree: the first by
-// creation, then by region and cluster.
+// oldest returns the export that wins a conflict. Exports are ordered by creation time, region and cluster.
 func (in *Input) oldest() *catalog.Backend {
 	first := &in.Service.Backends[0]
 	for i := range in.Service.Backends {

@@ -17,14 +17,14 @@ import (
 	"github.com/federator/federator/kube"
 )
 
-// client is the four verbs of one kind of object.
+// client is the part of a typed Kubernetes client that the writer uses.
 type client[T metav1.Object] interface {
 	Create(context.Context, T, metav1.CreateOptions) (T, error)
 	Update(context.Context, T, metav1.UpdateOptions) (T, error)
 	Delete(context.Context, string, metav1.DeleteOptions) error
 }
 
-// send makes one write and returns the object as it is now, nil if it is gone.
+// send executes one write. It returns the resulting object, or nil after a deletion.
 func send(ctx context.Context, c *kube.Cluster, w *Write) (metav1.Object, error) {
 	ns := w.Object.GetNamespace()
 	switch o := w.Object.(type) {
@@ -59,7 +59,7 @@ func write[T metav1.Object](ctx context.Context, c client[T], v Verb, o T) (meta
 	uid, version := o.GetUID(), o.GetResourceVersion()
 	err := c.Delete(ctx, o.GetName(), metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid, ResourceVersion: &version}})
 	if apierrors.IsNotFound(err) {
-		err = nil // as it should be
+		err = nil // the object is already gone
 	}
 	return nil, err
 }

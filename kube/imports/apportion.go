@@ -33,9 +33,9 @@ const (
 // bin is one group of endpoints with a share of the traffic.
 type bin struct {
 	share uint64 // parts per million of all traffic; the sum over all bins is unit
-	size  int    // endpoints that can serve
-	held  int    // of them in use now
-	count int    // the result
+	size  int    // the number of endpoints that can serve
+	held  int    // how many of them are listed now
+	count int    // how many to list; set by apportion
 	// optional is true if the bin may have no endpoint, whatever its share.
 	optional bool
 }
@@ -117,14 +117,14 @@ func idle(bins []bin, limit int, kept uint64) bool {
 	return more > have && exhausts || have < more*7/8
 }
 
-// best sets the counts for the best total up to limit, the largest whose error is at
-// most enough or else the one with the smallest error, and returns their error.
+// best sets the counts for the best total up to limit, and returns their error. The best total is the largest one whose
+// error is at most enough. If there is none, it is the one with the smallest error.
 func best(bins []bin, limit int, enough uint64) uint64 {
 	most, good := 0, limit
 	for i := range bins {
 		b := &bins[i]
 		most += b.size
-		// No total is good at which a bin is short by more than enough.
+		// Above this total, the bin's lack of endpoints alone would cause an error greater than enough.
 		if b.share > enough {
 			good = min(good, b.size*unit/int(b.share-enough))
 		}

@@ -46,7 +46,7 @@ type objectCache struct {
 	// EndpointSlices have synced.
 	listed, imported, derived cache.InformerSynced
 	slices                    cache.Indexer
-	owned                     []cache.Indexer // of Services and EndpointSlices
+	owned                     []cache.Indexer // the indexers of Services and EndpointSlices
 
 	mu      sync.Mutex
 	pending map[catalog.ServiceName][]pendingWrite
@@ -92,7 +92,7 @@ func serviceOf(object any) (catalog.ServiceName, bool) {
 	return catalog.ServiceName{Namespace: o.GetNamespace(), Name: o.GetLabels()[LabelImport]}, true
 }
 
-// newObjectCache asks a cluster for the informers that are needed.
+// newObjectCache registers the writer's informers with a cluster.
 func newObjectCache(c *kube.Cluster) (*objectCache, error) {
 	core := c.CoreInformers.Core().V1()
 	multi := c.MCSInformers.Multicluster().V1beta1()
@@ -153,7 +153,7 @@ func (v *objectCache) facts(name catalog.ServiceName, now time.Time) Facts {
 	if s, err := v.services.Services(name.Namespace).Get(DerivedName(name)); err == nil {
 		f.Service = s
 	}
-	listed, _ := v.slices.ByIndex(byImport, name.String()) // the index exists
+	listed, _ := v.slices.ByIndex(byImport, name.String()) // fails only for an unknown index
 	for _, o := range listed {
 		if s := o.(*discoveryv1.EndpointSlice); s.Labels[discoveryv1.LabelManagedBy] == ManagedBy {
 			f.Slices = append(f.Slices, s)
@@ -250,8 +250,7 @@ func (v *objectCache) sending(name catalog.ServiceName) (sent func()) {
 	}
 }
 
-// wrote remembers a write that the API server has answered with an object, nil for
-// a deletion.
+// wrote records a successful write with the object that the API server returned, which is nil for a deletion.
 func (v *objectCache) wrote(name catalog.ServiceName, w *Write, object metav1.Object, now time.Time) {
 	e := pendingWrite{kind: kindOfObject(w.Object), name: w.Object.GetName(), uid: w.Object.GetUID(), object: object, until: now.Add(pendingWriteTTL)}
 	v.mu.Lock()
@@ -287,7 +286,7 @@ func (v *objectCache) deleted(object any) {
 	}
 }
 
-// forget forgets the writes of one object.
+// forget drops the pending write of one object.
 func (v *objectCache) forget(name catalog.ServiceName, uid types.UID) {
 	v.pending[name] = slices.DeleteFunc(v.pending[name], func(e pendingWrite) bool { return e.object != nil && e.object.GetUID() == uid })
 	if len(v.pending[name]) == 0 {
@@ -306,7 +305,7 @@ func (v *objectCache) pendingExpiry(name catalog.ServiceName) (due time.Time) {
 	return due
 }
 
-// uid is that of the ServiceImport or ServiceExport of a service, "" if there is none.
+// uid returns the UID of a service's ServiceImport or ServiceExport, or "".
 func (v *objectCache) uid(kind string, name catalog.ServiceName) types.UID {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -354,7 +353,7 @@ func (v *objectCache) refused(name catalog.ServiceName, w *Write) {
 	v.taken[name] = t
 }
 
-// The kinds of the objects that are written, as metrics and Events have them.
+// The kinds of the objects that are written, as they are named in metrics and Events.
 const (
 	kindImport  = mcsv1beta1.ServiceImportKindName
 	kindExport  = mcsv1beta1.ServiceExportKindName

@@ -30,11 +30,11 @@ type Verdict struct {
 	Valid   bool
 	Reason  string
 	Message string
-	// Refused is the export rule that forbids it, in words; "" if none does.
+	// Refused describes the export rule that forbids the export, or is empty.
 	Refused string
 }
 
-// condition makes a condition; the rest of it is set by [setTransitionTimes].
+// condition returns a condition without its generation and time, which [setTransitionTimes] sets.
 func condition(kind string, holds bool, reason, message string) metav1.Condition {
 	status := metav1.ConditionFalse
 	if holds {
@@ -159,8 +159,7 @@ func (in *Input) properties() []property {
 	}
 }
 
-// exactly reports whether one exporter has the ports that the service has, and no
-// others.
+// exactly reports whether an exporter has exactly the service's ports.
 func (in *Input) exactly(ports []catalog.Port) bool {
 	return len(ports) == len(in.Service.Ports) && !slices.ContainsFunc(ports, func(p catalog.Port) bool {
 		return !slices.Contains(in.Service.Ports, p)

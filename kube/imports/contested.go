@@ -49,11 +49,11 @@ type writeThrottle struct {
 type writeHistory struct {
 	intent  intent
 	renewed time.Time // when a change of shared inputs was last adopted
-	left    int       // passes
-	part    int       // writes of interrupted passes
-	used    time.Time // when a plan found no pass left, zero before
-	idle    time.Time // since when there is nothing to write, zero while there is
-	seen    time.Time // when it was last planned
+	left    int       // the number of passes left before a pause
+	part    int       // the number of writes in interrupted passes
+	used    time.Time // when the passes ran out, or zero
+	idle    time.Time // since when the plans have been empty, or zero
+	seen    time.Time // when the service was last planned
 	// pauses counts the full pauses that did not end the conflict, and paused is when the last
 	// one began. objects are those that were contested then, and written are those written
 	// since.
@@ -68,7 +68,7 @@ type intent struct {
 	service    *catalog.Service
 	verdict    Verdict
 	export     types.UID
-	generation int64 // of the export
+	generation int64 // the generation of the ServiceExport
 	// Inputs that all services share, or that change with time.
 	conditions *catalog.Conditions
 	ramp       locality.Factors
@@ -181,7 +181,7 @@ func (k *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 func (c *writeHistory) exhausted(name catalog.ServiceName, p *Plan, soon, now time.Time) (due time.Time) {
 	switch {
 	case !c.used.IsZero():
-	case !soon.IsZero(): // that may be why there is something to write
+	case !soon.IsZero(): // the writes may result from that change, so they do not prove a conflict
 		p.Writes, p.Again = nil, false
 		return soon
 	default:
@@ -222,7 +222,7 @@ func (k *writeThrottle) prune(now time.Time) {
 	maps.DeleteFunc(k.of, func(_ catalog.ServiceName, c *writeHistory) bool { return now.Sub(c.seen) > 2*resync })
 }
 
-// add names the objects of writes, as kind and name, after those that are named already.
+// add appends the kind and name of each written object to a list.
 func add(objects []string, name catalog.ServiceName, writes []Write) []string {
 	for i := range writes {
 		w := &writes[i]
@@ -231,7 +231,7 @@ func add(objects []string, name catalog.ServiceName, writes []Write) []string {
 	return objects
 }
 
-// union adds what is not in objects yet, up to toldObjects in all.
+// union appends the new entries of more to objects, up to maxReportedObjects in total.
 func union(objects, more []string) []string {
 	for _, object := range more {
 		if len(objects) < maxReportedObjects && !slices.Contains(objects, object) {

@@ -74,10 +74,10 @@ func (e *events) start(ctx context.Context, core kubernetes.Interface) (stop fun
 // be lost.
 type sink struct {
 	record.EventSink
-	wait func() error // until the next one may be written
+	wait func() error // blocks until the rate limit allows the next Event
 }
 
-// Create creates an Event. The name is the same if it has to be tried again.
+// Create creates an Event. A retry uses the same name.
 func (s sink) Create(event *corev1.Event) (*corev1.Event, error) {
 	if err := s.wait(); err != nil {
 		return nil, err
@@ -152,8 +152,8 @@ func (e *events) notice(n Notice) {
 	e.record(on, n.Warning, n.Reason, n.Message)
 }
 
-// Tell records an Event on any object while this replica is the writer. It does not
-// wait, and shares the bound on Events with all others.
+// Tell records an Event on any object while this replica is the writer. It does not block, and counts against the rate limit
+// of all Events.
 func (w *Writer) Tell(on *corev1.ObjectReference, warning bool, reason, message string) {
 	if w.Leading() {
 		w.events.record(on, warning, reason, message)

@@ -38,7 +38,7 @@ func inZones(in *Input, members []member) bool {
 	return true
 }
 
-// balancedZones reports whether every zone has endpoints enough for its nodes.
+// balancedZones reports whether every zone has enough endpoints for its nodes.
 func balancedZones(zones map[string]int, members []member) bool {
 	counts, ready, nodes := map[string]int{}, 0, 0
 	for i := range members {

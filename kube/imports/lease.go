@@ -25,7 +25,7 @@ type apiStatus struct {
 	// to the Lease.
 	holder  string
 	refusal string
-	uid     types.UID // of the Lease, as last seen
+	uid     types.UID // the Lease's last known UID
 }
 
 // observeLease records the result of a Lease request that started at begun.
@@ -36,7 +36,7 @@ func (c *apiStatus) observeLease(begun time.Time, have *coordinationv1.Lease, er
 	switch {
 	case err == nil:
 		c.holder, c.refusal, c.uid = holder(have), "", have.UID
-	case apierrors.IsNotFound(err): // the first to come makes it
+	case apierrors.IsNotFound(err): // the first candidate creates the Lease
 		c.holder = ""
 	case !isUnavailable(err) && !isStaleWrite(err):
 		c.refusal = err.Error()
@@ -63,7 +63,7 @@ func (c *apiStatus) since() time.Time {
 	return c.lost
 }
 
-// lease is the UID of the Lease, "" before it was seen.
+// lease returns the UID of the Lease, or "" if it is not known yet.
 func (c *apiStatus) lease() types.UID {
 	c.mu.Lock()
 	defer c.mu.Unlock()

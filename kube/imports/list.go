@@ -14,6 +14,11 @@ import (
 )
 
 // planSlices plans the writes to the EndpointSlices, and returns the import's state.
+//
+// The slices of one service cannot be written atomically, and kube-proxy acts on every intermediate state. Obsolete slices
+// are therefore deleted last, so that clients are not left without endpoints. For the same reason, new slices are created
+// before existing ones are updated if ports may move between slices. A slice that was written from newer data is neither
+// updated nor deleted. Otherwise a new Lease holder that lags behind would bring dead endpoints back; see [planner.fenced].
 func (p *planner) planSlices(state importState) importState {
 	p.listed = listingsOf(p.Facts.Slices)
 	var groups []*group
@@ -38,7 +43,7 @@ func (p *planner) planSlices(state importState) importState {
 	}
 	layouts, rest := arrange(p.Input, groups, p.Facts.Slices)
 	slices.SortFunc(layouts, func(a, b *layout) int { return strings.Compare(a.name, b.name) })
-	// A port that moves to slices of its own must be there before it leaves the old ones.
+	// Splits and gateways can move a port to slices of its own.
 	if classes[0].split != 0 || p.spansNetworks() {
 		slices.SortStableFunc(layouts, func(a, b *layout) int { return btoi(a.have != nil) - btoi(b.have != nil) })
 	}
@@ -89,7 +94,7 @@ func (c *chooser) any() bool {
 	return false
 }
 
-// endpoints reports whether the service has any. Those that [Input.obstacles] explains do not count.
+// endpoints reports whether the service has any endpoints. Those that [Input.obstacles] explains do not count.
 func (in *Input) endpoints() bool {
 	return slices.ContainsFunc(in.Service.Backends, func(b catalog.Backend) bool {
 		return len(b.Set.Endpoints) > 0 && (!in.topology().Remote(b.Region) || len(in.obstacles(&b)) == 0)
@@ -129,7 +134,7 @@ func (p *planner) planSlice(l *layout) {
 	case l.have == nil:
 		p.write(Create, p.newSlice(l))
 	case l.have.DeletionTimestamp != nil:
-		p.Again = true // its name is free again soon
+		p.Again = true // recreate the slice once it is gone
 	case !l.same(p.Service.Headless) || !p.sameLabels(l.have, sliceLabels(p.Input, l.group)) || !owned(l.have, p.Facts.Import):
 		p.write(Update, p.fill(l.have.DeepCopy(), l))
 	}

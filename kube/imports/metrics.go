@@ -88,8 +88,8 @@ type serviceStats struct {
 	imported bool
 	err      uint64
 	behind   string
-	since    time.Time // it has been behind; set by enter
-	// lists
+	since    time.Time // when this replica fell behind the service's objects; set by planStats.record
+	// foreign and contested list objects, joined by listSeparator.
 	foreign, contested string
 }
 
@@ -158,7 +158,7 @@ func (w *Writer) recordPlan(name catalog.ServiceName, p *Plan) {
 	}
 }
 
-const listSeparator = ", " // no name of an object has it
+const listSeparator = ", " // cannot occur in an object's name
 
 func joined(objects []string) string { return strings.Join(objects, listSeparator) }
 

@@ -16,7 +16,7 @@ const (
 	// LabelSourceNetwork marks an EndpointSlice that lists local gateways in place of the source
 	// cluster's endpoints. Its value is the name of that cluster's network.
 	LabelSourceNetwork = "federator.dev/source-network"
-	// AnnotationOrigin holds what the object was planned from, an [Origin].
+	// AnnotationOrigin holds an [Origin], the versions of the data that the object was computed from.
 	AnnotationOrigin = "federator.dev/planned-from"
 	// AnnotationShares of a ServiceImport holds the wanted and achieved shares of
 	// its localities: a JSON list of [Share].
@@ -24,8 +24,8 @@ const (
 	// AnnotationCarried of a ServiceImport records which exported labels, annotations and
 	// traffic policies were written to it.
 	AnnotationCarried = "federator.dev/carried"
-	// AnnotationDerived of a ServiceImport names its derived Service, under the key
-	// that the implementation in sigs.k8s.io/mcs-api uses and others read.
+	// AnnotationDerived of a ServiceImport names its derived Service. The reference implementation in sigs.k8s.io/mcs-api
+	// uses the same key, and other tools read it.
 	AnnotationDerived = "multicluster.kubernetes.io/derived-service"
 	// ManagedBy is the value of the managed-by label of our EndpointSlices.
 	ManagedBy = "federator.dev"
@@ -37,8 +37,7 @@ const (
 	// nameHash is how many characters of a hash are in a derived Service's name:
 	// 100 bits, so that no two services of a cluster ever share one.
 	nameHash = 20
-	// partHash is the same for the part of a slice's name that tells the groups of
-	// one service apart: 50 bits.
+	// partHash is the number of hash characters that distinguish the groups of one service in a slice's name: 50 bits.
 	partHash = 10
 	// maxLabel is the longest value that a label can have.
 	maxLabel = 63

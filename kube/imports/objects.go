@@ -19,7 +19,7 @@ func isManaged(object metav1.Object, service string) bool {
 	return object != nil && object.GetLabels()[LabelImport] == service
 }
 
-// withOrigin returns the annotations with the origin put in.
+// withOrigin returns the annotations with the origin added.
 func withOrigin(annotations map[string]string, o Origin) map[string]string {
 	out := maps.Clone(annotations)
 	if out == nil {
@@ -103,7 +103,7 @@ func (in *Input) setImportIPs(i *mcsv1beta1.ServiceImport, shares []Share) {
 		return
 	}
 	text, err := json.Marshal(shares)
-	if err == nil { // strings and integers always can be
+	if err == nil { // encoding strings and integers cannot fail
 		i.Annotations[AnnotationShares] = string(text)
 	}
 }

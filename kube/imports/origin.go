@@ -16,8 +16,7 @@ type Knowledge struct {
 	// Federation identifies one instance of the trust domain. Versions from another instance,
 	// such as before a reinstallation, are not comparable.
 	Federation string
-	// Regions is the known version of every region, Health the newest known health
-	// of every cluster.
+	// Regions holds the known catalog version of each region, and Health the known health version of each cluster.
 	Regions map[string]catalog.Version
 	Health  map[string]catalog.HealthVersion
 	// Removed reports whether a region was permanently removed. It may be nil.
@@ -31,7 +30,7 @@ type Point struct {
 	Region  string
 	Catalog catalog.Version
 	Health  catalog.HealthVersion
-	// Gone: the cluster no longer exported the service.
+	// Gone is true if the cluster no longer exported the service.
 	Gone bool
 }
 
@@ -42,9 +41,8 @@ type Origin struct {
 	Points     map[string]Point
 }
 
-// String returns the compact form that annotations hold: the federation or "-",
-// then, ordered by cluster, "cluster=region@epoch.seq/epoch.term.seq", with a "!"
-// behind it if the cluster is gone.
+// String returns the annotation's value. It starts with the federation or "-". Each cluster follows in order, as
+// "cluster=region@epoch.seq/epoch.term.seq", with the suffix "!" if it is gone.
 func (o Origin) String() string {
 	var b strings.Builder
 	if b.WriteString(o.Federation); o.Federation == "" {
@@ -129,6 +127,10 @@ func (k *Knowledge) origin(backends []catalog.Backend, have Origin) Origin {
 }
 
 // behind returns the first cluster for which the object has newer data than k, or "".
+//
+// A Lease does not guarantee that its new holder has caught up with the previous one, so this check keeps objects from going
+// back in time. It must never wait for data that cannot arrive, or the import would be frozen permanently. Versions from an
+// earlier installation of the federation and versions of removed regions therefore do not count.
 func (k *Knowledge) behind(have Origin) string {
 	if have.Federation != k.Federation {
 		return ""
@@ -142,7 +144,7 @@ func (k *Knowledge) behind(have Origin) string {
 	return first
 }
 
-// lacks reports whether the point is ahead of what is known.
+// lacks reports whether p is newer than the versions in k.
 func (k *Knowledge) lacks(cluster string, p Point) bool {
 	if k.removed(p.Region) {
 		return false

@@ -21,23 +21,23 @@ type Input struct {
 	Service    *catalog.Service
 	Conditions *catalog.Conditions
 	Ramp       locality.Factors
-	// Cluster and Region are the importing cluster's.
+	// Cluster and Region identify the importing cluster.
 	Cluster, Region string
 	// Zones counts the nodes of every zone of this cluster.
 	Zones map[string]int
 	// Knowledge was taken before Service was read.
 	Knowledge *Knowledge
-	// Verdict is on the ServiceExport of this cluster; nil while there is none.
+	// Verdict is the result of processing this cluster's ServiceExport, or nil if there is none.
 	Verdict *Verdict
 	Facts   Facts
 	Now     metav1.Time
 
-	was Origin // of Facts.Import, if that is managed
+	was Origin // the origin of Facts.Import, if that is managed
 }
 
 // Facts are the existing objects of one service. They are read-only.
 type Facts struct {
-	// Namespace: it exists and is not being deleted.
+	// Namespace is true if the namespace exists and is not being deleted.
 	Namespace bool
 	// Import and Service are the objects with the expected names, whether managed or not.
 	// Slices are only the managed ones, sorted by name.
@@ -52,7 +52,7 @@ type Facts struct {
 	Unread, ImportUnread bool
 	// Taken holds the names of unmanaged EndpointSlices.
 	Taken map[string]bool
-	// IPsTaken: the API server will not give the import its former IPs again.
+	// IPsTaken is true if the API server will not give the import its former IPs again.
 	IPsTaken bool
 	// NoFamily means that the cluster does not support the requested IP family.
 	NoFamily bool
@@ -71,7 +71,7 @@ const (
 	Delete
 )
 
-// String returns the verb as metrics have it.
+// String returns the verb's label in metrics.
 func (v Verb) String() string {
 	return [...]string{"create", "update", "status", "status", "delete"}[v]
 }
@@ -109,7 +109,7 @@ const (
 type Plan struct {
 	// Writes are in the order in which they must be made.
 	Writes []Write
-	// Again: once they have succeeded there is more to do.
+	// Again is true if the service must be planned again after the writes have succeeded.
 	Again bool
 	// Urgency applies to the first Urgent writes, which affect traffic. The remaining writes
 	// have the urgency Rest.
@@ -130,7 +130,7 @@ type Plan struct {
 	intent intent
 }
 
-// urgency is that of one of the writes.
+// urgency returns the urgency of one of the plan's writes.
 func (p *Plan) urgency(write int) Urgency {
 	if p.Urgent > 0 && write >= p.Urgent {
 		return Rest
@@ -166,7 +166,7 @@ func Make(in Input) Plan {
 	if p.Urgent == 0 {
 		p.Urgent = len(p.Writes)
 	}
-	p.reportExport() // last: clients do not depend on it, and it may be refused
+	p.reportExport() // comes last, because clients do not depend on it and the write may be refused
 	p.Plan.intent.behind = p.Behind
 	return p.Plan
 }
@@ -175,8 +175,7 @@ func (p *planner) write(v Verb, object metav1.Object, notes ...Note) {
 	p.Writes = append(p.Writes, Write{Verb: v, Object: object, Notes: notes})
 }
 
-// origin is that of the ServiceImport and the derived Service, sourceOrigin that of
-// the slices of one cluster.
+// origin returns the origin of the ServiceImport and the derived Service. Slices use sourceOrigin.
 func (in *Input) origin() Origin { return in.Knowledge.origin(in.Service.Backends, in.was) }
 
 func (in *Input) sourceOrigin(cluster string) Origin {
@@ -321,7 +320,7 @@ func (p *planner) planImportUpdate(state importState) {
 		var shares []Share
 		for _, c := range p.choices {
 			p.Err = max(p.Err, c.err)
-			if len(shares) == 0 { // those of most clusters' ports, of a family that has endpoints
+			if len(shares) == 0 { // show the first port class and family that has endpoints
 				shares = c.shares
 			}
 		}
@@ -354,7 +353,7 @@ func (p *planner) status(i *mcsv1beta1.ServiceImport, state importState) {
 		return c.Type == conditions[0].Type || c.Type == conditionReachable
 	})
 	changed := setTransitionTimes(i.Status.Conditions, conditions, i.Generation, p.Now) || len(foreign)+len(conditions) != len(i.Status.Conditions)
-	// A definition of the API that is older than the field drops it from every write.
+	// An older CRD that lacks this field drops it from every write.
 	present := i.Status.EndpointSliceObjects == want.EndpointSliceObjects || i.Status.EndpointSliceObjects == ""
 	if !changed && present && slices.Equal(i.Status.Clusters, want.Clusters) {
 		return

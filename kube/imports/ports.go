@@ -36,7 +36,7 @@ func portNames(ports []catalog.Port) []string {
 
 // exposed is one port of a service as a cluster exposes it.
 type exposed struct {
-	index int // of the service's port
+	index int // the index in the service's ports
 	port  catalog.Port
 }
 
@@ -92,7 +92,7 @@ func (in *Input) classesByExposure() []portClass {
 	return out
 }
 
-// slicesWith returns the slices that have one of the service's ports with the indexes.
+// slicesWith returns the slices that have any of the ports at the given indexes.
 func slicesWith(have []*discoveryv1.EndpointSlice, ports []catalog.Port, indexes []int) (out []*discoveryv1.EndpointSlice) {
 	names := portNames(ports)
 	for _, s := range have {

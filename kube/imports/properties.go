@@ -19,7 +19,7 @@ type appliedProperties struct {
 	// Labels and Annotations are keys, in order.
 	Labels      []string `json:"labels,omitempty"`
 	Annotations []string `json:"annotations,omitempty"`
-	// The fields of the spec, "" where they are not set or as they are by default.
+	// These are fields of the spec. They are empty if they are unset or have their default values.
 	InternalTrafficPolicy string `json:"internalTrafficPolicy,omitempty"`
 	TrafficDistribution   string `json:"trafficDistribution,omitempty"`
 }
@@ -56,7 +56,7 @@ func (in *Input) setProperties(i *mcsv1beta1.ServiceImport) {
 		}
 	}
 	text, err := json.Marshal(next)
-	if err != nil || string(text) == "{}" { // strings always can be written
+	if err != nil || string(text) == "{}" { // encoding strings cannot fail
 		delete(i.Annotations, AnnotationCarried)
 		return
 	}
@@ -78,7 +78,7 @@ func replaceKeys(have map[string]string, former []string, pairs map[string]strin
 		out = map[string]string{}
 	}
 	for _, key := range former {
-		if !catalog.ReservedKey(key) { // those are never carried, whatever the annotation says
+		if !catalog.ReservedKey(key) { // reserved keys are never exported, even if the annotation lists them
 			delete(out, key)
 		}
 	}

@@ -37,8 +37,8 @@ type queue struct {
 	items map[catalog.ServiceName]*item
 	ready itemHeap
 	later itemHeap
-	known [Rest + 1]int // the ready items whose urgency is known, by urgency
-	other int           // the ready items whose urgency is not
+	known [Rest + 1]int // the number of ready items of each urgency
+	other int           // the number of ready items that are not planned yet
 }
 
 // item is one service in a queue. It is ready, delayed, or held by a worker.
@@ -46,13 +46,13 @@ type item struct {
 	name     catalog.ServiceName
 	urgency  Urgency
 	seq      uint64
-	due      time.Time // zero unless put off
-	in       *itemHeap // nil while a worker has it
-	at       int       // where in that
-	changed  bool      // while a worker had it
+	due      time.Time // zero unless the item is delayed
+	in       *itemHeap // the heap that holds the item; nil while a worker has it
+	at       int       // the item's index in that heap
+	changed  bool      // the service changed while a worker had the item
 	failures int
 	backoff  *backoff.ExponentialBackOff // set by the first failure of a series
-	held     bool                        // changes do not end the wait
+	held     bool                        // a change of the service does not end the backoff
 }
 
 // itemHeap is a heap of items, by due time, urgency and age.
@@ -68,14 +68,14 @@ func (h itemHeap) Swap(i, j int) {
 	h[i].at, h[j].at = i, j
 }
 
-// Push is for package heap.
+// Push implements [heap.Interface].
 func (h *itemHeap) Push(x any) {
 	it := x.(*item)
 	it.at = len(*h)
 	*h = append(*h, it)
 }
 
-// Pop is for package heap.
+// Pop implements [heap.Interface].
 func (h *itemHeap) Pop() any {
 	last := len(*h) - 1
 	it := (*h)[last]

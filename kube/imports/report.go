@@ -23,7 +23,7 @@ func (p *planner) reportExport() {
 	changed := setTransitionTimes(x.Status.Conditions, want, x.Generation, p.Now)
 	conflict := string(mcsv1beta1.ServiceExportConditionConflict)
 	if len(want) < 3 && slices.ContainsFunc(x.Status.Conditions, func(c metav1.Condition) bool { return c.Type == conflict }) {
-		changed = true // we do not export it, so there is nothing in conflict
+		changed = true // a service that this cluster does not export cannot be in conflict
 	}
 	if !changed {
 		return
@@ -48,19 +48,19 @@ func exportNotes(have, want []metav1.Condition) (notes []Note) {
 		case mcsv1beta1.ServiceExportConditionValid:
 			n.Warning = !holds
 			if holds {
-				continue // Ready says more
+				continue // the Event for Ready reports the success
 			}
 		case mcsv1beta1.ServiceExportConditionReady:
 			n.Warning = w.Reason == ReasonExportRefused
 			if !holds && !n.Warning {
-				continue // on its way, or Valid says why not
+				continue // the export is pending, or the Event for Valid has the reason
 			}
 		case mcsv1beta1.ServiceExportConditionConflict:
 			n.Warning = holds
 			if holds {
 				n.Reason = "Conflict"
 			} else if at < 0 {
-				continue // there never was one
+				continue // there was no conflict to resolve
 			}
 		}
 		notes = append(notes, n)

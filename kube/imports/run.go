@@ -38,8 +38,8 @@ const (
 	recheckInterval     = 2 * time.Second
 )
 
-// Run takes part in the election of the cluster's writer, and writes while it is
-// this replica, until the context ends. The cluster's informers must be running.
+// Run competes for the Lease, and writes the imports while this replica holds it, until ctx ends. The cluster's informers
+// must be running.
 func (w *Writer) Run(ctx context.Context) error {
 	if !w.waitForSync(ctx) {
 		return ctx.Err()
@@ -165,14 +165,14 @@ func (w *Writer) settled(ctx context.Context) bool {
 	})
 }
 
-// campaign waits for the Lease, writes while it is held, and returns once it is not.
-// At the end of the context writing stops first, and then the Lease is given up.
+// campaign acquires the Lease, and writes until the Lease is lost. When ctx ends, it stops writing before it releases the
+// Lease.
 func (w *Writer) campaign(ctx context.Context) error {
 	elected := make(chan context.Context, 1)
 	writing, lapse := context.WithCancel(ctx)
 	defer lapse()
 	lapses := time.AfterFunc(renewDeadline, lapse)
-	lapses.Stop() // until the Lease is taken
+	lapses.Stop() // the timer starts when the Lease is acquired
 	defer lapses.Stop()
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
 		Lock: &resourcelock.LeaseLock{

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// member is one endpoint as it is listed.
+// member is an endpoint that is listed in an EndpointSlice.
 type member struct {
 	*locality.Endpoint
 	region string
@@ -20,7 +20,7 @@ type member struct {
 	// ready members get traffic. The others are listed because they would get traffic if they
 	// were healthy.
 	ready bool
-	// hints are the zones whose clients it is for, nil if there are no hints.
+	// hints are the zones whose clients should use the endpoint, or nil.
 	hints []string
 }
 
@@ -41,8 +41,8 @@ func (m *member) zone() string {
 	return m.Zone
 }
 
-// Share is what one locality has of an import's traffic, in percent: wanted by the
-// resolution, and achieved by the number of endpoints.
+// Share is one locality's percentage of an import's traffic. The wanted share comes from the resolution, and the achieved
+// share from the number of listed endpoints.
 type Share struct {
 	Locality string `json:"locality"`
 	// Version is the backend of a split, if the port has one.
@@ -53,7 +53,7 @@ type Share struct {
 	Achieved int    `json:"achieved"`
 }
 
-// selection is which endpoints of one address family are listed.
+// selection holds the endpoints of one address family that are listed.
 type selection struct {
 	members []member
 	shares  []Share
@@ -66,14 +66,14 @@ type selection struct {
 type chooser struct {
 	res     *locality.Resolution
 	four    bool
-	cluster string // the importing one: each has subsets of its own
+	cluster string // the importing cluster; each cluster chooses different subsets
 	limit   int
 	listed  listings
 	// entrances has the remote endpoints that can be listed.
 	entrances map[*locality.Endpoint]*entrance
 }
 
-// part is one bin with its endpoints, the best by rendezvous first.
+// part is one bin with its endpoints, ordered by descending rendezvous score.
 type part struct {
 	*locality.Locality
 	ready []scored
@@ -156,9 +156,8 @@ func listable(a netip.Addr) bool {
 	return !a.Is4In6() && a.Zone() == "" && !a.IsUnspecified() && !a.IsLoopback() && !a.IsMulticast() && !a.IsLinkLocalUnicast()
 }
 
-// parts divides the endpoints that serve into bins. Endpoints of one locality whose
-// kinds have different shares (degraded beside healthy, drilled or evacuated beside not) are in
-// bins of their own.
+// parts divides the endpoints that serve into bins. Within a locality, degraded, drilled and evacuated endpoints get
+// separate bins, because their shares differ.
 func (c *chooser) parts() []part {
 	var parts []part
 	for at := range c.localities {
@@ -167,7 +166,7 @@ func (c *chooser) parts() []part {
 		}
 		first := len(parts)
 		var whole uint64
-		kinds, sums := make([]endpointKind, 0, 4), make([]uint64, 0, 4) // of parts[first:]
+		kinds, sums := make([]endpointKind, 0, 4), make([]uint64, 0, 4) // parallel to parts[first:]
 		for i := range at.Endpoints {
 			e := &at.Endpoints[i]
 			if e.Weight == 0 || !c.eligible(e) {
@@ -209,8 +208,8 @@ func kindOf(at *locality.Locality, e *locality.Endpoint) endpointKind {
 	return endpointKind{drilled: e.Drilled, degraded: degraded, evacuating: e.Evacuating}
 }
 
-// split makes the bins of the parts: localities without an endpoint of this family
-// leave their share to the others.
+// split fills in one bin for each part. It scales the shares to a sum of unit, because localities without an endpoint of
+// this family have no part.
 func split(parts []part, bins []bin) {
 	var sum uint64
 	for i := range parts {
@@ -273,8 +272,7 @@ func (c *chooser) addUnready(s *selection, parts []part, bins []bin) {
 	}
 }
 
-// lowest returns the score that an endpoint of the locality needs to be chosen, and
-// whether any is.
+// lowest returns the score that an endpoint of the locality needs to be chosen, and whether any endpoint there was chosen.
 func (c *chooser) lowest(at *locality.Locality, parts []part, bins []bin) (float64, bool) {
 	lowest, serves := math.Inf(1), false
 	for i := range parts {
@@ -290,10 +288,8 @@ func (c *chooser) lowest(at *locality.Locality, parts []part, bins []bin) (float
 	return lowest, serves
 }
 
-// score is the weight of an endpoint in the rendezvous: the k endpoints with the
-// highest ones are chosen, so that of a changed set or number only the difference
-// moves. An endpoint of twice the weight is chosen as if it were there twice
-// (weighted rendezvous hashing: -w/ln(u) with u uniform in (0,1)).
+// score returns an endpoint's score for weighted rendezvous hashing: -w/ln(u), with u uniform in (0,1). The k endpoints with
+// the highest scores are listed, so a change of k or of the endpoints replaces as few of them as possible.
 func (c *chooser) score(e *locality.Endpoint) float64 {
 	h := uint64(14695981039346656037) // FNV-1a, 64 bits
 	for _, s := range [...]string{c.cluster, c.res.Service.Namespace, c.res.Service.Name, e.Cluster, e.ID} {

@@ -16,19 +16,18 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// maxPerSlice bounds the endpoints of a slice, as Kubernetes' own controller does:
-// every change of one is sent to every node.
+// maxPerSlice bounds the endpoints of a slice, as Kubernetes' own controller does, because each change sends the whole slice
+// to every node.
 const maxPerSlice = 100
 
-// group is the endpoints that can share slices: of one cluster, one address family
-// and one set of port numbers.
+// group holds endpoints that can share slices, because they have the same cluster, address family and port numbers.
 type group struct {
 	cluster string
-	network string // of the cluster, if that is another network
+	network string // the cluster's network, if it is not the local one
 	family  discoveryv1.AddressType
 	ports   []discoveryv1.EndpointPort
 	members map[netip.Addr]*member
-	order   []netip.Addr // of the members, as they were selected
+	order   []netip.Addr // the members' addresses, in the order of selection
 }
 
 func familyOf(four bool) discoveryv1.AddressType {
@@ -102,8 +101,7 @@ func (g *group) add(m *member) {
 	}
 }
 
-// layout is one slice as it should be: have is the slice that exists, nil for a new
-// one.
+// layout is the desired content of one slice. have is the existing slice, or nil for a new one.
 type layout struct {
 	*group
 	name    string
@@ -112,9 +110,8 @@ type layout struct {
 	changed bool
 }
 
-// arrange lays the groups out over the slices that exist, so that endpoints stay
-// where they are, and over as few new ones as are needed. Slices that nothing is
-// laid out over are returned as rest.
+// arrange assigns the groups' endpoints to slices. Endpoints stay in their current slices, and as few slices as possible are
+// created. rest lists the existing slices that are no longer needed.
 func arrange(in *Input, groups []*group, have []*discoveryv1.EndpointSlice) (out []*layout, rest []*discoveryv1.EndpointSlice) {
 	free := slices.Clone(have)
 	take := func(g *group, fits func(*discoveryv1.EndpointSlice) bool, most int) (taken []*layout) {
@@ -133,7 +130,7 @@ func arrange(in *Input, groups []*group, have []*discoveryv1.EndpointSlice) (out
 	for i, g := range groups {
 		byGroup[i] = take(g, func(s *discoveryv1.EndpointSlice) bool { return samePorts(s.Ports, g.ports) }, len(have))
 	}
-	for i, g := range groups { // slices whose ports have changed are used on
+	for i, g := range groups { // reuse the slices whose ports have changed
 		if len(byGroup[i]) == 0 {
 			byGroup[i] = take(g, func(*discoveryv1.EndpointSlice) bool { return true }, (len(g.order)+maxPerSlice-1)/maxPerSlice)
 		}
@@ -158,8 +155,8 @@ func arrange(in *Input, groups []*group, have []*discoveryv1.EndpointSlice) (out
 	return out, rest
 }
 
-// lay distributes the group's endpoints: those that are listed stay, new ones fill
-// slices that change anyway, then the fullest, then new slices.
+// lay distributes the group's endpoints over slices. Listed endpoints stay where they are. New endpoints go first to slices
+// that change anyway, then to the fullest slices, and then to new slices.
 func (g *group) lay(in *Input, have []*layout, names map[string]bool) []*layout {
 	placed := map[netip.Addr]bool{}
 	for _, l := range have {
@@ -192,8 +189,8 @@ func (g *group) lay(in *Input, have []*layout, names map[string]bool) []*layout 
 	return slices.DeleteFunc(have, func(l *layout) bool { return len(l.addrs) == 0 })
 }
 
-// compact empties the smallest slices while the others have plenty of room (a
-// quarter stays free), so that what shrank does not stay scattered.
+// compact empties the smallest slices as long as a quarter of the others stays free, so that a service that has shrunk needs
+// fewer slices.
 func (g *group) compact(have []*layout, placed map[netip.Addr]bool) []*layout {
 	for len(have) > 1 && len(g.order) <= (len(have)-1)*maxPerSlice*3/4 {
 		least := slices.MinFunc(have, func(a, b *layout) int {
@@ -214,7 +211,7 @@ func btoi(b bool) int {
 	return 0
 }
 
-// newName returns the first free name for a slice of the group, and takes it.
+// newName returns the first free name for a slice of the group, and reserves it.
 func (g *group) newName(in *Input, names map[string]bool) string {
 	base := DerivedName(in.Name) + "-" + hashed(partHash, g.cluster, string(g.family)) + "-"
 	for n := 0; ; n++ {
@@ -240,7 +237,7 @@ func samePorts(a, b []discoveryv1.EndpointPort) bool {
 	})
 }
 
-// value is what a pointer points to, the zero value if it is nil.
+// value dereferences a pointer. It returns the zero value for nil.
 func value[T any](p *T) (v T) {
 	if p != nil {
 		v = *p
@@ -248,7 +245,7 @@ func value[T any](p *T) (v T) {
 	return v
 }
 
-// same reports whether the slice that exists says of its endpoints what it should.
+// same reports whether the existing slice already has the desired endpoints.
 func (l *layout) same(headless bool) bool {
 	return len(l.addrs) == len(l.have.Endpoints) && samePorts(l.have.Ports, l.ports) &&
 		slices.EqualFunc(l.addrs, l.have.Endpoints, func(addr netip.Addr, e discoveryv1.Endpoint) bool {
@@ -275,13 +272,13 @@ func sameHints(have *discoveryv1.EndpointHints, want []string) bool {
 		slices.EqualFunc(have.ForZones, want, func(z discoveryv1.ForZone, w string) bool { return z.Name == w })
 }
 
-// state returns whether the endpoint answers, and whether it is being shut down.
+// state returns the endpoint's Serving and Terminating conditions.
 func (m *member) state() (serving, terminating bool) {
 	draining := m.Health == catalog.Draining
 	return m.ready || draining || m.Health == catalog.Healthy || m.Health == catalog.Degraded, draining
 }
 
-// endpoints are those of the slice.
+// endpoints returns the desired endpoints of the slice.
 func (l *layout) endpoints(headless bool) []discoveryv1.Endpoint {
 	out := make([]discoveryv1.Endpoint, len(l.addrs))
 	for i, addr := range l.addrs {

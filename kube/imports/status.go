@@ -10,8 +10,7 @@ import (
 
 // Status is the state of the cluster's imports, as seen by this replica.
 type Status struct {
-	// Writer: this replica writes them. Holder is the replica that does, as last seen;
-	// "" if none does.
+	// Writer is true if this replica writes the imports. Holder is the last known holder of the Lease, or "".
 	Writer bool
 	Holder string
 	// Unanswered is when the API server stopped responding, or zero. Refused is why it denies

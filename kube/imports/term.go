@@ -65,7 +65,7 @@ func (w *Writer) lead(ctx context.Context) {
 		})
 	}
 	group.Go(func() error { return w.follow(ctx, t, watch) })
-	_ = group.Wait() // always the end of the context
+	_ = group.Wait() // the only possible error is that of the context
 }
 
 // follow queues services after catalog changes, outages and resyncs.
@@ -157,7 +157,7 @@ func (w *Writer) execute(ctx context.Context, t *term, name catalog.ServiceName,
 			t.queue.requeue(name, u)
 			return false
 		}
-		if w.limit.Wait(ctx) != nil { // the term ends
+		if w.limit.Wait(ctx) != nil { // this replica is no longer the writer
 			t.queue.retry(name, true)
 			return false
 		}
@@ -190,7 +190,7 @@ func (w *Writer) continueAfterRefusal(ctx context.Context, t *term, name catalog
 			break
 		}
 		if w.send(ctx, name, write) != nil {
-			continue // it is tried again with the first
+			continue // this write is retried together with the rejected one
 		}
 		made.Writes = append(made.Writes, *write)
 		for _, n := range write.Notes {

@@ -19,17 +19,15 @@ import (
 )
 
 const (
-	// writesPerSecond bounds the writes of objects, of which writeBurst may come at
-	// once, and eventsPerSecond the Events.
+	// writesPerSecond and writeBurst limit the writes of objects, and eventsPerSecond those of Events.
 	writesPerSecond = 160
 	writeBurst      = 4
 	eventsPerSecond = 15
 	// writers is the number of concurrent writes.
 	writers = 8
-	// writeTimeout bounds one of them.
+	// writeTimeout limits one write.
 	writeTimeout = 10 * time.Second
-	// leaseWrites is how often the Lease may be written in a second: taken or given up,
-	// and renewed.
+	// leaseWrites is the maximum number of Lease writes in one second: one to acquire or release it, and one to renew it.
 	leaseWrites = 2
 )
 
@@ -37,19 +35,19 @@ const (
 // any second. It includes objects, requests that were already in flight, Events and the Lease.
 const MostWritesPerSecond = writesPerSecond + writeBurst + writers + eventsPerSecond + 2 + leaseWrites
 
-// Config is what a [Writer] needs. Cluster's informers must not run yet.
+// Config configures a [Writer]. Cluster's informers must not run yet.
 type Config struct {
 	Kube    *kube.Cluster
 	Catalog *catalog.Catalog
-	// Cluster and Region are this replica's, Replica is its name: it holds the Lease
-	// "federator-imports" in Namespace while it writes.
+	// Cluster, Region and Replica identify this replica. The writer holds the Lease "federator-imports" in Namespace under
+	// the name Replica.
 	Cluster, Region, Replica, Namespace string
-	// Federation identifies the trust domain from its founding on, without spaces;
-	// see [Knowledge]. It is known, and not "", once [Writer.Run] is called.
+	// Federation identifies this instance of the trust domain; see [Knowledge]. The value has no spaces, and must not be
+	// empty once [Writer.Run] is called.
 	Federation func() string
 	// Removed reports whether a region was permanently removed.
 	Removed func(region string) bool
-	// Zones counts the nodes of every zone of the cluster; nil: not known, no hints.
+	// Zones returns the number of nodes in each zone. Without that information, the slices get no zone hints.
 	Zones func() map[string]int
 	// Settled reports whether the zones, and the latencies and paths to the other regions, are
 	// known after a start. nil means true.
@@ -57,7 +55,7 @@ type Config struct {
 	// May reports whether this replica may write for its cluster. While it may not, it releases
 	// the Lease and does not compete for it. nil means true.
 	May func() bool
-	// Verdict: see [Input]. It is nil for a service of which there is no ServiceExport.
+	// Verdict returns [Input.Verdict] for a service, or nil if the service has no ServiceExport.
 	Verdict func(catalog.ServiceName) *Verdict
 	// Notices become Events; see [Notice]. It may be nil.
 	Notices <-chan Notice
@@ -85,7 +83,7 @@ type Writer struct {
 
 	mu        sync.Mutex
 	knowledge *Knowledge
-	known     time.Time // when it was taken
+	known     time.Time // when knowledge was read
 }
 
 // needed is a required informer.
@@ -104,11 +102,11 @@ type term struct {
 	throttle writeThrottle
 
 	mu sync.Mutex
-	// gone is since when services have objects left whose ServiceImport is gone.
+	// gone records since when each service has had objects without a ServiceImport.
 	gone map[catalog.ServiceName]time.Time
 }
 
-// New makes the writer of a cluster, and asks the cluster for its informers.
+// New creates the writer of a cluster and registers its informers.
 func New(cfg Config) (*Writer, error) {
 	if cfg.Zones == nil {
 		cfg.Zones = func() map[string]int { return nil }
@@ -158,7 +156,7 @@ func (w *Writer) listen() error {
 	for _, l := range []struct {
 		informer cache.SharedIndexInformer
 		changed  func(any)
-		needed   string // the resource, if it is
+		needed   string // the name of the resource, if the informer is required
 	}{
 		{multi.ServiceImports().Informer(), named, "serviceimports"},
 		{multi.ServiceExports().Informer(), named, ""},
@@ -222,10 +220,10 @@ func (w *Writer) lookAll(t *term) {
 	}
 }
 
-// StaleSince is since when the API server has not answered, zero if it does.
+// StaleSince returns when the API server stopped responding, or zero if it responds.
 func (w *Writer) StaleSince() time.Time { return w.api.since() }
 
-// uid is that of the writer's Lease, or of the import or the export of a service.
+// uid returns the UID of the writer's Lease, or of the import or the export of a service.
 func (w *Writer) uid(kind string, name catalog.ServiceName) types.UID {
 	if kind == kindLease {
 		return w.api.lease()
@@ -236,7 +234,7 @@ func (w *Writer) uid(kind string, name catalog.ServiceName) types.UID {
 // Leading reports whether this replica is the writer of its cluster.
 func (w *Writer) Leading() bool { return w.leading.Load() != nil }
 
-// currentKnowledge returns the replica's Knowledge, from a cache that is at most old.
+// currentKnowledge returns the replica's Knowledge. It uses a cached value unless that is older than maxAge.
 func (w *Writer) currentKnowledge(old time.Duration) *Knowledge {
 	w.mu.Lock()
 	defer w.mu.Unlock()

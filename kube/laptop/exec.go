@@ -18,8 +18,8 @@ const (
 	program   = "/federator"
 )
 
-// exec runs a program in a pod, over WebSocket, or over SPDY where the API server or
-// a proxy before it does not pass that.
+// exec runs a program in a pod. It uses WebSocket, and falls back to SPDY if the API server or a proxy does not support
+// that.
 func (c *Cluster) exec(ctx context.Context, pod string, argv []string, stdio Stdio) error {
 	config := rest.CopyConfig(c.Config)
 	config.Timeout = 0 // a stream lasts as long as it is used
@@ -52,7 +52,7 @@ func preferStderr(err error, complaint string) error {
 	return errors.New(complaint)
 }
 
-// maxPrinted bounds what is kept of what a program prints, in bytes.
+// maxPrinted limits how many bytes of a program's output are kept.
 const maxPrinted = 64 << 10
 
 // Greet writes a greeting line that confirms the tunnel, and then copies between the socket and

@@ -29,15 +29,15 @@ const DefaultNamespace = kubenames.DefaultNamespace
 const (
 	// requestTimeout bounds one request to an API server.
 	requestTimeout = 30 * time.Second
-	// queriesPerSecond and queryBurst bound what a command asks of one.
+	// queriesPerSecond and queryBurst limit a command's requests to one API server.
 	queriesPerSecond = 50
 	queryBurst       = 100
 )
 
 // Access selects a cluster.
 type Access struct {
-	// Kubeconfig is a kubeconfig file. Empty means those that KUBECONFIG lists, else
-	// the one in the home directory, as kubectl has it.
+	// Kubeconfig is a kubeconfig file. If it is empty, the files in KUBECONFIG or the one in the home directory are used, as
+	// in kubectl.
 	Kubeconfig string
 	// KubeconfigData, if not empty, is used instead of reading Kubeconfig.
 	KubeconfigData string
@@ -59,8 +59,7 @@ type Cluster struct {
 	MCS     mcs.Interface
 	Dynamic dynamic.Interface
 	Config  *rest.Config
-	// Exec runs a program in the container of federator in a pod, and returns when it
-	// has ended. It is a field for tests that have no nodes.
+	// Exec runs a program in a pod's federator container, and waits for it to exit. Tests without nodes replace it.
 	Exec func(ctx context.Context, pod string, argv []string, stdio Stdio) error
 }
 

@@ -38,7 +38,7 @@ func (c *Cluster) Pods(ctx context.Context) ([]corev1.Pod, error) {
 	return pods, nil
 }
 
-// Ordinal is the number of a pod of the StatefulSet; -1 if it is none.
+// Ordinal returns the ordinal of a pod of federator's StatefulSet, or -1 for any other name.
 func Ordinal(name string) int {
 	set, n, err := pod.Self{Name: name}.Ordinal()
 	if err != nil || set != "federator" {

@@ -24,7 +24,7 @@ func (c *Cluster) Dial(ctx context.Context, pod string) (net.Conn, error) {
 		defer close(t.ended)
 		err := c.Exec(running, pod, []string{program, "dial-stdio"}, Stdio{In: far, Out: far, Err: &t.stderr})
 		t.err = preferStderr(err, t.stderr.String())
-		_ = far.Close() // it never fails
+		_ = far.Close() // closing a pipe cannot fail
 	}()
 	stop := context.AfterFunc(ctx, func() { _ = near.SetReadDeadline(time.Unix(1, 0)) })
 	heard := make([]byte, len(greeting))
@@ -37,9 +37,9 @@ func (c *Cluster) Dial(ctx context.Context, pod string) (net.Conn, error) {
 	}
 	cause := ctx.Err()
 	if cause != nil {
-		cancel() // it has had its time, and the next pod may wait for its own
+		cancel() // skip the grace period, so that the next pod can be tried
 	}
-	_ = t.Close() // what matters is why there is no tunnel
+	_ = t.Close() // the error that caused the failure is reported instead
 	switch {
 	case cause != nil:
 		return nil, fmt.Errorf("context %s: tunnel to pod %s: %w", c.Context, pod, cause)
@@ -56,7 +56,7 @@ type tunnel struct {
 	net.Conn
 	cancel context.CancelFunc
 	ended  chan struct{}
-	err    error // how it ended; read it after ended
+	err    error // the stream's result; valid once ended is closed
 	stderr limitedBuffer
 }
 

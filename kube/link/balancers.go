@@ -51,7 +51,7 @@ func (f *Facts) balancers() *balancerFacts {
 	}
 }
 
-// lookAtOwn finds where the Services of the pods are reached.
+// lookAtOwn reads the addresses of the pods' own load balancers.
 func (b *balancerFacts) lookAtOwn(ctx context.Context, c *laptop.Cluster) {
 	b.addresses = map[string]string{}
 	b.lacks = map[string]string{}
@@ -119,7 +119,7 @@ func (b *balancerFacts) needsShared() bool {
 	return b.expose == pod.BySharedLoadBalancer || slices.ContainsFunc(b.pods, func(p Pod) bool { return p.sharesBalancer })
 }
 
-// lookAtUnused finds the load balancers that no pod has, whoever applied them.
+// lookAtUnused finds the load balancers that no pod uses, whoever applied them.
 func (b *balancerFacts) lookAtUnused(ctx context.Context, c *laptop.Cluster) (unused []string) {
 	list, err := c.Core.CoreV1().Services(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: laptop.Selector})
 	if err != nil {
@@ -133,7 +133,7 @@ func (b *balancerFacts) lookAtUnused(ctx context.Context, c *laptop.Cluster) (un
 		if match == nil || s.Spec.Type != corev1.ServiceTypeLoadBalancer || s.DeletionTimestamp != nil {
 			continue
 		}
-		ordinal, _ := strconv.Atoi(match[1]) // digits
+		ordinal, _ := strconv.Atoi(match[1]) // the pattern matches only digits
 		inUse := slices.ContainsFunc(b.pods, func(p Pod) bool { return p.balanced && laptop.Ordinal(p.Name) == ordinal })
 		if wanted := b.expose == pod.ByLoadBalancer && (b.replicas == 0 || ordinal < b.replicas); !wanted && !inUse {
 			unused = append(unused, s.Name)

@@ -30,7 +30,7 @@ func Changes(ctx context.Context, c *laptop.Cluster, manifests []byte, taken ...
 	for i := range objects {
 		o := &objects[i]
 		resource, err := resourceOf(c, mapper, o)
-		if meta.IsNoMatchError(err) { // its kind comes with the installation
+		if meta.IsNoMatchError(err) { // the installation also creates the object's CRD
 			out = append(out, *o)
 			continue
 		}

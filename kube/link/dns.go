@@ -69,7 +69,7 @@ var ErrUnseen = errors.New("cannot verify that the cluster's DNS has reloaded it
 // Reading records the CoreDNS pods' reload counts before a change.
 type Reading struct {
 	since metav1.Time
-	done  map[string]int // how often each pod has read a change since then
+	done  map[string]int // the number of reloads in each pod's log
 	sees  bool
 	// ofAddOn is true for a DNS server whose reloads are not in its log.
 	ofAddOn bool
@@ -85,7 +85,7 @@ func ReadDNS(ctx context.Context, c *laptop.Cluster, f DNSFacts) Reading {
 	if err != nil || !parsed.Reloads() {
 		return Reading{}
 	}
-	date, err := dateOf(ctx, c.Config) // by the API server's clock, which nodes' are near to
+	date, err := dateOf(ctx, c.Config) // the nodes' clocks are close to that of the API server
 	if err != nil {
 		return Reading{}
 	}
@@ -98,7 +98,7 @@ func ReadDNS(ctx context.Context, c *laptop.Cluster, f DNSFacts) Reading {
 // errRefused means that CoreDNS failed to load a change.
 var errRefused = errors.New("CoreDNS rejected the change and keeps its previous configuration")
 
-// maxLog bounds what is read of the log of a pod of CoreDNS, in bytes.
+// maxLog limits how many bytes of a CoreDNS pod's log are read.
 const maxLog = 8 << 20
 
 // look counts the successful reloads in each pod's log. A failed reload after the last
@@ -146,7 +146,7 @@ func AwaitDNS(ctx context.Context, c *laptop.Cluster, r Reading, progress func(s
 		}
 		done := 0
 		for pod, n := range counts {
-			if before, known := r.done[pod]; !known || n > before { // a new pod has begun with it
+			if before, known := r.done[pod]; !known || n > before { // a new pod has loaded the change at its start
 				done++
 			}
 		}

@@ -60,14 +60,14 @@ const cloudDNSAdvice = `the cluster uses Cloud DNS, which cannot reach a cluster
 // maxLogsRead is the number of CoreDNS pods whose logs check reads. All of them load the same Corefile.
 const maxLogsRead = 3
 
-// lookAtEffect finds out what the configuration does. served is the zone of the replicas, or "".
+// lookAtEffect checks whether the configuration has taken effect. served is the zone of the replicas, or "".
 func (f *DNSFacts) lookAtEffect(ctx context.Context, c *laptop.Cluster, replicas []Pod, served string) {
 	if i := slices.IndexFunc(replicas, func(p Pod) bool { return p.Ready }); i >= 0 && served != "" {
 		f.lookup = tryLookup(ctx, c, replicas[i].Name, strings.TrimSuffix(served, "."))
 	}
 	options := &corev1.PodLogOptions{TailLines: new(int64(200)), LimitBytes: new(int64(256 << 10))}
 	for _, name := range f.pods[:min(len(f.pods), maxLogsRead)] {
-		log, _ := c.Core.CoreV1().Pods(metav1.NamespaceSystem).GetLogs(name, options).DoRaw(ctx) // the user may not be allowed to
+		log, _ := c.Core.CoreV1().Pods(metav1.NamespaceSystem).GetLogs(name, options).DoRaw(ctx) // the user may lack the permission
 		if line := clusterdns.Rejection(string(log)); line != "" {
 			f.rejection = "pod " + name + " logs: " + brief.Clip(strings.Map(plain, line), 300, "...")
 			return

@@ -61,7 +61,7 @@ type DNSFacts struct {
 
 	// addOn is the configuration of Other. On RKE2, Corefile is what Helm has rendered from it.
 	addOn *clusterdns.AddOn
-	// pods are those of CoreDNS. oldCoreDNS is their version, if that is too old for the rule's cache.
+	// pods are the CoreDNS pods. oldCoreDNS is their version, if that is too old for the rule's cache.
 	pods       []string
 	oldCoreDNS string
 	// Only check fills these. rejection says why CoreDNS has not loaded its Corefile.
@@ -131,7 +131,7 @@ func (f *DNSFacts) lookAtAddOn(ctx context.Context, c *laptop.Cluster) error {
 	return nil
 }
 
-// serves reports whether the API server has a resource. Every user may find that out.
+// serves reports whether the API server has a resource. That requires no permission.
 func serves(ctx context.Context, c *laptop.Cluster, r schema.GroupVersionResource) bool {
 	list, err := discovery.ToDiscoveryInterfaceWithContext(c.Core.Discovery()).ServerResourcesForGroupVersionWithContext(ctx, r.GroupVersion().String())
 	return err == nil && slices.ContainsFunc(list.APIResources, func(a metav1.APIResource) bool { return a.Name == r.Resource })
@@ -141,7 +141,7 @@ func onAddOn(k *clusterdns.Kind, verb string) Right {
 	return Right{Verb: verb, Group: k.Resource.Group, Resource: k.Resource.Resource, Namespace: k.Namespace}
 }
 
-// lookAtCoreDNS finds the pods and the version of CoreDNS, as far as the user may.
+// lookAtCoreDNS finds the pods and the version of CoreDNS, if the user has the permission.
 func (f *DNSFacts) lookAtCoreDNS(ctx context.Context, c *laptop.Cluster) {
 	var containers []corev1.Container
 	if d, err := c.Core.AppsV1().Deployments(metav1.NamespaceSystem).Get(ctx, dnsName, metav1.GetOptions{}); err == nil {
@@ -249,7 +249,7 @@ func changeOf(e *clusterdns.Edit, err error) (Change, error) {
 // None reports whether there is nothing to change.
 func (c *Change) None() bool { return c.Before == c.After && !c.Delete }
 
-// Diff shows it as diff -u does.
+// Diff formats the change as a unified diff.
 func (c *Change) Diff() string {
 	if c.edit != nil {
 		return fmt.Sprintf("%s, %s:\n%s", c.edit.Kind, c.Key, corefile.Diff(c.Before, c.After))

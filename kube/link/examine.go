@@ -56,10 +56,10 @@ var (
 		"The PodDisruptionBudget is missing, so a node drain can break the quorum.")
 )
 
-// What federator needs of a cluster.
+// The requirements for a cluster.
 const (
 	oldestMinor = 31 // the rules of the CRDs use the IP functions of CEL
-	// mcsVersion is the version of the Multi-Cluster Services API that it speaks.
+	// mcsVersion is the version of the Multi-Cluster Services API that federator uses.
 	mcsVersion = "v1beta1"
 	// clockError and clockWarning are the thresholds for clock skew. Tokens and certificates
 	// are rejected beyond clockError.
@@ -130,7 +130,7 @@ func (l *problemList) note(severity string, code problem.Code, expected, found, 
 	l.noteIn(installed.Check, severity, code, expected, found, action)
 }
 
-// Severe are the problems that are errors.
+// Severe returns the problems whose severity is error.
 func Severe(problems []*pb.Problem) []*pb.Problem {
 	return slices.DeleteFunc(slices.Clone(problems), func(p *pb.Problem) bool { return p.GetSeverity() != severe })
 }
@@ -182,7 +182,7 @@ func Obstacles(f *Facts) []*pb.Problem {
 	l := &problemList{subject: "context " + f.Context}
 	f.examineBasics(l)
 	for _, versions := range f.Definitions {
-		if !slices.Contains(versions, mcsVersion) { // those that are missing are brought
+		if !slices.Contains(versions, mcsVersion) { // a missing CRD is no obstacle, because the installation creates it
 			f.examineMCSDefinitions(l)
 			break
 		}

@@ -20,7 +20,7 @@ import (
 type Exported struct {
 	Service string `json:"service"`
 	Context string `json:"context"`
-	// Already: it was exported before.
+	// Already is true if the Service was exported before.
 	Already bool `json:"already"`
 	// Name is the service's DNS name in every cluster.
 	Name string `json:"dnsName"`

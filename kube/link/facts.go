@@ -15,7 +15,7 @@ import (
 
 // Facts are a snapshot of a cluster's state.
 type Facts struct {
-	// Context is how the cluster is reached, Namespace where federator is in it.
+	// Context is the kubeconfig context of the cluster, and Namespace is federator's namespace there.
 	Context, Namespace string
 	// Unreachable says why the API server did not respond, or stopped responding. The other
 	// fields may then be incomplete.
@@ -26,23 +26,23 @@ type Facts struct {
 	// Server is the version of the API server, such as v1.34.4; Minor is 34 then.
 	Server string
 	Minor  int
-	// Ahead is how far the API server's clock is ahead of this machine's, to a second
-	// or two; HasClock is false if it did not say.
+	// Ahead is how far the API server's clock is ahead of this machine's, accurate to about two seconds. HasClock is false
+	// if the server sent no date.
 	Ahead    time.Duration
 	HasClock bool
-	// Definitions are the served versions of the CRDs of the Multi-Cluster Services
-	// API, by plural name; those that are missing are not there.
+	// Definitions are the served versions of the CRDs of the Multi-Cluster Services API, by plural name. A missing CRD has
+	// no entry.
 	Definitions map[string][]string
-	// Own are those of federator's own kinds.
+	// Own is the same for federator's own CRDs.
 	Own map[string][]string
 	// Denied lists the required permissions that the user lacks. Unknown says why they could
 	// not be checked.
 	Denied  []Right
 	Unknown string
 
-	// HasNamespace, Ending: the namespace is there; it is being deleted.
+	// HasNamespace is true if the namespace exists, and Ending if it is being deleted.
 	HasNamespace, Ending bool
-	// Elsewhere is the namespace in which federator is, if it is another one.
+	// Elsewhere is set if federator is installed in another namespace, and names that namespace.
 	Elsewhere string
 	// Installed is true if the StatefulSet exists. The following fields describe it.
 	Installed       bool
@@ -52,12 +52,12 @@ type Facts struct {
 	// the spec. Current is the number of pods with that revision.
 	Revision string
 	Current  int
-	// Ephemeral: its pods have no disks. StorageClass is that of their disks, "" for the
-	// cluster's. Monitored: a ServiceMonitor looks for their metrics.
+	// Ephemeral is true if the pods have no persistent volumes. StorageClass is the class of their volumes, or "" for the
+	// default. Monitored is true if a ServiceMonitor exists.
 	Ephemeral    bool
 	StorageClass string
 	Monitored    bool
-	// Region, Cluster and Expose are of the ConfigMap federator.
+	// Region, Cluster and Expose come from the ConfigMap federator.
 	Region, Cluster, Expose string
 	// Network is the network in that ConfigMap. It is "" for an installation without one, which is
 	// in the default network and has no gateways.
@@ -67,7 +67,7 @@ type Facts struct {
 	GatewayReplicas int
 	GatewayImage    string
 	NoGateway       bool
-	// Disruptions: the PodDisruptionBudget is there.
+	// Disruptions is true if the PodDisruptionBudget exists.
 	Disruptions bool
 	// Founding is the trust domain that the first pod is configured to create, and Founded is
 	// true once it has. Recipient is the public recovery key.
@@ -76,12 +76,11 @@ type Facts struct {
 	Pods                []Pod
 	// Secret is the Secret with the first pod's token, nil if there is none.
 	Secret *JoinSecret
-	// Waits: the first pod says that it waits for a token.
+	// Waits is true if the first pod says that it waits for a token.
 	Waits bool
 	// Ran is true if a replica has run here as a member, or if that cannot be determined.
 	Ran bool
-	// Networks are the pod networks of the nodes, Nodes their addresses, as far as the
-	// operator may see them.
+	// Networks are the nodes' pod CIDRs, and Nodes their addresses. Both are empty if the user may not list nodes.
 	Networks []netip.Prefix
 	Nodes    []netip.Addr
 	// Balancers maps the name of each LoadBalancer Service to its address, or to "" if it has
@@ -89,7 +88,7 @@ type Facts struct {
 	Balancers map[string]string
 	// BalancerLacks says, for each Service without an address, what is pending and why.
 	BalancerLacks map[string]string
-	// NoBalancer are the Services of pods that are missing.
+	// NoBalancer lists the pods' Services that are missing.
 	NoBalancer []string
 	// DNS is what is known of the cluster's own DNS.
 	DNS DNSFacts
@@ -128,21 +127,21 @@ type Pod struct {
 	Name, UID string
 	Ready     bool
 	Running   bool
-	// Waits: it says that it waits for a token, with an empty disk.
+	// Waits is true if the pod has an empty disk and waits for a token.
 	Waits   bool
 	Address netip.Addr
-	// Revision is that of the StatefulSet that it was made by.
+	// Revision is the StatefulSet revision that created the pod.
 	Revision string
-	// Trouble says why it does not run or is not ready, as far as Kubernetes knows.
+	// Trouble is the reason that Kubernetes gives for a pod that is not running or not ready.
 	Trouble string
 	// Says is the latest log message about what the pod is waiting for or failed at.
 	Says string
 
 	// warning is like Says, but includes the warnings that are normal while a region forms.
 	warning string
-	// balanced: it was started to be reached through load balancers.
+	// balanced is true if the pod was configured to use load balancers.
 	balanced bool
-	// sharesBalancer: it was started to be reached through the shared load balancer.
+	// sharesBalancer is true if the pod was configured to use the shared load balancer.
 	sharesBalancer bool
 	// network is the network for which it was started, if its template says so.
 	network string
@@ -154,7 +153,7 @@ type JoinSecret struct {
 	// TrustDomain is the token's trust domain. It is set only on Secrets that this package
 	// created.
 	TrustDomain string
-	// Expose is how the replicas are reached whose addresses are in the token.
+	// Expose is the --expose mode of the replicas that the token names.
 	Expose  string
 	Expires time.Time
 }
@@ -190,11 +189,10 @@ func (f *Facts) at() installed.Target {
 // clocks are close to that clock.
 func (f *Facts) now(here time.Time) time.Time { return here.Add(f.Ahead) }
 
-// trustDomain is that of the cluster's replicas, "" if none answers.
+// trustDomain returns the trust domain of the cluster's replicas, or "" if none responds.
 func (f *Facts) trustDomain() string { return f.Agent.GetTrustDomain() }
 
-// region is the region of that name as the cluster's replica sees it, if it is in the
-// federation.
+// region returns the replica's status of the named region, or nil if that is not in the federation.
 func (f *Facts) region(name string) *pb.RegionStatus {
 	for _, r := range f.Agent.GetRegions() {
 		if r.GetName() == name && !r.GetRemoved() {

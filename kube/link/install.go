@@ -103,7 +103,7 @@ func everyConflict(err error, expected func(metav1.StatusCause) bool) bool {
 	})
 }
 
-// settings is the key of the agent's configuration, which is for its users to change.
+// settings is the ConfigMap key of the agent's configuration, which users may edit.
 const settings = "agent.yaml"
 
 // hasSettings reports whether an object holds the agent's configuration.
@@ -150,7 +150,7 @@ func installCRD(ctx context.Context, c *laptop.Cluster, crd unstructured.Unstruc
 		if err != nil {
 			return "", err
 		}
-		conditions, _, _ := unstructured.NestedSlice(o.Object, "status", "conditions") // null at first
+		conditions, _, _ := unstructured.NestedSlice(o.Object, "status", "conditions") // a new CRD has no conditions yet
 		for _, v := range conditions {
 			if m, ok := v.(map[string]any); ok && m["type"] == "Established" && m["status"] == "True" {
 				return "", nil
@@ -336,7 +336,7 @@ func (f *Facts) stalePods() []Pod {
 // replace deletes a pod, so that its StatefulSet recreates it.
 func replace(ctx context.Context, c *laptop.Cluster, p Pod) error {
 	err := c.Core.CoreV1().Pods(c.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(p.UID)})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // it is gone, or another one
+	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // the pod was already deleted or replaced
 		return fmt.Errorf("delete pod %s in %s: %w", p.Name, c.Context, err)
 	}
 	return nil

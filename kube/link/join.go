@@ -27,12 +27,12 @@ type Join struct {
 	Wanted      Wanted
 	// Manifests and Definitions are applied if federator must be installed; see [Install].
 	Manifests, Definitions []byte
-	// Within bounds the wait until they are linked. 0 means 10 minutes.
+	// Within limits the wait until the clusters are linked. 0 means 10 minutes.
 	Within time.Duration
 	// Progress receives one line for each step and each wait.
 	Progress func(string)
 	Now      func() time.Time
-	// SkipSchedulingCheck installs even where [Unschedulable] objects.
+	// SkipSchedulingCheck installs even if [Unschedulable] reports a problem.
 	SkipSchedulingCheck bool
 	// Report enables the test of whether the pods of two clusters in one network can connect to each
 	// other. The test needs a running pod, so Run performs it if Plan could not, before it creates
@@ -52,9 +52,9 @@ type Result struct {
 	Region      string `json:"region"`
 	To          string `json:"to"`
 	ToRegion    string `json:"toRegion"`
-	// Already: they were linked before.
+	// Already is true if the clusters were linked before.
 	Already bool `json:"already"`
-	// Regions are all that the joining cluster now knows.
+	// Regions lists the regions that the joining cluster now knows.
 	Regions []string `json:"regions"`
 }
 
@@ -148,7 +148,7 @@ func (j *Join) Run(ctx context.Context) (Result, error) {
 	return r, nil
 }
 
-// do takes a step.
+// do executes one step.
 func (j *Join) do(ctx context.Context, what step, joining, to *Facts) error {
 	switch what {
 	case stepInstall:
@@ -174,7 +174,7 @@ func (j *Join) do(ctx context.Context, what step, joining, to *Facts) error {
 func (j *Join) withdraw(ctx context.Context, s *JoinSecret) error {
 	uid := types.UID(s.UID)
 	err := j.Cluster.Core.CoreV1().Secrets(j.Cluster.Namespace).Delete(ctx, secretName(), metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // it is gone, or another one
+	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // the Secret was already deleted or replaced
 		return fmt.Errorf("delete Secret %s in %s: %w", secretName(), j.Cluster.Context, err)
 	}
 	return nil

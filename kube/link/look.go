@@ -123,7 +123,7 @@ func reach(ctx context.Context, c *laptop.Cluster) (Facts, bool) {
 	}
 	asked := time.Now() // the first request may have waited for an interactive login
 	if date, err := dateOf(ctx, c.Config); err == nil {
-		// The header has no fractions of a second, and was written on the way.
+		// The header has whole seconds only. Assume that it was written halfway through the request.
 		f.Ahead, f.HasClock = date.Sub(asked.Add(time.Since(asked)/2)), true
 	}
 	return f, true
@@ -147,7 +147,7 @@ func dateOf(ctx context.Context, config *rest.Config) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	_ = answer.Body.Close() // it has none
+	_ = answer.Body.Close()
 	return http.ParseTime(answer.Header.Get("Date"))
 }
 
@@ -159,7 +159,7 @@ func (f *Facts) kinds(ctx context.Context, c *laptop.Cluster) {
 
 // ownKinds are the plural names of federator's own kinds.
 func ownKinds() []string {
-	plurals := []string{"resolutionpolicies", "drills"} // those of package intents
+	plurals := []string{"resolutionpolicies", "drills"} // the kinds of package intents
 	for _, r := range objectsync.Resources() {
 		if r.Group == v1alpha1.Group {
 			plurals = append(plurals, r.Resource)
@@ -168,8 +168,7 @@ func ownKinds() []string {
 	return plurals
 }
 
-// network finds the pod networks and the addresses of nodes, as far as the operator
-// may.
+// network reads the nodes' pod CIDRs and addresses, if the user may list nodes.
 func (f *Facts) network(ctx context.Context, c *laptop.Cluster) {
 	nodes, err := c.Core.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -200,7 +199,7 @@ func (f *Facts) dropUnusedNetworks() {
 	}
 }
 
-// installed finds what is installed.
+// installed reads the objects of an existing installation.
 func (f *Facts) installed(ctx context.Context, c *laptop.Cluster) {
 	if ns, err := c.Core.CoreV1().Namespaces().Get(ctx, c.Namespace, metav1.GetOptions{}); err == nil {
 		f.HasNamespace, f.Ending = true, ns.DeletionTimestamp != nil
@@ -244,7 +243,7 @@ func (f *Facts) exists(err error) bool {
 	return err == nil
 }
 
-// set finds what the StatefulSet says.
+// set copies the facts from the StatefulSet.
 func (f *Facts) set(set *appsv1.StatefulSet) {
 	f.Installed, f.Ready, f.Replicas = true, int(set.Status.ReadyReplicas), 1
 	f.helm, f.helmRelease = set.Labels[managedBy] == "Helm", set.Annotations["meta.helm.sh/release-name"]
@@ -287,7 +286,7 @@ func elsewhere(ctx context.Context, c *laptop.Cluster) string {
 func (f *Facts) state(ctx context.Context, c *laptop.Cluster) {
 	if init, err := c.Core.CoreV1().ConfigMaps(c.Namespace).Get(ctx, pod.InitName, metav1.GetOptions{}); f.exists(err) {
 		f.Founding, f.Recipient, f.Founded = init.Data[pod.TrustDomainKey], init.Data[pod.RecipientKey], init.Annotations[pod.FoundedAnnotation] != ""
-		// The first pod reports a time that cannot be read.
+		// An invalid time is ignored here, because the first pod reports it.
 		if expired, _ := kubenames.FoundingExpired(init.Data, f.now(time.Now())); expired && !f.Founded {
 			f.Founding, f.Recipient = "", ""
 			f.foundingExpired = true
@@ -344,7 +343,7 @@ func podOf(ctx context.Context, c *laptop.Cluster, p *corev1.Pod) Pod {
 		sharesBalancer: p.Annotations[exposeAnnotation] == string(pod.BySharedLoadBalancer),
 	}
 	out.network = p.Annotations[networkAnnotation]
-	out.Address, _ = netip.ParseAddr(p.Status.PodIP) // none yet
+	out.Address, _ = netip.ParseAddr(p.Status.PodIP) // a new pod has no address yet
 	if out.Ready || !out.Running {
 		return out
 	}
@@ -357,8 +356,8 @@ func podOf(ctx context.Context, c *laptop.Cluster, p *corev1.Pod) Pod {
 	return out
 }
 
-// minorOf is the minor version of an API server; some providers write "34+". One of
-// another major version counts as newer than any.
+// minorOf parses the minor version of an API server, which some providers write as "34+". Any other major version than 1
+// counts as newer.
 func minorOf(major, minor string) int {
 	n, err := strconv.Atoi(strings.TrimRight(minor, "+"))
 	if err != nil || major != "1" {
@@ -367,7 +366,7 @@ func minorOf(major, minor string) int {
 	return n
 }
 
-// Installed finds what is installed in a cluster, and nothing else.
+// Installed collects only the facts about an existing installation.
 func Installed(ctx context.Context, c *laptop.Cluster) Facts {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()

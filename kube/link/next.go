@@ -65,7 +65,7 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 			return stepReplace, "the token in " + joining.Context + " is no longer valid"
 		}
 		said := podList(joining.Pods).firstPodStatus()
-		if said == "" || strings.Contains(said, secretName()) { // it looks every two seconds
+		if said == "" || strings.Contains(said, secretName()) { // the pod has not noticed the Secret yet
 			said = "it has a token"
 		}
 		if strings.Contains(said, enroll.ErrUnreachable.Error()) {
@@ -121,5 +121,5 @@ func replicationProgress(r *pb.RegionStatus) string {
 	return ""
 }
 
-// secretName is that of the Secret with the token of the first pod.
+// secretName returns the name of the Secret that holds the first pod's token.
 func secretName() string { return pod.JoinSecret(firstPod) }

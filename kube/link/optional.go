@@ -25,7 +25,7 @@ func optionalObjects(ctx context.Context, c *laptop.Cluster) ([]installed.Object
 	return slices.Concat(forSidecars, forIngress, forEgress), err
 }
 
-// unwantedOptional returns those of them that [Install] once applied, and that are not among the wanted ones.
+// unwantedOptional returns the optional objects that [Install] once applied, and that are not among the wanted ones.
 func unwantedOptional(ctx context.Context, c *laptop.Cluster, wanted []unstructured.Unstructured) ([]installed.Object, error) {
 	objects, err := optionalObjects(ctx, c)
 	return slices.DeleteFunc(objects, func(o installed.Object) bool {

@@ -15,7 +15,8 @@ type logEntry struct {
 	Error   string `json:"error"`
 }
 
-// warns leaves out the lines about problems, which describe the federation and not why this pod is waiting.
+// warns reports whether the line is a warning or an error. Lines about problems do not count, because they describe the
+// federation and not this pod.
 func (e *logEntry) warns() bool {
 	return (e.Level == "WARN" || e.Level == "ERROR") && !strings.HasPrefix(e.Message, "problem ")
 }
@@ -29,7 +30,7 @@ func (e *logEntry) normalAtStart() bool {
 // startupGrace is how long the other warnings of a new pod are not shown as progress either.
 const startupGrace = 30 * time.Second
 
-// readLog takes from the log of a pod that is not ready what it waits for or failed at.
+// readLog finds out from the log of an unready pod what the pod is waiting for, or why it failed.
 func (p *Pod) readLog(log []byte, age time.Duration) {
 	p.Says, p.warning = lastStatus(log), lastMatch(log, (*logEntry).warns)
 	if age < startupGrace {
@@ -64,7 +65,7 @@ func lastMatch(log []byte, matches func(*logEntry) bool) string {
 // podList has the pods of the replicas.
 type podList []Pod
 
-// first is the pod of ordinal 0, if it is there.
+// first returns the pod with ordinal 0, or nil.
 func (pods podList) first() *Pod {
 	for i := range pods {
 		if pods[i].Name == firstPod {
@@ -82,7 +83,7 @@ func (pods podList) firstPodStatus() string {
 	return "the pod does not exist yet"
 }
 
-// firstStuck says what the first pod that waits for something is waiting for.
+// firstStuck describes the first pod that is waiting for something.
 func (pods podList) firstStuck() string {
 	for _, p := range pods {
 		if is := p.waitingFor(); is != "" {

@@ -21,7 +21,7 @@ import (
 // balancerName matches the Services of one pod, and captures the pod's ordinal.
 var balancerName = regexp.MustCompile(`^federator-(\d+)(-gossip)?$`)
 
-// optionalKind is a kind of object that only some installations have, with the names that those have.
+// optionalKind is a kind of object that only some installations have, and the names of its objects.
 type optionalKind struct {
 	resource schema.GroupVersionResource
 	names    *regexp.Regexp

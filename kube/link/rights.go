@@ -35,7 +35,7 @@ const (
 	ToInstallSidecars
 	// ToInstallCNI applies the DaemonSet in kube-system, in addition to ToInstallSidecars.
 	ToInstallCNI
-	// ToRemoveSidecars deletes it, and the permissions that sidecars need.
+	// ToRemoveSidecars deletes the webhook configuration, and the permissions that sidecars need.
 	ToRemoveSidecars
 	// ToRemoveIngress deletes the ingress controller, and the permissions that ingress needs.
 	ToRemoveIngress
@@ -58,7 +58,7 @@ func Needs(namespace string, purposes ...Purpose) []Right {
 func wanted(namespace string, purposes []Purpose, dns *DNSFacts) []Right {
 	out := Needs(namespace, purposes...)
 	if slices.Contains(purposes, ToUninstall) {
-		if change, err := PlanNoDNS(*dns); err == nil && !change.None() { // else it is left as it is
+		if change, err := PlanNoDNS(*dns); err == nil && !change.None() { // otherwise the DNS configuration is not touched
 			out = append(out, change.rights()[1:]...)
 		}
 	}
@@ -79,7 +79,7 @@ func (c *Change) rights() []Right {
 		return []Right{onAddOn(c.edit.Kind, "get"), onAddOn(c.edit.Kind, "update")}
 	case c.Create:
 		return []Right{inSystem("get"), inSystem("create")}
-	case c.Delete: // the key, and the ConfigMap if that is the last one
+	case c.Delete: // deleting the last key also deletes the ConfigMap
 		return []Right{inSystem("get"), inSystem("update"), inSystem("delete")}
 	}
 	return []Right{inSystem("get"), inSystem("update")}

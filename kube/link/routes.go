@@ -33,12 +33,13 @@ var (
 		"The status of an AccessPolicy or an EgressPolicy says that a [final default](access.md#defaults) overrules one of its rules.")
 )
 
-// routeFacts is what a cluster says about its routes and their policies.
+// routeFacts holds the status of a cluster's routes and their policies.
 type routeFacts struct {
 	// withoutAPI are the ServiceExports that opt in to routes, if the Gateway API is not installed.
 	withoutAPI []string
 	rejected   []rejectedObject
-	// overruled are accepted. The replicas do not check those that govern no exported service.
+	// overruled are objects that were accepted, but that another object overrules. The replicas check them only if they
+	// apply to an exported service.
 	overruled []rejectedObject
 }
 

@@ -31,13 +31,13 @@ const (
 	orSkip = "; to install anyway, pass --skip-scheduling-check"
 )
 
-// installTarget is what manifests ask of a cluster.
+// installTarget holds the resources that the manifests require of a cluster.
 type installTarget struct {
 	set      appsv1.StatefulSet
 	replicas int
 	expose   string
 	network  string
-	// monitor is the API version of its ServiceMonitor; "" without one.
+	// monitor is the API version of the manifests' ServiceMonitor, or "" if they have none.
 	monitor string
 	// gateways is the number of pods of the Deployment gateway, or 0. gatewayBalancer is true if they have a Service.
 	gateways        int
@@ -73,8 +73,8 @@ func targetOf(manifests []byte) (*installTarget, error) {
 	return t, nil
 }
 
-// Unschedulable says why the pods of the manifests would never start in a cluster: its nodes, its
-// storage or a quota. What the user of the context may not list is assumed to be in order.
+// Unschedulable says why the pods of the manifests would never start in a cluster: its nodes, its storage or a quota. It
+// skips the checks for which the user lacks permissions.
 func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests []byte) ([]*pb.Problem, error) {
 	t, err := targetOf(manifests)
 	if err != nil {
@@ -155,7 +155,7 @@ func (t *installTarget) examineNodes(ctx context.Context, c *laptop.Cluster, l *
 	l.note(severity, codeNodes, fmt.Sprintf("nodes with room for %d replicas", t.replicas), fmt.Sprintf("room for %d: %s", room, brief.List(reasons, 5)), action)
 }
 
-// refusalOf says why a node takes no such pod at all; "" if it may.
+// refusalOf returns why the pod cannot be scheduled on a node, regardless of free resources, or "".
 func refusalOf(n *corev1.Node, spec *corev1.PodSpec) string {
 	if n.Spec.Unschedulable {
 		return "is cordoned"
@@ -174,10 +174,10 @@ func refusalOf(n *corev1.Node, spec *corev1.PodSpec) string {
 	return ""
 }
 
-// podsOn returns the pods that keep their place on a node: not federator's own, and none that
-// those would preempt.
+// podsOn returns the pods that will keep using a node's resources. It leaves out federator's own pods, pods that are ending,
+// and pods that federator's would preempt.
 func podsOn(ctx context.Context, c *laptop.Cluster, node string) (pods []corev1.Pod) {
-	_ = installed.EachPod(ctx, c, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node}, func(p *corev1.Pod) { // none, if they cannot be listed
+	_ = installed.EachPod(ctx, c, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node}, func(p *corev1.Pod) { // after an error, the node counts as empty
 		own := p.Namespace == c.Namespace && laptop.Ordinal(p.Name) >= 0
 		leaves := p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed || p.Spec.Priority != nil && *p.Spec.Priority < 0
 		if p.Spec.NodeName == node && !own && !leaves {

@@ -72,7 +72,7 @@ func (x writtenStatus) withdraw(ctx context.Context, c *laptop.Cluster) error {
 		return err
 	}
 	_, err = c.Dynamic.Resource(x.resource).Namespace(x.object.GetNamespace()).Patch(ctx, name, kind, body, options, "status")
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // it is gone, or another has its name
+	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // the object was already deleted or replaced
 		return fmt.Errorf("the status of %s %s/%s in %s: %w", x.object.GetKind(), x.object.GetNamespace(), name, c.Context, err)
 	}
 	return nil

@@ -24,7 +24,7 @@ import (
 
 // Unlink removes a cluster's region from its federation.
 type Unlink struct {
-	// Cluster is the one that leaves; nil if it is gone, and Region names its region.
+	// Cluster is the cluster that leaves. If it no longer exists, Cluster is nil and Region names its region.
 	Cluster *laptop.Cluster
 	Region  string
 	// From is a cluster that remains.
@@ -35,7 +35,7 @@ type Unlink struct {
 	Force bool
 	// Drain is how long clients have to go elsewhere. 0 means 30 s.
 	Drain time.Duration
-	// Within bounds the whole. 0 means 10 minutes.
+	// Within is the time limit of Run. 0 means 10 minutes.
 	Within   time.Duration
 	Progress func(string)
 	Now      func() time.Time
@@ -78,7 +78,7 @@ func (u *Unlink) look(ctx context.Context, whole bool) (*unlinkState, error) {
 	}
 	if l.region == "" {
 		if l.cluster != nil && l.cluster.Unreachable == "" {
-			return l, nil // nothing is installed: nothing is linked
+			return l, nil // a cluster without an installation is not linked
 		}
 		return nil, errors.New("cannot determine the cluster's region; pass --region, and omit --context if the cluster no longer exists")
 	}
@@ -126,7 +126,7 @@ func (u *Unlink) Run(ctx context.Context) error {
 		if err != nil {
 			return "", err
 		}
-		u.Region = cmp.Or(u.Region, l.region) // it is not to be seen any more once it is uninstalled
+		u.Region = cmp.Or(u.Region, l.region) // remember the region, which cannot be read after the uninstallation
 		what, why := l.next()
 		switch what {
 		case unlinkDone:
@@ -135,14 +135,14 @@ func (u *Unlink) Run(ctx context.Context) error {
 			return why, nil
 		}
 		err = u.do(ctx, what, l)
-		if reason := reasonOf(err); reason == "STILL_ANSWERS" || reason == "NOT_AGREED" { // others hear of its end a little later
+		if reason := reasonOf(err); reason == "STILL_ANSWERS" || reason == "NOT_AGREED" { // other regions notice the shutdown a little later
 			return "the other regions to agree: " + status.Convert(err).Message(), nil
 		}
 		return pollAgain, err
 	}, u.Progress)
 }
 
-// do takes a step.
+// do executes one step.
 func (u *Unlink) do(ctx context.Context, what unlinkStep, l *unlinkState) error {
 	switch what {
 	case unlinkDrain:

@@ -46,8 +46,7 @@ const (
 // unlinkState is the input for choosing the next step.
 type unlinkState struct {
 	region string
-	// from is a remaining cluster; cluster the one that leaves, nil if it cannot be
-	// reached or is gone.
+	// from is a remaining cluster. cluster is the one that leaves, or nil if it is unreachable or gone.
 	from, cluster *Facts
 	drain         time.Duration
 	uninstall     bool
@@ -194,7 +193,7 @@ func (l *unlinkState) steps() []string {
 	return out
 }
 
-// servedOnlyIn are the services that a region alone has healthy endpoints for.
+// servedOnlyIn returns the services whose only healthy endpoints are in the region.
 func servedOnlyIn(region string, services []*pb.ServiceSummary) []string {
 	var out []string
 	for _, s := range services {

@@ -29,7 +29,7 @@ const (
 	BySharedLoadBalancer Exposure = "shared-loadbalancer"
 )
 
-// Exposures are all of them.
+// Exposures lists all valid values.
 func Exposures() []Exposure {
 	return []Exposure{ByPod, ByHostPort, ByLoadBalancer, BySharedLoadBalancer}
 }
@@ -50,7 +50,7 @@ type Pod struct {
 	Self Self
 	// Every is the polling interval. 0 means 2 s.
 	Every time.Duration
-	// Resolve looks a host name up. nil asks the DNS of the pod.
+	// Resolve looks up a host name. If it is nil, the pod's resolver is used.
 	Resolve func(ctx context.Context, host string) ([]string, error)
 }
 
@@ -68,8 +68,7 @@ func (p *Pod) pause(ctx context.Context) error {
 	}
 }
 
-// Zone returns the zone of the pod's node; "" if it has none that can be a label of
-// a DNS name.
+// Zone returns the zone of the pod's node. It returns "" if the zone is missing or is not a valid DNS label.
 func (p *Pod) Zone(ctx context.Context) (string, error) {
 	node, err := p.Core.CoreV1().Nodes().Get(ctx, p.Self.Node, metav1.GetOptions{})
 	if err != nil {

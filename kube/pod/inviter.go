@@ -15,18 +15,18 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// Member is a replica of the own region and cluster.
+// Member is a replica of the local region and cluster.
 type Member struct {
 	Name string
 	// Alive is true unless the replica is known to be down.
 	Alive bool
 }
 
-// Membership is the region, as the inviter needs it.
+// Membership is the inviter's interface to the region.
 type Membership interface {
-	// Members lists the replicas of the own region and cluster.
+	// Members lists the replicas of the local region and cluster.
 	Members(ctx context.Context) ([]Member, error)
-	// Invite makes a token for a replica of the own region and cluster.
+	// Invite makes a token for a replica of the local region and cluster.
 	Invite(ctx context.Context, pod string) (token string, expires time.Time, err error)
 	// Remove removes a replica permanently. It fails if the region would lose its quorum.
 	Remove(ctx context.Context, name string) error
@@ -48,7 +48,7 @@ type Inviter struct {
 	// Patience is how long a member must be unreachable before it is removed. 0 means a minute.
 	Patience time.Duration
 
-	unreachableSince map[string]time.Time // since when members are not alive
+	unreachableSince map[string]time.Time // by member name
 }
 
 // defaultPatience is the default of [Inviter.Patience].
@@ -121,7 +121,7 @@ func (i *Inviter) waiting(ctx context.Context, set string) ([]waiter, error) {
 	for _, c := range list.Items {
 		of, ordinal, err := ordinalOf(c.Data["pod"])
 		if err != nil || of != set || c.Name != WaitingName(c.Data["pod"]) || len(c.OwnerReferences) != 1 {
-			continue // not one that a pod wrote
+			continue // no pod has created this ConfigMap
 		}
 		w := waiter{pod: c.Data["pod"], uid: string(c.OwnerReferences[0].UID), ordinal: ordinal}
 		secret, err := i.Core.CoreV1().Secrets(i.Self.Namespace).Get(ctx, JoinSecret(w.pod), metav1.GetOptions{})
@@ -138,7 +138,7 @@ func (i *Inviter) waiting(ctx context.Context, set string) ([]waiter, error) {
 	return out, nil
 }
 
-// do takes one step.
+// do executes one step.
 func (i *Inviter) do(ctx context.Context, s step) error {
 	switch s.what {
 	case remove:
@@ -200,7 +200,7 @@ func actingMember(set string, members []Member) string {
 // planInput is the input of plan.
 type planInput struct {
 	set              string
-	replicas         int // -1: unknown
+	replicas         int // -1 if unknown
 	waiting          []waiter
 	members          []Member
 	now              time.Time
@@ -219,7 +219,7 @@ type waiter struct {
 	expires time.Time
 }
 
-// step is something to do about a pod.
+// step is an action for one pod.
 type step struct {
 	what   action
 	pod    string

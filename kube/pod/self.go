@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Self is what a pod knows of itself, from its environment (the downward API).
+// Self describes the pod that this process runs in. The values come from the downward API.
 type Self struct {
-	// Name and Namespace are the pod's; UID tells it from an earlier one of the name.
+	// Name and Namespace identify the pod. UID distinguishes it from an earlier pod with the same name.
 	Name, Namespace, UID string
 	// Node is the node it runs on.
 	Node string
@@ -45,7 +45,7 @@ func FromEnvironment(env func(string) string) (Self, error) {
 	return self, nil
 }
 
-// Ordinal returns the StatefulSet that the pod is of, and its number there.
+// Ordinal returns the name of the pod's StatefulSet, and the pod's ordinal.
 func (s Self) Ordinal() (set string, ordinal int, err error) { return ordinalOf(s.Name) }
 
 func ordinalOf(name string) (set string, ordinal int, err error) {

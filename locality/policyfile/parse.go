@@ -10,9 +10,8 @@ import (
 // "namespace/name" of a service.
 type NamedPolicy = strictyaml.Named[catalog.Policy]
 
-// ParsePolicies reads a policies file. The policies are valid (see
-// [locality.ValidatePolicy]), at least one, in the order of the file, each name
-// once. The error joins every mistake that was found, one per line.
+// ParsePolicies parses a policies file. It returns at least one policy, in the order of the file. All are valid (see
+// [locality.ValidatePolicy]) and have distinct names. The error lists every problem that was found, one on each line.
 func ParsePolicies(data []byte) ([]NamedPolicy, error) {
 	return strictyaml.Documents(data, strictyaml.Form[catalog.Policy]{
 		Kind: "Policy", One: "policy", Many: "policies", Validate: locality.ValidatePolicy,

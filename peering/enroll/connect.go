@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// joinAt does all the steps of the package's description at one address.
+// joinAt performs a join at one address; see the package documentation for the steps.
 func (j *Joiner) joinAt(ctx context.Context, address string, t token.Token, req *pb.EnrollRequest, r Request) (*Result, error) {
 	j.say("connecting to " + address)
 	proof := &serverVerifier{pins: identity.Pins{TrustDomain: t.TrustDomain, Roots: t.Pins}, region: t.Region, now: j.Now}
@@ -60,7 +60,7 @@ func explainLoopback(address string, err error) error {
 	return fmt.Errorf("%w; %s is this machine itself. If that replica runs on another machine, restart its agent with --peer-address HOST:PORT and --gossip-address HOST:PORT set to addresses that other machines can reach, and create a new token", err, host)
 }
 
-// connect proves the server before it returns.
+// connect opens a connection and verifies the server.
 func (j *Joiner) connect(ctx context.Context, address string, proof *serverVerifier) (pb.EnrollmentClient, func(), error) {
 	conn, err := port.DialTLS(ctx, address, proof.config(), 0)
 	if err != nil {
@@ -79,7 +79,7 @@ func (j *Joiner) connect(ctx context.Context, address string, proof *serverVerif
 	return client, done, nil
 }
 
-// once hands out the one connection that is proven, and never another.
+// once returns a dialer that provides the verified connection once, so that gRPC cannot reconnect to an unverified server.
 func once(conn *tls.Conn) rpc.Connect {
 	first := make(chan net.Conn, 1)
 	first <- conn
@@ -93,7 +93,7 @@ func once(conn *tls.Conn) rpc.Connect {
 	}
 }
 
-// dialError classifies a failure to connect; each adds the address.
+// dialError classifies a connection error. [Joiner.each] adds the address.
 func dialError(err error) error {
 	if dial, ok := errors.AsType[*port.DialError](err); ok {
 		err = dial.Err

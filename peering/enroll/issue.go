@@ -18,13 +18,13 @@ const MaxPodToken = 16 << 10
 // SVIDAttempt is a certificate request from a client that claims to be a pod and has proven
 // possession of its key.
 type SVIDAttempt struct {
-	// Token is for the API server alone.
+	// Token must be sent only to the API server.
 	Token string
 	CSR   []byte
-	// Request is CSR, parsed. Its identity is the zero value or a workload's.
+	// Request is the parsed CSR. Its identity is the zero value or a workload's.
 	Request *identity.Request
 	Origin  string
-	// Pins are those that the pod was given; none if it cannot follow a change of the root.
+	// Pins are the pod's configured pins. They are empty if the pod cannot follow a root rotation.
 	Pins []identity.KeyID
 }
 

@@ -17,27 +17,27 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// Joiner is the side that has no certificate yet.
+// Joiner is the client of the enrollment protocol. It needs no certificate.
 type Joiner struct {
 	// Now is the clock.
 	Now func() time.Time
 	// Timeout bounds the attempt at one address; 0 means 20 s.
 	Timeout time.Duration
-	// Pause is between rounds while the region cannot decide; 0 means 1 s.
+	// Pause is the delay before all addresses are tried again after a temporary failure. 0 means 1 s.
 	Pause time.Duration
 	// Progress, if set, is called with a description of each step.
 	Progress func(step string)
 }
 
-// Request is what a replica joins with. Use the same keys for a retry.
+// Request is a replica's request to join. Use the same keys for a retry.
 type Request struct {
-	// Replica describes it; PublicKey and JoinedAt are not used. Its Network is empty to accept
-	// that of the region, and "default" to insist on the default network.
+	// Replica describes the joining replica. PublicKey and JoinedAt are not used. Its Network is empty to accept that of the
+	// region, and "default" to insist on the default network.
 	Replica catalog.Replica
 	// Key becomes the replica's TLS key. IntermediateKey becomes the region's CA key if the
 	// replica creates the region.
 	Key, IntermediateKey crypto.Signer
-	// DNSNames and IPs are asked for in the certificate besides its identity.
+	// DNSNames and IPs are additional names to request for the certificate.
 	DNSNames []string
 	IPs      []net.IP
 	// Trial, if set, lets the admitting replica test this replica's addresses.
@@ -48,8 +48,8 @@ type Request struct {
 type Result struct {
 	TrustDomain, Region, AuthorityRegion string
 	Epoch                                uint64
-	// Founding: the replica is the first of its region; Chain is empty and
-	// Intermediate holds the region's CA certificate, for it to sign its own.
+	// Founding is true if the replica is the first of its region. Chain is then empty, and the replica signs its own
+	// certificate with the CA in Intermediate.
 	Founding     bool
 	Intermediate []byte
 	// Chain is the replica's certificate in DER, leaf first.
@@ -57,7 +57,7 @@ type Result struct {
 	// Roots are the roots that the trust list names, TrustList the list itself.
 	Roots     [][]byte
 	TrustList []byte
-	// Lineage is empty from a server that has none.
+	// Lineage is the signed lineage. It is empty if the server has none.
 	Lineage []byte
 	// Directory has every replica that the issuer knows.
 	Directory []catalog.Replica
@@ -79,7 +79,7 @@ type Result struct {
 // MaxSkew is how far apart two clocks may be for a join.
 const MaxSkew = 5 * time.Minute
 
-// rounds is how often all addresses are tried while none can decide.
+// rounds is how often all addresses are tried while the failures are temporary.
 const rounds = 4
 
 // Join redeems the token. It tries the token's addresses in turn until a server accepts or
@@ -154,7 +154,7 @@ func (j *Joiner) attempt(ctx context.Context, address string, try func(context.C
 	return try(ctx, address)
 }
 
-// elsewhere reports whether another address may do better.
+// elsewhere reports whether the request may succeed at another address.
 func elsewhere(err error) bool {
 	for _, e := range []error{ErrUnreachable, ErrWrongPin, ErrNotOurs, ErrClockSkew, ErrNoCluster, ErrUnavailable, ErrTooMany} {
 		if errors.Is(err, e) {
@@ -164,7 +164,7 @@ func elsewhere(err error) bool {
 	return false
 }
 
-// later reports whether the same may succeed in a while.
+// later reports whether the error is temporary.
 func later(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrTooMany)
 }
@@ -176,7 +176,7 @@ func summary(errs []error) error {
 	return &manyErrors{errs}
 }
 
-// manyErrors lists what failed at each address, one a line.
+// manyErrors lists the error of each address on its own line.
 type manyErrors struct{ errs []error }
 
 func (m *manyErrors) Unwrap() []error { return m.errs }

@@ -12,7 +12,7 @@ import (
 // The limits of [Result.Neighbors].
 const (
 	maxNeighbors         = 16
-	maxNeighborAddresses = 4 // endpoints, and also prefixes
+	maxNeighborAddresses = 4 // applies separately to endpoints and to prefixes
 )
 
 // Neighbor is a cluster of another region in the network of a new region.

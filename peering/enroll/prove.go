@@ -22,7 +22,7 @@ type serverVerifier struct {
 	now    func() time.Time
 	// wrong is the error for an unexpected server. Nil means [ErrWrongPin].
 	wrong error
-	// server is set once the server is proven.
+	// server is the chain that the server presented. It is set by the handshake.
 	server *identity.Presented
 	// unpinned is set if the server's root is not pinned, and explains why. That root is then
 	// unverified.
@@ -69,6 +69,11 @@ const successionTimeout = 5 * time.Second
 
 // follow verifies a server whose root is not pinned, by following the signed root successions
 // from a pinned root.
+//
+// A token or a pod's pins may be older than the current root, so the handshake accepts an unknown root for the moment. No
+// secret may be sent until follow has succeeded. The lineage comes from the unverified server, which is safe because each
+// succession is signed by the previous root. A rate limit is returned as such, so that a busy server is not reported as
+// belonging to another federation.
 func (p *serverVerifier) follow(ctx context.Context, client pb.EnrollmentClient) error {
 	if p.unpinned == nil || p.public {
 		return nil
@@ -79,7 +84,7 @@ func (p *serverVerifier) follow(ctx context.Context, client pb.EnrollmentClient)
 	if errors.Is(FromStatus(err), ErrTooMany) {
 		return ErrTooMany
 	}
-	lineage, _ := identity.ReadLineage(hello.GetLineage()) // an empty one leads nowhere
+	lineage, _ := identity.ReadLineage(hello.GetLineage()) // an invalid lineage is empty, and fails the check below
 	if lineage.Leads(p.pins.Roots, identity.CertKeyID(p.server.Root)) {
 		return nil
 	}
@@ -115,13 +120,13 @@ func apart(skew time.Duration) string {
 func (p *serverVerifier) verifier(list []byte) (*identity.Verifier, error) {
 	v := identity.NewVerifier(p.pins.TrustDomain, p.server.Root)
 	_, err := v.Learn(list, p.lineage)
-	if v.Signed() != nil { // a lineage that is behind the list does no harm
+	if v.Signed() != nil { // the list was accepted, so an error can only concern the lineage
 		return v, nil
 	}
 	return nil, cmp.Or(err, identity.ErrNoList)
 }
 
-// checkCA checks the certificate of the region's CA that a founder is given.
+// checkCA verifies the CA certificate that the first replica of a region receives.
 func checkCA(v *identity.Verifier, der []byte, region string, epoch uint64) (*x509.Certificate, error) {
 	ca, err := identity.ParseCertificate(der)
 	if err != nil {

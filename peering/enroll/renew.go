@@ -11,16 +11,16 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// RenewRequest is a replica that lost its certificate to time.
+// RenewRequest asks for a new certificate for a replica whose certificate has expired.
 type RenewRequest struct {
-	// ID is the replica's own, and Key the one that it enrolled with.
+	// ID is the replica's identity, and Key is the key that it enrolled with.
 	ID  identity.ID
 	Key crypto.Signer
-	// Pins are of the roots it knew.
+	// Pins are the roots that the replica trusted last.
 	Pins     []identity.KeyID
 	DNSNames []string
 	IPs      []net.IP
-	// Addresses of replicas of its own region, host:port.
+	// Addresses lists replicas of the same region, as host:port.
 	Addresses []string
 }
 

@@ -79,7 +79,7 @@ func (j *Joiner) Refresh(ctx context.Context, m *Machine) error {
 	return j.asMachine(ctx, m, &pb.MachineSVIDRequest{}, func(*serverVerifier, *pb.MachineSVIDResponse, string) error { return nil })
 }
 
-// MachineSVID has a key of the machine's workload certified.
+// MachineSVID requests a certificate for the machine's workload.
 func (j *Joiner) MachineSVID(ctx context.Context, m *Machine, id identity.ID, key crypto.Signer) (got *SVID, err error) {
 	csr, err := identity.NewRequest(key, id, nil, nil)
 	if err != nil {
@@ -119,8 +119,8 @@ func (j *Joiner) asMachine(ctx context.Context, m *Machine, req *pb.MachineSVIDR
 	})
 }
 
-// remembered returns as many of a region's addresses as a machine keeps, in the region's order. If the
-// address that worked is not among them, as that of a load balancer is not, it comes first.
+// remembered returns the addresses that a machine stores, in the region's order and up to a limit. The address that worked
+// comes first if the region does not list it, which is the case for a load balancer.
 func remembered(offered []string, worked string) []string {
 	kept := offered[:min(len(offered), token.MaxAddresses)]
 	if slices.Contains(kept, worked) {

@@ -35,12 +35,12 @@ type Description struct {
 	TrustList, Lineage []byte
 }
 
-// TokenRecord is what a region keeps of a token that it issued.
+// TokenRecord is the stored form of a token that the region has issued.
 type TokenRecord struct {
 	// SecretHash is [token.Secret.Hash] of its secret.
 	SecretHash []byte
 	Expires    time.Time
-	// Region and Cluster restrict it, if set.
+	// Region and Cluster, if set, restrict where the token is valid.
 	Region, Cluster string
 	// UsedBy is the key of the replica that it admitted, or zero if it is unused.
 	UsedBy identity.KeyID
@@ -52,19 +52,19 @@ type Admission struct {
 	// Replica has the public key of CSR; JoinedAt is not set.
 	Replica catalog.Replica
 	CSR     []byte
-	// Request is CSR, parsed.
+	// Request is the parsed CSR.
 	Request *identity.Request
 	// IntermediateCSR is used for the region's CA if the joiner creates the region.
 	IntermediateCSR []byte
-	// Origin is the address it came from, for the audit trail.
+	// Origin is the client's address, for the audit trail.
 	Origin string
 }
 
-// Renewal is a replica that asks for a new certificate by its enrolled key.
+// Renewal is a request for a new certificate, signed with a replica's enrolled key.
 type Renewal struct {
 	Region, Name string
 	CSR          []byte
-	// Request is CSR, parsed.
+	// Request is the parsed CSR.
 	Request *identity.Request
 	Origin  string
 }
@@ -73,13 +73,13 @@ type Renewal struct {
 // are sent to the joiner. All others are hidden from it.
 type Backend interface {
 	Describe() Description
-	// Token looks up a token as of now; false if there is none of that id.
+	// Token returns the current record of a token, or false if the ID is unknown.
 	Token(ctx context.Context, id string) (TokenRecord, bool, error)
 	// Check reports why Admit would fail, without changing anything. A retry with the same key
 	// is not a conflict.
 	Check(ctx context.Context, a Admission) error
-	// Redeem spends the token on the replica's key, in one Raft command that
-	// checks expiry and use again. A second time for the same key is no error.
+	// Redeem spends the token on the replica's key, in one Raft command that checks expiry and use again. Repeating it with
+	// the same key succeeds.
 	Redeem(ctx context.Context, a Admission) error
 	// Admit admits the replica, or registers the region that it creates. A retry with the same
 	// key returns the same admission.
@@ -94,9 +94,9 @@ type Backend interface {
 // Server serves clients that have no certificate.
 type Server struct {
 	pb.UnimplementedEnrollmentServer
-	// Reports answers the call Report; it may be nil.
+	// Reports handles the Report call. It may be nil.
 	Reports func(context.Context, *pb.ReportRequest) (*pb.ReportResponse, error)
-	// Workloads answers their calls; it may be nil.
+	// Workloads handles the calls of workloads and machines. It may be nil.
 	Workloads Workloads
 	// XDSAddress tells machines where their sidecars connect; see [pb.HelloResponse].
 	XDSAddress string
@@ -114,7 +114,7 @@ const (
 	callers        = 4096
 )
 
-// NewServer makes a server that decides by the backend. The clock is now.
+// NewServer returns a server for a backend. now returns the current time.
 func NewServer(b Backend, now func() time.Time, log *slog.Logger) *Server {
 	return &Server{backend: b, log: log, now: now, calls: throttle.New(callsPerSecond, callsBurst, callers, now)}
 }
@@ -184,7 +184,7 @@ func (s *Server) enroll(ctx context.Context, req *pb.EnrollRequest) (*pb.EnrollR
 	return resp, nil
 }
 
-// admission validates all that the joiner sent but the secret.
+// admission validates a join request, except for its secret.
 func (s *Server) admission(ctx context.Context, req *pb.EnrollRequest) (Admission, error) {
 	r, err := ReplicaFromWire(req.GetReplica())
 	if err != nil {
@@ -212,7 +212,7 @@ func (s *Server) checkToken(ctx context.Context, secret []byte, a *Admission) er
 		return ErrUnknownToken
 	}
 	if t.UsedBy == a.Request.KeyID() {
-		return nil // a retry; it may come late
+		return nil // a retry succeeds even after the token has expired
 	}
 	if !t.UsedBy.IsZero() {
 		return ErrReused
@@ -274,7 +274,7 @@ func (s *Server) Report(ctx context.Context, req *pb.ReportRequest) (*pb.ReportR
 	return &pb.ReportResponse{Trust: resp.GetTrust()}, nil
 }
 
-// admitCall slows down an address that asks too often.
+// admitCall applies the rate limit of the caller's address.
 func (s *Server) admitCall(ctx context.Context) error {
 	if s.calls.Allow(callerAddr(ctx)) {
 		return nil

@@ -11,20 +11,20 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// SVIDRequest is a pod that asks for the certificate of its service account.
+// SVIDRequest is a pod's request for the certificate of its service account.
 type SVIDRequest struct {
 	// ID is the identity of the pod's token.
 	ID identity.ID
 	// Region and Cluster are those of the pod. The token is sent only to their replicas.
 	Region, Cluster string
-	// Pins are of the roots that prove the replicas.
+	// Pins are the roots against which the replicas are verified.
 	Pins []identity.KeyID
 	// Learned are the Pins from the last response. If set, they replace the configured pins.
 	Learned []identity.KeyID
-	// Addresses of replicas of the pod's cluster, host:port.
+	// Addresses lists replicas of the pod's cluster, as host:port.
 	Addresses []string
 	Token     string
-	// Key is the pod's, and stays there.
+	// Key is the pod's private key, which is never sent.
 	Key crypto.Signer
 }
 
@@ -36,15 +36,14 @@ type SVID struct {
 	// Roots are the bundle of the trust domain, and Pins the keys of its roots.
 	Roots []*x509.Certificate
 	Pins  []identity.KeyID
-	// Address is where it was given.
+	// Address is the address of the replica that issued the certificate.
 	Address string
-	// Upstream is what [identity.Verifier.Upstream] has for the chain.
+	// Upstream is the result of [identity.Verifier.Upstream] for the chain.
 	Upstream [][]byte
 }
 
-// FetchSVID asks the replicas of the pod's cluster, in turn, for its certificate.
-// A replica gets the token after it has proven that it is of the pod's region, and
-// has said that it is of the pod's cluster.
+// FetchSVID asks the replicas of the pod's cluster, in turn, for its certificate. The token is sent only after the replica
+// has proven that it belongs to the pod's region, and has named the pod's cluster as its own.
 func (j *Joiner) FetchSVID(ctx context.Context, r SVIDRequest) (*SVID, error) {
 	csr, err := identity.NewRequest(r.Key, r.ID, nil, nil)
 	if err != nil {
@@ -88,7 +87,7 @@ func (j *Joiner) fetchAt(ctx context.Context, address string, r SVIDRequest, req
 	return proof.svid(resp, r, address)
 }
 
-// svid checks the answer as if its sender had not been proven.
+// svid verifies a response completely, although the server has been verified too.
 func (p *serverVerifier) svid(resp *pb.IssueSVIDResponse, r SVIDRequest, address string) (*SVID, error) {
 	v, err := p.verifier(resp.GetTrustList())
 	if err == nil {

@@ -20,7 +20,7 @@ import (
 // test them. A blocked port is then reported while the operator is still watching.
 type Trial struct {
 	nonce [trialBytes]byte
-	// overTCP: a client connected. overUDP: a packet with the nonce arrived.
+	// overTCP is set when a client connects, and overUDP when a packet with the nonce arrives.
 	overTCP, overUDP atomic.Bool
 	tcp              net.Listener
 	udp              net.PacketConn
@@ -84,7 +84,7 @@ func (t *Trial) echo() {
 	}
 }
 
-// GossipAddr is where it listens for UDP.
+// GossipAddr returns the UDP address on which the trial listens.
 func (t *Trial) GossipAddr() net.Addr { return t.udp.LocalAddr() }
 
 // Close ends the trial.
@@ -98,10 +98,10 @@ func (t *Trial) Close() {
 // UDP was not tested, or if TCP failed too.
 func (t *Trial) Arrived() (udp, known bool) { return t.overUDP.Load(), t.overTCP.Load() }
 
-// try returns a warning for each address of a joiner that is not reached from here.
+// try returns a warning for each address of a joiner that this replica cannot reach.
 func try(ctx context.Context, r catalog.Replica, nonce []byte) (warnings []string) {
 	if len(nonce) != trialBytes {
-		return nil // it does not listen
+		return nil // the joiner has not started a trial
 	}
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
@@ -136,7 +136,7 @@ func tryTCP(ctx context.Context, address string, nonce []byte) (seesItself bool,
 		return false, errors.New("a different server answers at that address")
 	}
 	more := make([]byte, 1)
-	n, _ := io.ReadFull(c, more) // an older build says no more
+	n, _ := io.ReadFull(c, more) // older releases send only the nonce
 	return n == 1 && more[0] == seesUDP, nil
 }
 
@@ -148,7 +148,7 @@ func tryUDP(ctx context.Context, address string, nonce []byte) error {
 	defer c.Close()
 	got := make([]byte, len(nonce)+1)
 	for sent := 0; ctx.Err() == nil; sent++ {
-		_, _ = c.Write(nonce) // a closed port shows in the reply to an earlier packet
+		_, _ = c.Write(nonce) // an error concerns an earlier packet, so keep trying
 		_ = c.SetReadDeadline(time.Now().Add(trialEvery))
 		if n, err := c.Read(got); err == nil && bytes.Equal(got[:n], nonce) {
 			return nil

@@ -32,7 +32,7 @@ func ReplicaFromWire(p *pb.Replica) (catalog.Replica, error) {
 	return r, validateReplica(&r)
 }
 
-// ReplicaToWire describes a replica.
+// ReplicaToWire converts a replica to its protobuf form.
 func ReplicaToWire(r *catalog.Replica) *pb.Replica {
 	return &pb.Replica{
 		Name: r.Name, Region: r.Region, Cluster: r.Cluster, Zone: r.Zone, Network: r.Network, DiskId: r.DiskID,
@@ -42,7 +42,7 @@ func ReplicaToWire(r *catalog.Replica) *pb.Replica {
 	}
 }
 
-// validateReplica reports everything that is wrong at once.
+// validateReplica returns all validation errors of a replica.
 func validateReplica(r *catalog.Replica) error {
 	errs := []error{
 		catalog.ValidateLabel("name", r.Name),
@@ -96,8 +96,7 @@ func printable(s string) bool {
 	return true
 }
 
-// parseRequests checks the certificate requests of a joiner against what it says
-// of itself.
+// parseRequests checks the certificate requests of a joiner against its description of itself.
 func parseRequests(trustDomain string, req *pb.EnrollRequest, r *catalog.Replica) (*identity.Request, error) {
 	csr, err := parseCSR(trustDomain, req.GetCsr(), r.Region, r.Name)
 	if err != nil {

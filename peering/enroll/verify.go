@@ -11,14 +11,14 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Bounds of an answer.
+// The size limits of a response.
 const (
 	maxDirectory = 10_000
 	maxWarnings  = 32
 	maxWarning   = 1024
 )
 
-// verify checks the answer to r, as if its sender had not been proven.
+// verify verifies the response to r completely, although the server has been verified too.
 func (p *serverVerifier) verify(resp *pb.EnrollResponse, r Request) (*Result, error) {
 	td := p.pins.TrustDomain
 	if resp.GetTrustDomain() != td || resp.GetRegion() != r.Replica.Region || resp.GetEpoch() == 0 {
@@ -61,7 +61,7 @@ func (p *serverVerifier) credential(v *identity.Verifier, resp *pb.EnrollRespons
 	return sameKey(ca, r.IntermediateKey.Public())
 }
 
-// leaf checks a chain: trusted, valid now, for the identity and for the key.
+// leaf checks that a chain is trusted, is valid now, and has the expected identity and key.
 func (p *serverVerifier) leaf(v *identity.Verifier, chain [][]byte, id identity.ID, key crypto.PublicKey) error {
 	got, err := v.VerifyChain(chain, p.now())
 	if err != nil {

@@ -13,17 +13,17 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// Workloads decides the calls of workloads and of their machines. Its errors are as those of a [Backend].
+// Workloads handles the calls of workloads and their machines. Its errors are treated like those of a [Backend].
 type Workloads interface {
 	IssueJWT(context.Context, *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error)
 	GetBundles(context.Context, *pb.GetBundlesRequest) (*pb.GetBundlesResponse, error)
 	MachineSVID(context.Context, MachineAttempt) (*pb.MachineSVIDResponse, error)
 }
 
-// MachineAttempt is a machine that is proven to hold its Key.
+// MachineAttempt is a request from a machine that has proven possession of its Key.
 type MachineAttempt struct {
 	TokenID string
-	// Secret is zero unless the token is being redeemed, and Request nil if it is.
+	// Secret is set only when the token is being redeemed. Request is nil in that case.
 	Secret  token.Secret
 	Key     identity.KeyID
 	Request *identity.Request

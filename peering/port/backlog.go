@@ -10,15 +10,16 @@ import (
 const (
 	// backlogPerHandshake is how many connections may wait for each of [Options.MaxHandshakes].
 	backlogPerHandshake = 8
-	// backlogTimeout is longer than the shortest pause of a machine that was dropped.
+	// backlogTimeout limits the wait in the backlog. It is longer than the shortest retry delay of a machine that was
+	// dropped.
 	backlogTimeout = 3 * time.Second
 )
 
-// backlog holds the connections that wait for a place for their handshake. A machine that is dropped has computed its keys
-// in vain, and pauses for seconds. Without the backlog, the port would be idle for much of that time.
+// backlog holds the connections that wait for a handshake slot. A machine that is dropped has computed its keys in vain, and
+// pauses for seconds. Without the backlog, the port would be idle for much of that time.
 //
-// The newest connection is served first. Otherwise, under overload, every client would wait for the whole timeout, and
-// many would then give up in the middle of their handshakes.
+// The newest connection is served first. Otherwise, under overload, every client would wait for the whole timeout, and many
+// would then give up in the middle of their handshakes.
 type backlog struct {
 	places   *limiter
 	arrivals chan waiting
@@ -94,7 +95,7 @@ func (p *Port) dropExpired() {
 	}
 }
 
-// startNewest starts handshakes while there are places. An address that has used up its own must not hold up the others.
+// startNewest starts handshakes while slots are free. An address that has reached its own limit must not delay the others.
 func (p *Port) startNewest(ctx context.Context) {
 	b := p.backlog
 	for len(b.stack) > 0 {

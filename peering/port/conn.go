@@ -44,8 +44,8 @@ func newConn(c *tls.Conn, guard *identity.Guard, gate *Gate, onClose func()) (*C
 		if err != nil {
 			return nil, err
 		}
-		// The guard closes what is below TLS: that never blocks, and the owner of
-		// the Conn notices and closes it.
+		// The guard closes the underlying connection, which never blocks. The owner of the Conn then gets an error and
+		// closes it.
 		untrack := guard.Track(c.NetConn(), state)
 		release = func() { untrack(); leave() }
 	}
@@ -60,15 +60,14 @@ func newConn(c *tls.Conn, guard *identity.Guard, gate *Gate, onClose func()) (*C
 // Protocol is the ALPN protocol of the connection.
 func (c *Conn) Protocol() string { return c.protocol }
 
-// Peer is the proven identity of the other end; false if it showed no
-// certificate, as clients of [Enroll] do.
+// Peer returns the peer's verified identity. It returns false if the peer sent no certificate, like clients of [Enroll].
 func (c *Conn) Peer() (identity.ID, bool) { return c.peer, c.peer != identity.ID{} }
 
-// Issuer is the region whose CA certified the other end; "" if it showed no certificate.
+// Issuer returns the region whose CA issued the peer's certificate, or "" if the peer sent none.
 func (c *Conn) Issuer() string { return c.issuer }
 
 // Close closes the connection; further calls do nothing.
 func (c *Conn) Close() error { return c.close() }
 
-// CloseWrite tells the other end that nothing more will come.
+// CloseWrite shuts down the writing side of the connection.
 func (c *Conn) CloseWrite() error { return c.Conn.(*tls.Conn).CloseWrite() }

@@ -19,7 +19,7 @@ import (
 type Dialer struct {
 	// TLS authenticates both ends.
 	TLS identity.TLS
-	// Guard closes connections whose peer loses its trust; required.
+	// Guard closes connections whose peer is no longer trusted. It is required.
 	Guard *identity.Guard
 	// Gate can block peers. Optional.
 	Gate *Gate

@@ -14,12 +14,12 @@ var ErrShut = errors.New("an isolation drill blocks this replica's connections t
 // connections in both directions, so that shutting it also closes them. The zero Gate is open.
 type Gate struct {
 	mu      sync.Mutex
-	refuses func(identity.ID) bool // nil: nobody
-	open    map[*Conn]func()       // closes at once, and never blocks
+	refuses func(identity.ID) bool // nil if the gate is open
+	open    map[*Conn]func()       // each function closes its connection without blocking
 }
 
-// Shut refuses the peers for which refuses reports true from now on, and closes
-// the connections to them; nil opens the gate. It returns how many it closed.
+// Shut blocks the peers for which refuses returns true, closes their connections, and returns how many it closed. A nil
+// function opens the gate.
 func (g *Gate) Shut(refuses func(identity.ID) bool) int {
 	g.mu.Lock()
 	g.refuses = refuses
@@ -30,7 +30,7 @@ func (g *Gate) Shut(refuses func(identity.ID) bool) int {
 		}
 	}
 	g.mu.Unlock()
-	for _, end := range cut { // outside the lock: the owner may close it now
+	for _, end := range cut { // the lock is released, because closing a Conn takes it
 		end()
 	}
 	return len(cut)

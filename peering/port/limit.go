@@ -9,13 +9,13 @@ import (
 	"github.com/federator/federator/peering/throttle"
 )
 
-// limiter counts what is open, in all and per remote address.
+// limiter limits the number of open connections, in total and for each remote address.
 type limiter struct {
 	mu        sync.Mutex
 	max, each int
 	total     int
 	by        map[netip.Addr]int
-	// freed holds a value after a place was given back.
+	// freed is signaled when a slot is released.
 	freed chan struct{}
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Bounds of the queue between the port and what listens behind it.
+// The limits of the queue between the port and a protocol's listener.
 const (
 	queueLength  = 64
 	queueTimeout = 5 * time.Second
@@ -62,7 +62,7 @@ func (l *listener) deliver(c *Conn) bool {
 	case l.queue <- c:
 	}
 	select {
-	case <-l.done: // closed meanwhile: nobody will take it
+	case <-l.done: // the listener was closed meanwhile, so nothing will accept the connection
 		_ = l.Close()
 	default:
 	}

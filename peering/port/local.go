@@ -9,11 +9,10 @@ import (
 	"time"
 )
 
-// maxSocketPath is what the kernels we run on allow, less the final zero.
+// maxSocketPath is the longest socket path that all supported kernels allow, without the terminating zero.
 const maxSocketPath = 103
 
-// LocalConn is a connection to the Unix socket, with what the kernel says of the
-// process at the other end.
+// LocalConn is a connection to the Unix socket, with the credentials of the client process.
 type LocalConn struct {
 	net.Conn
 	UID, PID, GID int
@@ -61,7 +60,7 @@ func removeStale(path string) error {
 	return os.Remove(path)
 }
 
-// Accept returns the next connection whose process the kernel can name.
+// Accept returns the next connection whose peer credentials can be read.
 func (l localListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.AcceptUnix()

@@ -27,7 +27,7 @@ import (
 	"github.com/federator/federator/peering/throttle"
 )
 
-// Options says what a port serves. Zero numbers mean the defaults.
+// Options configures a port. Zero numbers mean the defaults.
 type Options struct {
 	// Address is host:port to listen on.
 	Address string
@@ -43,7 +43,7 @@ type Options struct {
 	Rejected func(from netip.Addr, leaf *x509.Certificate, reason error)
 	// Distrusted is called when a client ends the handshake because it does not trust the port's certificate. It may be nil.
 	Distrusted func(from netip.Addr)
-	// Guard closes connections whose peer loses its trust; required.
+	// Guard closes connections whose peer is no longer trusted. It is required.
 	Guard *identity.Guard
 	// Gate can block authenticated peers. Optional.
 	Gate *Gate
@@ -51,16 +51,16 @@ type Options struct {
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
 
-	// HandshakeTimeout bounds each handshake; 5 s.
+	// HandshakeTimeout limits each handshake. The default is 5 s.
 	HandshakeTimeout time.Duration
 	// MaxConnections and MaxHandshakes limit the open connections and the concurrent
 	// handshakes, by default to 4096 and 256. One address can use at most half of either.
 	// Unless the port is for workloads, eight times as many connections may wait briefly for a handshake.
 	MaxConnections, MaxHandshakes int
-	// MaxEnroll bounds the connections of one address to [Enroll]; 16.
+	// MaxEnroll limits the connections from one address to [Enroll]. The default is 16.
 	MaxEnroll int
-	// EnrollRate and EnrollBurst bound how often one address may open such a
-	// connection: 5 a second, 30 at once.
+	// EnrollRate and EnrollBurst bound how often one address may open such a connection. The default is 5 per second, with a
+	// burst of 30.
 	EnrollRate  float64
 	EnrollBurst int
 }
@@ -96,7 +96,7 @@ type Port struct {
 	work                               sync.WaitGroup
 }
 
-// Listen opens the port. Connections are taken by [Port.Run].
+// Listen opens the port. Connections are accepted by [Port.Run].
 func Listen(opt Options) (*Port, error) { return ListenContext(context.Background(), opt) }
 
 // ListenContext is like [Listen]. The context only selects the network.
@@ -139,8 +139,8 @@ func ListenContext(ctx context.Context, opt Options) (*Port, error) {
 // Addr is the address that the port listens on.
 func (p *Port) Addr() net.Addr { return p.tcp.Addr() }
 
-// Listener returns the listener of a protocol that the options name; its
-// connections are of type [*Conn]. It panics for any other, a programmer's error.
+// Listener returns the listener of a protocol, whose connections have the type [*Conn]. It panics if the port does not serve
+// the protocol.
 func (p *Port) Listener(protocol string) net.Listener {
 	l, ok := p.listeners[protocol]
 	if !ok {
@@ -181,14 +181,14 @@ func (p *Port) Run(ctx context.Context) error {
 			p.take(ctx, c)
 		case errors.Is(err, net.ErrClosed):
 			return nil
-		default: // out of file descriptors, say: others may close some
+		default: // the error may be temporary, such as a lack of file descriptors
 			p.opt.Log.Error("cannot accept a connection", "error", err)
 			wait.For(ctx, 100*time.Millisecond)
 		}
 	}
 }
 
-// take starts the handshake of a connection, or lets it wait, or drops it.
+// take starts the handshake of a new connection. At the limits, it queues or drops the connection.
 func (p *Port) take(ctx context.Context, raw net.Conn) {
 	from := remote(raw.RemoteAddr())
 	switch {
@@ -203,7 +203,7 @@ func (p *Port) take(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// start counts a connection that has a place for its handshake and starts that, or drops the connection.
+// start begins the handshake of a connection that has a slot. It drops the connection if too many are open.
 func (p *Port) start(ctx context.Context, raw net.Conn, place *limiter) {
 	from := remote(raw.RemoteAddr())
 	if !p.connections.take(from) {
@@ -220,8 +220,8 @@ func (p *Port) refuse(raw net.Conn, reason string) {
 	_ = raw.Close()
 }
 
-// serve performs the handshake, gives back its place, and delivers the connection to its protocol's
-// listener. The connection calls release when it is closed.
+// serve performs the handshake, releases its slot, and delivers the connection to its protocol's listener. The connection
+// calls release when it is closed.
 func (p *Port) serve(ctx context.Context, raw net.Conn, place *limiter, release func()) {
 	c, err := p.handshake(ctx, raw, release)
 	from := remote(raw.RemoteAddr())
@@ -278,7 +278,7 @@ func (p *Port) handshake(ctx context.Context, raw net.Conn, release func()) (*Co
 // reportRejection calls [Options.Rejected], unless the handshake failed because the connection did, or
 // [Options.Distrusted].
 func (p *Port) reportRejection(t *tls.Conn, reason error) {
-	from, _ := netip.ParseAddrPort(t.RemoteAddr().String()) // that of a TCP connection
+	from, _ := netip.ParseAddrPort(t.RemoteAddr().String()) // a TCP address always parses
 	if p.opt.Distrusted != nil && isAlertAboutIssuer(reason) {
 		p.opt.Distrusted(from.Addr())
 	}

@@ -5,11 +5,11 @@ import (
 	"sync"
 )
 
-// reserveAddresses is how many of the latest addresses a reserve remembers at least.
+// reserveAddresses is the minimum number of recent addresses that a reserve remembers.
 const reserveAddresses = 4096
 
-// reserve has further places for handshakes, which only the addresses of replicas and operators can take.
-// Thousands of machines that connect at once then cannot keep those out.
+// reserve holds extra handshake slots for the addresses of replicas and operators, so that thousands of machines that
+// connect at once cannot lock them out.
 type reserve struct {
 	places *limiter
 

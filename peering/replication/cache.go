@@ -16,10 +16,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// Cache is the checkpoint of the imported regions on disk. Changes are gathered
-// and written together: per region the version and the records change in one
-// transaction, so that a crash loses at most what a stream brings again. It is
-// safe for concurrent use.
+// Cache stores the imported regions on disk. It writes changes in batches. A region's version and records change in one
+// transaction, so after a crash the stream resumes from a consistent state. It is safe for concurrent use.
 type Cache struct {
 	path     string
 	log      *slog.Logger
@@ -46,14 +44,14 @@ type CacheConfig struct {
 	Interval time.Duration
 }
 
-// change is what has yet to be written of one region. It holds at most one entry
-// for each record of the region, however many changes it gathers.
+// change holds the unwritten changes of one region. It holds at most one entry for each record of the region, however many
+// changes it gathers.
 type change struct {
 	version catalog.Version
-	replace bool                                  // the records are all there are
-	partial bool                                  // of records that replace: they may lack fields
-	forget  bool                                  // the region is to go
-	records map[catalog.RecordKey]*catalog.Record // nil: deleted
+	replace bool                                  // records is the region's complete state
+	partial bool                                  // that complete state may lack fields
+	forget  bool                                  // the region must be deleted
+	records map[catalog.RecordKey]*catalog.Record // a nil value deletes the record
 }
 
 // OpenCache opens or creates the cache file. A damaged file, or one with another schema, is
@@ -85,7 +83,7 @@ func OpenCache(path string, cfg CacheConfig) (*Cache, error) {
 	return c, nil
 }
 
-// Load returns, once, what the cache held when it was opened.
+// Load returns the snapshots that the cache held when it was opened. Later calls return nothing.
 func (c *Cache) Load() []catalog.Snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,7 +92,7 @@ func (c *Cache) Load() []catalog.Snapshot {
 	return s
 }
 
-// Reset replaces a region with a complete snapshot, unless it is not newer.
+// Reset replaces a region with a complete snapshot, if the snapshot is newer.
 func (c *Cache) Reset(s catalog.Snapshot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,8 +107,8 @@ func (c *Cache) Reset(s catalog.Snapshot) {
 	c.add(s.Region, ch)
 }
 
-// Apply adds one change of a region. One that is contained already is ignored;
-// one whose predecessor is missing returns catalog.ErrGap.
+// Apply adds one delta of a region. It ignores a delta that was already applied, and returns catalog.ErrGap if the previous
+// one is missing.
 func (c *Cache) Apply(d catalog.Delta) error {
 	ch := &change{version: d.Version, records: make(map[catalog.RecordKey]*catalog.Record, len(d.Upserts)+len(d.Deletes))}
 	for _, k := range d.Deletes {
@@ -139,7 +137,7 @@ func (c *Cache) Forget(region string) {
 	c.add(region, &change{forget: true})
 }
 
-// add gathers a change; the lock is held.
+// add merges a change into the next batch. The caller holds the lock.
 func (c *Cache) add(region string, ch *change) {
 	c.versions[region] = ch.version
 	if ch.forget {
@@ -150,7 +148,7 @@ func (c *Cache) add(region string, ch *change) {
 	wait.Wake(c.dirty)
 }
 
-// then returns both changes as one.
+// then returns the combined effect of ch followed by next.
 func (ch *change) then(next *change) *change {
 	if ch == nil || next.replace || next.forget {
 		return next
@@ -160,20 +158,20 @@ func (ch *change) then(next *change) *change {
 	return ch
 }
 
-// Run writes what changes until the context ends, and then what is left.
+// Run writes batches of changes until ctx ends, and then writes the last one.
 func (c *Cache) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return c.Flush()
 		case <-c.dirty:
-			_ = c.Flush() // what failed is kept, logged and tried again
+			_ = c.Flush() // Flush logs the error and keeps the changes for a retry
 		}
 		wait.For(ctx, c.interval)
 	}
 }
 
-// Flush writes what has changed. What cannot be written is kept for the next time.
+// Flush writes the pending changes. After an error, it keeps them for the next call.
 func (c *Cache) Flush() error {
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -209,14 +207,14 @@ func (c *Cache) keep(batch map[string]*change) {
 	wait.Wake(c.dirty)
 }
 
-// Err is why the last write failed, nil if it did not.
+// Err returns the error of the last write, or nil.
 func (c *Cache) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
 }
 
-// Close writes what is left and closes the file.
+// Close writes the pending changes and closes the file.
 func (c *Cache) Close() error {
 	err := c.Flush()
 	c.writing.Lock()

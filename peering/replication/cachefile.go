@@ -50,7 +50,7 @@ func seal(region, key string, content []byte) []byte {
 	return append(out, content...)
 }
 
-// unseal returns the content if its checksum holds.
+// unseal returns the content if its checksum is correct.
 func unseal(region, key string, b []byte) ([]byte, error) {
 	if len(b) < 4 || binary.BigEndian.Uint32(b) != checksum(region, key, b[4:]) {
 		return nil, fmt.Errorf("region %q, entry %q: checksum differs", printable(region, maxName), printable(key, maxKey))
@@ -125,14 +125,13 @@ func parseRecord(region, key string, b []byte) (catalog.Record, error) {
 	return r, err
 }
 
-// readAll reads every region. Those that are whole are returned also when there
-// is an error for others.
+// readAll reads every region. It returns the intact regions even if others cause an error.
 func readAll(db *bolt.DB) (all []catalog.Snapshot, err error) {
 	err = guarded(func() error {
 		return db.View(func(tx *bolt.Tx) error {
 			meta, regions := tx.Bucket(metaBucket()), tx.Bucket(regionsBucket())
 			if meta == nil && regions == nil {
-				return nil // new
+				return nil // the file is new
 			}
 			if meta == nil || string(meta.Get(schemaKey())) != cacheSchema {
 				return errSchema
@@ -174,7 +173,7 @@ func readRegion(b *bolt.Bucket, name string) (s catalog.Snapshot, err error) {
 		}
 		s = catalog.Snapshot{Region: name, Version: h.version}
 		if !complete(name, h.version, b.Get(fieldsKey())) {
-			s.Partial = true // it serves until the region has sent all of it again
+			s.Partial = true // the data is used until the region has sent a new snapshot
 		}
 		records := b.Bucket(recordsBucket())
 		if records == nil {
@@ -235,7 +234,7 @@ const transactionRecords = 4096
 
 // write writes a batch, and removes from it the regions that were written.
 func (c *Cache) write(batch map[string]*change) error {
-	if c.db == nil { // there was no room for it
+	if c.db == nil { // the disk was full when the cache was opened
 		db, err := openFile(c.path)
 		if err != nil {
 			return err

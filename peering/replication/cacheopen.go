@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	maxOpenings = 3       // crashes while opening before the file is set aside unseen
+	maxOpenings = 3       // after this many crashes while opening, the file is renamed without being read
 	keepAside   = 3       // damaged files that are kept
 	maxFile     = 8 << 30 // bytes
 )
@@ -89,7 +89,7 @@ func (c *Cache) renew(whole []catalog.Snapshot, reason error) error {
 	return c.opened()
 }
 
-// dropOldest bounds the damaged files that are kept; their names sort by time.
+// dropOldest deletes the oldest damaged files. Their names sort by time.
 func (c *Cache) dropOldest() {
 	aside, _ := filepath.Glob(c.path + ".damaged-*")
 	slices.Sort(aside)
@@ -143,7 +143,7 @@ func openFile(path string) (db *bolt.DB, err error) {
 		_ = file.Close() // releases the lock also after a panic
 	}
 	if files.NoRoom(err) && (missing != nil || info.Size() == 0) {
-		_ = os.Remove(path) // half a beginning, which would pass for damage
+		_ = os.Remove(path) // a partly created file would look damaged at the next start
 	}
 	return db, err
 }

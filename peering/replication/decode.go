@@ -13,8 +13,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// RecordFromPB converts a record from outside. The error names the field that
-// breaks a rule.
+// RecordFromPB validates and converts a received record. The error names the field that breaks a rule.
 func RecordFromPB(p *pb.Record) (catalog.Record, error) {
 	if n := proto.Size(p); n > maxRecordBytes {
 		return catalog.Record{}, fmt.Errorf("record of %d bytes, expected at most %d", n, maxRecordBytes)
@@ -58,7 +57,7 @@ func factFromPB(p *pb.Record) (catalog.Record, error) {
 	return r, nil
 }
 
-// DeltaFromPB converts a delta of the given region from outside.
+// DeltaFromPB validates and converts a received delta of the given region.
 func DeltaFromPB(region string, p *pb.Delta) (catalog.Delta, error) {
 	var f fields
 	d := catalog.Delta{Region: p.GetRegion(), Version: VersionFromPB(p.GetVersion())}
@@ -124,7 +123,7 @@ func healthVersionFromPB(p *pb.HealthVersion) catalog.HealthVersion {
 	return catalog.HealthVersion{Epoch: p.GetEpoch(), Term: p.GetTerm(), Seq: p.GetSeq()}
 }
 
-// HealthDeltaFromPB converts a health delta from outside.
+// HealthDeltaFromPB validates and converts a received health delta.
 func HealthDeltaFromPB(p *pb.HealthDelta) (catalog.HealthDelta, error) {
 	var f fields
 	d := catalog.HealthDelta{Cluster: f.cluster("cluster", p.GetCluster())}
@@ -161,7 +160,7 @@ func (f *fields) service(p *pb.ServiceName) catalog.ServiceName {
 	}
 }
 
-// ObjectFromPB converts an object from outside. Its kind need not be known.
+// ObjectFromPB validates and converts a received object. Its kind need not be known.
 func ObjectFromPB(p *pb.Object) (*catalog.Object, error) {
 	var f fields
 	o := &catalog.Object{
@@ -195,7 +194,7 @@ func (f *fields) labels(field string, list []string, limit int) []string {
 	return list
 }
 
-// RegionFromPB converts an entry of the region registry from outside.
+// RegionFromPB validates and converts a received entry of the region registry.
 func RegionFromPB(p *pb.Region) (*catalog.Region, error) {
 	var f fields
 	r := &catalog.Region{

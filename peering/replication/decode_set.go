@@ -30,7 +30,7 @@ func inverse[A, B comparable](m map[A]B) map[B]A {
 	return out
 }
 
-// SetFromPB converts an endpoint set from outside.
+// SetFromPB validates and converts a received endpoint set.
 func SetFromPB(p *pb.EndpointSet) (*catalog.EndpointSet, error) {
 	var f fields
 	s := &catalog.EndpointSet{
@@ -219,7 +219,7 @@ func clusterFromPB(p *pb.Cluster) (*catalog.Cluster, error) {
 	return c, f.err
 }
 
-// ReplicaFromPB converts a replica from outside.
+// ReplicaFromPB validates and converts a received replica.
 func ReplicaFromPB(p *pb.Replica) (*catalog.Replica, error) {
 	var f fields
 	r := &catalog.Replica{

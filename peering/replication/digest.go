@@ -132,7 +132,7 @@ func (f *Feed) digest(region string, v catalog.Version) *pb.Digest {
 	return d.at(v)
 }
 
-// forkedAt reports whether another replica has other content at a version that came about while this process ran.
+// forkedAt reports whether another replica has other content at a version that was created after this process started.
 func (f *Feed) forkedAt(region string, v catalog.Version, theirs *pb.Digest) bool {
 	if theirs == nil {
 		return false

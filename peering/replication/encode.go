@@ -252,5 +252,5 @@ func RegionToPB(r *catalog.Region) *pb.Region {
 	return p
 }
 
-// sortedKeys makes what depends on the order of a map repeatable.
+// sortedKeys returns the keys of a map in order, so that the encoding is deterministic.
 func sortedKeys[K ~string, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

@@ -8,9 +8,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Exports is what a [Server] serves: the state of regions, own and imported.
+// Exports provides the data that a [Server] streams: the local region and the imported ones.
 type Exports interface {
-	// Version is the version held of a region, zero if none.
+	// Version returns the stored version of a region, or zero.
 	Version(region string) catalog.Version
 	// Snapshot returns the complete state of a region, and false if none is held.
 	Snapshot(region string) (catalog.Snapshot, bool)
@@ -29,7 +29,7 @@ type State interface {
 	Snapshot(region string) (catalog.Snapshot, bool)
 }
 
-// The bounds of what a feed remembers of each region, and returns at once.
+// Limits on the deltas that a feed keeps for each region, and on those that it returns in one call.
 const (
 	feedDeltas = 2048
 	feedBytes  = 32 << 20
@@ -48,19 +48,19 @@ type Feed struct {
 
 	mu      sync.Mutex
 	regions map[string]*history
-	bytes   int // of all histories
+	bytes   int // the total size of all histories
 }
 
-// history is what a feed remembers of one region: deltas that lead up to version.
+// history holds the recent deltas of one region, up to version.
 type history struct {
 	version catalog.Version
 	deltas  []catalog.Delta
-	bytes   int // the footprints of the deltas
+	bytes   int // the memory that the deltas use
 	changed chan struct{}
 	digests *digests // replaced together with the state
 }
 
-// NewFeed returns a feed next to the given state.
+// NewFeed returns a feed for the given state.
 func NewFeed(state State) *Feed {
 	return &Feed{State: state, regions: map[string]*history{}}
 }
@@ -111,7 +111,7 @@ func (f *Feed) largest() (largest *history) {
 	return largest
 }
 
-// Replaced tells that the state of a region was replaced as a whole.
+// Replaced notifies the feed that the state of a region was replaced as a whole.
 func (f *Feed) Replaced(region string, v catalog.Version) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -123,7 +123,7 @@ func (f *Feed) Replaced(region string, v catalog.Version) {
 	}
 }
 
-// rewritten tells that the records of a region may have changed without a new version.
+// rewritten notifies the feed that the records of a region may have changed without a new version.
 func (f *Feed) rewritten(region string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -132,7 +132,7 @@ func (f *Feed) rewritten(region string) {
 	h.digests = &digests{first: h.digests.first}
 }
 
-// Forget drops what is remembered of a region.
+// Forget drops the history of a region.
 func (f *Feed) Forget(region string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -19,8 +19,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// fields reads the fields of one message and keeps the first violation, so that
-// a conversion reads as the list of its fields.
+// fields validates the fields of one message and keeps the first error, so that a conversion needs no error check after each
+// field.
 type fields struct{ err error }
 
 // fail records a violation of a field, unless there is one already.
@@ -34,7 +34,7 @@ func (f *fields) failf(field, format string, args ...any) {
 	f.fail(field, fmt.Errorf(format, args...))
 }
 
-// FieldError is a violation of the rules for one field of a message from outside.
+// FieldError is a validation error in one field of a received message.
 type FieldError struct {
 	// Field is the path of the field, for example "set.endpoints[3].weight".
 	Field string
@@ -87,7 +87,7 @@ func (f *fields) cluster(field, s string) string {
 
 func (f *fields) zone(s string) string { return shared(f.optionalLabel("zone", s)) }
 
-// shared makes equal strings one: a million endpoints are in a handful of zones.
+// shared interns a string, because many endpoints have the same few values, such as zones.
 func shared(s string) string {
 	if s == "" {
 		return ""
@@ -95,7 +95,7 @@ func shared(s string) string {
 	return unique.Make(s).Value()
 }
 
-// text accepts printable UTF-8 of up to limit bytes; it ends up on terminals.
+// text accepts up to limit bytes of UTF-8. It must be printable, because it is shown on terminals.
 func (f *fields) text(field, s string, limit int) string {
 	switch {
 	case len(s) > limit:
@@ -115,7 +115,7 @@ func (f *fields) required(field, s string, limit int) string {
 
 func unprintable(r rune) bool { return !unicode.IsPrint(r) }
 
-// printable makes any text fit what [fields.text] accepts.
+// printable sanitizes and truncates a text so that [fields.text] accepts it.
 func printable(s string, limit int) string {
 	s = strings.Map(func(r rune) rune {
 		if unprintable(r) {
@@ -217,7 +217,7 @@ func (f *fields) prefix(addr []byte, length uint32) netip.Prefix {
 	return p
 }
 
-// time reads a moment; unset is the zero time.
+// time converts a timestamp. An unset one becomes the zero time.
 func (f *fields) time(field string, t *timestamppb.Timestamp) time.Time {
 	if t == nil {
 		return time.Time{}

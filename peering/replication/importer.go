@@ -19,17 +19,16 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Sink takes what links receive. It is called by one goroutine per region.
+// Sink stores the data that links receive. It is called by one goroutine per region.
 type Sink interface {
-	// Reset replaces the state of a region, unless it is not newer; see
-	// [catalog.Snapshot.Replaces].
+	// Reset replaces the state of a region if the snapshot is newer; see [catalog.Snapshot.Replaces].
 	Reset(catalog.Snapshot) error
-	// Apply applies one change. It ignores one that is contained already and
-	// returns catalog.ErrGap for one whose predecessor is missing.
+	// Apply applies one delta. It ignores a delta that was already applied, and returns catalog.ErrGap if the previous one
+	// is missing.
 	Apply(catalog.Delta) error
-	// Version is what is held of a region, zero if nothing.
+	// Version returns the stored version of a region, or zero.
 	Version(region string) catalog.Version
-	// Partial reports whether what is held lacks fields; see [catalog.Snapshot.Partial].
+	// Partial reports whether the stored records lack fields; see [catalog.Snapshot.Partial].
 	Partial(region string) bool
 }
 
@@ -39,21 +38,19 @@ type Dial func(context.Context, catalog.Replica) (grpc.ClientConnInterface, io.C
 
 // Directory lists the known regions and replicas.
 type Directory struct {
-	// Regions has an entry for every region to import, with the replicas that
-	// are known of it, maybe none.
+	// Regions maps each region to import to its known replicas, which may be none.
 	Regions map[string][]catalog.Replica
-	// Siblings are the other replicas of the own region.
+	// Siblings are the other replicas of the local region.
 	Siblings []catalog.Replica
 }
 
-// ImporterConfig is what an [Importer] needs. Fields without a default are required.
+// ImporterConfig configures an [Importer]. Fields without a default are required.
 type ImporterConfig struct {
-	// Region is the own region; it is never imported.
+	// Region is the local region, which is never imported.
 	Region string
-	// Epoch returns the epoch of the own region now.
+	// Epoch returns the current epoch of the local region.
 	Epoch func() uint64
-	// PeerAddress and GossipAddress are where this replica is reached, for those
-	// it asks; optional.
+	// PeerAddress and GossipAddress are advertised to upstreams. They are optional.
 	PeerAddress, GossipAddress string
 	// Protocol is the newest Raft protocol that this release supports. Local replicas with an
 	// older one are not used as relays, because their records may lack fields. 0 disables the
@@ -94,30 +91,30 @@ type LinkStatus struct {
 	Region string
 	// Upstream is the replica that the stream comes from, "" while there is none.
 	Upstream string
-	// Direct: the upstream belongs to the region itself, and is not a local relay.
+	// Direct is true if the upstream belongs to the region itself, and is not a local relay.
 	Direct bool
-	// Version is what is held, Announced the newest that the region is known to have.
+	// Version is the version that this replica has. Announced is the newest version that the region is known to have.
 	Version, Announced catalog.Version
-	// LastEvent is when the region was last heard from; through a relay, when
-	// the relay heard from it. Zero is never.
+	// LastEvent is when the region was last heard from, or zero. For a relayed stream, it is when the relay last heard from
+	// the region.
 	LastEvent time.Time
-	// Synced: everything announced is held and the region was heard from within
-	// the stall limit.
+	// Synced is true if everything announced is held and the region was heard from within the stall limit.
 	Synced bool
 	// Error is why the link is not synced, "" if it is.
 	Error string
 	// RemovedEpoch is set if the other region reports that this epoch of the local region was
 	// removed from the federation.
 	RemovedEpoch uint64
-	// Leaderless: the upstream gets no changes from a Raft leader, so the region may have newer data.
+	// Leaderless is true if the upstream gets no changes from a Raft leader, so the region may have newer data.
 	Leaderless bool
-	// Diverged: the digest of what is held differs from the region's. LastDivergence is when that last began, or zero.
+	// Diverged is true if the digest of the local copy differs from the region's. LastDivergence is when the latest
+	// difference was found, or zero.
 	Diverged       bool
 	LastDivergence time.Time
 }
 
-// Lag is the number of announced changes that are not held; for another epoch,
-// of which a snapshot must come first, its whole sequence.
+// Lag returns the number of announced changes that have not arrived. If the epoch has changed, all changes of the new epoch
+// count.
 func (s LinkStatus) Lag() uint64 {
 	switch {
 	case s.Announced.Compare(s.Version) <= 0:
@@ -149,7 +146,7 @@ func NewImporter(cfg ImporterConfig) (*Importer, error) {
 	return im, err
 }
 
-// Run keeps the links until the context ends. It returns nil then.
+// Run maintains the links until ctx ends, and then returns nil.
 func (im *Importer) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -240,8 +237,8 @@ func (im *Importer) Evidence(region string) time.Time {
 	return time.Time{}
 }
 
-// Synced reports whether everything that a region announced is held and it was
-// heard from within the stall limit.
+// Synced reports whether all announced changes of a region have arrived, and the region was heard from within the stall
+// limit.
 func (im *Importer) Synced(region string) bool {
 	l := im.link(region)
 	return l != nil && l.status().Synced

@@ -7,16 +7,16 @@ const (
 	maxMessageBytes  = 4 << 20   // one gRPC message
 	maxRecordBytes   = 2 << 20   // one record, encoded
 	maxDeltaBytes    = 2 << 20   // a larger delta is sent as a snapshot
-	chunkBytes       = 256 << 10 // records of one snapshot chunk, about
+	chunkBytes       = 256 << 10 // the approximate size of one snapshot chunk
 	maxSnapshotBytes = 1 << 30   // all records of one snapshot, encoded
 	maxRecords       = 1 << 20   // records of one region
 
-	maxEndpoints     = 10_000 // of one set
-	maxPorts         = 256    // of one set, and of one endpoint
-	maxPrefixes      = 4096   // of one cluster
-	maxClusters      = 1024   // of one region
-	maxAcks          = 1024   // of one tombstone
-	maxHealthChanges = 500    // of one health delta; beyond, gossip asks for a resync
+	maxEndpoints     = 10_000 // per set
+	maxPorts         = 256    // per set, and per endpoint
+	maxPrefixes      = 4096   // per cluster
+	maxClusters      = 1024   // per region
+	maxAcks          = 1024   // per tombstone
+	maxHealthChanges = 500    // per health delta; gossip requests a resync for more
 
 	maxName      = 253 // names, hosts, ids
 	maxKey       = 512 // record keys

@@ -27,7 +27,7 @@ type link struct {
 	mu               sync.Mutex
 	upstreamSelector *upstreamSelector
 	filling          bool // the first session uses a local relay, if one has the data
-	full             bool // a gap was seen: ask for a snapshot
+	full             bool // the next session must request a snapshot
 	stalls           int  // sessions that stalled since the link was last caught up
 	current          *session
 	caughtUp         bool
@@ -84,7 +84,7 @@ func (l *link) preference(candidates []upstream) preference {
 	return directFirst
 }
 
-// connect tries upstreams until one answers; nil means that ctx ended first.
+// connect tries upstreams until one responds. It returns nil if ctx ends first.
 func (l *link) connect(ctx, life context.Context, prefer func([]upstream) preference) *session {
 	for ctx.Err() == nil {
 		up, full, wait, ok := l.choose(prefer)
@@ -191,7 +191,7 @@ func (l *link) findUpstreamWithLeader(ctx, life context.Context, current *sessio
 	}
 }
 
-// drain takes events until the session breaks.
+// drain applies events until the session fails.
 func (l *link) drain(s *session) error {
 	for {
 		ev, err := s.recv()
@@ -257,8 +257,8 @@ func (l *link) apply(s *session, e effect) error {
 	return nil
 }
 
-// begin makes a session the current one. Another may have brought news since it
-// was opened.
+// begin makes a session the current one. It reads the sink's version again, because the previous session may have advanced
+// it since this one was opened.
 func (l *link) begin(s *session) {
 	s.core.held, s.core.partial = l.im.cfg.Sink.Version(l.region), l.im.cfg.Sink.Partial(l.region)
 	l.mu.Lock()
@@ -270,7 +270,7 @@ func (l *link) begin(s *session) {
 	}
 }
 
-// note records that an event came and was applied.
+// note updates the link's status after an event was applied.
 func (l *link) note(s *session, ev *pb.WatchEvent) {
 	now := l.im.cfg.Now()
 	l.im.metrics.bytes.WithLabelValues(l.region).Add(float64(s.core.eventBytes))
@@ -294,7 +294,7 @@ func (l *link) note(s *session, ev *pb.WatchEvent) {
 	s.fill()
 }
 
-// end makes the link one without a session.
+// end records that the link has no session.
 func (l *link) end(promoted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -302,7 +302,7 @@ func (l *link) end(promoted bool) {
 	l.caughtUp = l.caughtUp && promoted
 }
 
-// failed records that an upstream could not be had, or was lost.
+// failed records that a connection to an upstream could not be opened, or was lost.
 func (l *link) failed(up upstream, err error) {
 	random, now := l.im.cfg.Random(), l.im.cfg.Now()
 	l.mu.Lock()

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// serverMetrics counts what is served.
+// serverMetrics are the metrics of a [Server].
 type serverMetrics struct {
 	snapshots, deltas, refused *prometheus.CounterVec
 }
@@ -23,7 +23,7 @@ func newServerMetrics(reg prometheus.Registerer, streams func() float64) (*serve
 	return m, register(reg, m.snapshots, m.deltas, m.refused, gauge)
 }
 
-// importMetrics counts what is received.
+// importMetrics are the metrics of an [Importer].
 type importMetrics struct {
 	snapshots, deltas, resyncs, bytes, mismatches *prometheus.CounterVec
 }

@@ -18,7 +18,7 @@ type portPool struct {
 	// The keys are hashes. Of two values with the same hash, only the later one is kept.
 	lists     map[uint64][]catalog.Port
 	overrides map[uint64]map[string]uint16
-	ports     int // in all values
+	ports     int // the total number of ports in the pool
 }
 
 // share replaces the ports of records that have just been decoded with equal ones that it has seen before.

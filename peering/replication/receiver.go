@@ -16,15 +16,25 @@ import (
 
 // receiver is the state machine of a stream, without I/O. It turns the server's events into
 // actions for the sink, and assembles at most one snapshot at a time.
+//
+// The sink must only ever hold a state that the region really had. A delta therefore applies only to the version directly
+// before it, and a snapshot reaches the sink only when it is complete. Repeated deltas are ignored, because two sessions can
+// overlap. A lost last delta has no successor that would reveal the gap, so a heartbeat with a newer version counts as a gap
+// too.
+//
+// Sequence numbers are comparable only within an epoch, so a new epoch always requires a snapshot. A server with an older or
+// a removed epoch is rejected, because it would bring back data that the federation has discarded. A replica of the region
+// itself is also rejected if it is behind within the epoch: it may have been restored from a copy, and would then reuse
+// sequence numbers for different changes. A relay may be behind, because it never creates versions.
 type receiver struct {
 	region  string
 	relayed bool                    // the upstream is expected to relay
 	removed func(epoch uint64) bool // whether an epoch of the region was removed
-	held    catalog.Version         // what the sink holds
-	partial bool                    // and whether that lacks fields
+	held    catalog.Version         // the sink's version
+	partial bool                    // the sink's records lack fields
 	repair  bool                    // the sink holds wrong records, which the next snapshot replaces
 	target  catalog.Version         // the newest version the server announced
-	age     time.Duration           // how old the server's own knowledge is
+	age     time.Duration           // how long ago a relay last heard from the region
 	greeted bool
 	part    *assembly
 	ports   portPool
@@ -38,21 +48,19 @@ type effect struct {
 	delta *catalog.Delta
 }
 
-// RemovedError means that the server knows the caller's own region and epoch as
-// removed from the federation.
+// RemovedError means that, according to the server, the caller's region and epoch were removed from the federation.
 type RemovedError struct {
 	Epoch   uint64
 	Message string
 }
 
-// Error returns what the server said.
+// Error includes the server's message.
 func (e *RemovedError) Error() string {
 	return fmt.Sprintf("this region's epoch %d was removed from the federation: %s", e.Epoch, e.Message)
 }
 
-// take judges one event. An error ends the stream: catalog.ErrGap asks for a
-// complete snapshot, a [*RemovedError] says that the own region was removed, any
-// other is a violation of the protocol.
+// take processes one event. Any error ends the stream. After catalog.ErrGap, the caller must request a snapshot. A
+// [*RemovedError] means that the local region was removed. Other errors are protocol violations.
 func (r *receiver) take(ev *pb.WatchEvent) (effect, error) {
 	r.eventBytes = proto.Size(ev)
 	if removed := ev.GetRemoved(); removed != nil {
@@ -95,7 +103,6 @@ func (r *receiver) hello(h *pb.Hello) error {
 	case v.Epoch < r.held.Epoch:
 		return fmt.Errorf("the server is at epoch %d, but its region is at epoch %d: the server was restored from an old copy or must rejoin", v.Epoch, r.held.Epoch)
 	case !r.relayed && v.Compare(r.held) < 0:
-		// Its later changes might not follow from what is held here.
 		return fmt.Errorf("the server is at version %s, and this replica has %s: the server is starting or catching up, or its data directory was put back from a copy", v, r.held)
 	}
 	r.greeted = true
@@ -146,7 +153,7 @@ func (r *receiver) delta(p *pb.Delta) (effect, error) {
 	return effect{delta: &d}, nil
 }
 
-// assembly is a snapshot of which all chunks have not come yet.
+// assembly is a snapshot whose chunks are still arriving.
 type assembly struct {
 	snapshot catalog.Snapshot
 	keys     map[catalog.RecordKey]bool

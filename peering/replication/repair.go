@@ -13,7 +13,7 @@ var errDiverged = errors.New("this replica has other records than the region at 
 // repairPause is the least time between two repairs of one region, so that a lasting mismatch does not send snapshots without end.
 const repairPause = time.Minute
 
-// divergence is what a link knows about wrong content in its sink.
+// divergence tracks a mismatch between the sink's digest and the region's.
 type divergence struct {
 	// found is when a digest last began to differ, and zero if none has.
 	found time.Time
@@ -32,8 +32,12 @@ func (l *link) digest(v catalog.Version) *pb.Digest {
 	return nil
 }
 
-// compareDigests returns errDiverged if a heartbeat shows that the sink needs a repair now. A relay's digest counts only while that
-// relay hears from the region, which would otherwise have repaired it.
+// compareDigests returns errDiverged if a heartbeat shows that the sink needs a repair now.
+//
+// A repair replaces the whole region, so it requires proof. Digests are compared only for the same version and format,
+// because they differ legitimately otherwise. A relay's digest is ignored while the relay does not hear from the region: its
+// own copy may be the wrong one, and the region cannot repair it. A mismatch that survives a repair waits for repairPause,
+// but a repair whose snapshot never arrived is requested again at once.
 func (l *link) compareDigests(s *session, beat *pb.Heartbeat) error {
 	theirs := beat.GetDigest()
 	if theirs.GetFormat() != digestFormat || VersionFromPB(beat.GetVersion()) != s.core.held || s.core.age > l.im.cfg.Stall {
@@ -70,7 +74,8 @@ func (l *link) claimedDigest(held catalog.Version) (digest *pb.Digest, repair bo
 	if d.open {
 		return nil, d.due
 	}
-	// Only this request can show a region that was put back from a copy what it has published before, so it waits for the digest.
+	// Wait for the digest, because a region that was restored from a copy needs it to detect that it has published other
+	// data before.
 	if tee, ok := l.im.cfg.Sink.(*Tee); ok && tee.Feed != nil {
 		digest = tee.Feed.awaitDigest(l.region, held)
 	}

@@ -21,7 +21,7 @@ func (u upstream) id() string { return u.Region + "/" + u.Name + "@" + u.PeerAdd
 type upstreamSelector struct {
 	entries map[string]*upstreamStats
 	base    time.Duration // the first delay after a failure
-	limit   time.Duration // the longest
+	limit   time.Duration // the longest delay
 }
 
 type upstreamStats struct {
@@ -44,8 +44,8 @@ func newUpstreamSelector(base, limit time.Duration) *upstreamSelector {
 	return &upstreamSelector{entries: map[string]*upstreamStats{}, base: base, limit: limit}
 }
 
-// pick chooses among the candidates that may be tried now. When there is none,
-// wait is how long until there is (0 if there are no candidates at all).
+// pick chooses a candidate that is not in backoff. If all are, wait is the time until the first becomes ready. It is 0 if
+// there are no candidates.
 func (l *upstreamSelector) pick(now time.Time, candidates []upstream, p preference, random func() float64) (best upstream, wait time.Duration, ok bool) {
 	l.keep(candidates, random)
 	if p == directFirst && l.relaysAreDue(candidates) {
@@ -134,7 +134,7 @@ func (l *upstreamSelector) tried(u upstream, now time.Time) {
 	}
 }
 
-// worked notes that an upstream gave all it had.
+// worked resets the backoff of an upstream with which the link has caught up.
 func (l *upstreamSelector) worked(u upstream) {
 	if a := l.entries[u.id()]; a != nil {
 		a.failures, a.retryAt = 0, time.Time{}

@@ -22,9 +22,9 @@ import (
 // Caller identifies the client of a stream, by its certificate.
 type Caller struct{ Region, Replica string }
 
-// ServerConfig is what a [Server] needs. Fields without a default are required.
+// ServerConfig configures a [Server]. Fields without a default are required.
 type ServerConfig struct {
-	// Region and Replica are the serving replica's own.
+	// Region and Replica identify the serving replica.
 	Region, Replica string
 	Exports         Exports
 	// Caller returns the client of a call, from the TLS connection.
@@ -34,16 +34,16 @@ type ServerConfig struct {
 	Removed func(region string, epoch uint64) bool
 	// Heard is called with the addresses that a caller advertises. Optional.
 	Heard func(caller Caller, peerAddress, gossipAddress string)
-	// Evidence is when an imported region was last heard from; the streams of
-	// what is relayed carry its age. It is [Importer.Evidence]; nil means never.
+	// Evidence returns when an imported region was last heard from, so that relayed streams can report their age; see
+	// [Importer.Evidence]. If it is nil, regions count as never heard from.
 	Evidence func(region string) time.Time
 	// Unheard reports whether a region has become unreachable, in which case streams to it are
 	// closed; see [codeUnheard]. Optional.
 	Unheard func(region string) bool
 	// Leaderless reports whether this replica's copy of a region gets no changes from a Raft leader. Optional.
 	Leaderless func(region string) bool
-	// Contradicted is called when a caller of another region holds a version of the own region that this replica has not reached,
-	// or (forked) has reached with other records. It must not block. Optional.
+	// Contradicted is called when a caller has a version of the local region that this replica has not reached. It is also
+	// called, with forked set, if their records differ at the same version. It is optional, and must not block.
 	Contradicted func(callerRegion string, held catalog.Version, forked bool)
 
 	Logger     *slog.Logger          // default: discard
@@ -51,15 +51,13 @@ type ServerConfig struct {
 	Now        func() time.Time      // default: time.Now
 	// Heartbeat is the interval between heartbeats on a stream (default 500 ms).
 	Heartbeat time.Duration
-	// SendTimeout is how long a consumer may take no byte before its stream is
-	// ended (default 30 s).
+	// SendTimeout is how long a consumer may stop reading before its stream is ended (default 30 s).
 	SendTimeout time.Duration
 	// MaxStreams bounds the streams served at once (default 1024).
 	MaxStreams int
 }
 
-// Server serves regions to the replicas of others. It implements
-// pb.ReplicationServer.
+// Server serves regions to other replicas. It implements pb.ReplicationServer.
 type Server struct {
 	pb.UnimplementedReplicationServer
 	cfg     ServerConfig
@@ -120,7 +118,8 @@ func (s *Server) Watch(req *pb.WatchRequest, stream grpc.ServerStreamingServer[p
 	})
 }
 
-// compareHistory reports whether a caller's copy of the own region has forked from this replica's, so that no delta applies to it.
+// compareHistory reports whether a caller's copy of the local region has forked from this replica's, so that no delta
+// applies to it.
 func (s *Server) compareHistory(caller Caller, req *pb.WatchRequest) (forked bool) {
 	region, held := req.GetRegion(), VersionFromPB(req.GetFrom())
 	if region != s.cfg.Region || caller.Region == region || s.cfg.Removed(caller.Region, req.GetCallerEpoch()) {

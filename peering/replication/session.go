@@ -23,7 +23,7 @@ var (
 	errLeaderless     = errors.New("the replica has no Raft leader")
 )
 
-// session is one open stream from an upstream, past its hello.
+// session is one open stream from an upstream, whose hello has been received.
 type session struct {
 	up       upstream
 	core     *receiver
@@ -35,15 +35,15 @@ type session struct {
 	patience time.Duration
 	filled   chan struct{} // closed once caught up for the first time
 	filling  sync.Once
-	// leaderless is what the upstream's hello said, and leaderlessBeats how many heartbeats in a row have said it.
+	// leaderless is true if the upstream's hello reported no Raft leader. leaderlessBeats counts the consecutive heartbeats
+	// that did.
 	leaderless      bool
 	leaderlessBeats int
 	// outdated is signalled when another replica of the region might have newer data.
 	outdated chan struct{}
 }
 
-// open connects to an upstream and reads the hello. The session lives as long as
-// life; ctx bounds only the opening.
+// open connects to an upstream and reads the hello. The session ends with the context life, and ctx limits only the opening.
 func (l *link) open(ctx, life context.Context, up upstream, full bool) (_ *session, err error) {
 	s := &session{up: up, filled: make(chan struct{}), outdated: make(chan struct{}, 1), core: &receiver{
 		region:  l.region,
@@ -95,8 +95,8 @@ func (l *link) open(ctx, life context.Context, up upstream, full bool) (_ *sessi
 	return s, nil
 }
 
-// recv waits for the next event; an error says why there is none. Only this wait counts as a stall,
-// not the time that the replica needs to apply a large snapshot.
+// recv waits for the next event. Only this wait counts as a stall, not the time that the replica needs to apply a large
+// snapshot.
 func (s *session) recv() (*pb.WatchEvent, error) {
 	s.timer.Reset(s.patience)
 	ev, err := s.stream.Recv()
@@ -107,7 +107,7 @@ func (s *session) recv() (*pb.WatchEvent, error) {
 	return ev, nil
 }
 
-// cause finds why a stream broke: the reason it was cancelled for comes first.
+// cause returns why a stream failed. It prefers the cause of a cancellation to the stream's own error.
 func (s *session) cause(err error) error {
 	if c := context.Cause(s.ctx); c != nil {
 		return c

@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// View is the merged view that imports go to; catalog.Catalog is one.
+// View is the merged catalog that receives the imports. catalog.Catalog implements it.
 type View interface {
 	State
 	Reset(s catalog.Snapshot, now time.Time) error
@@ -20,13 +20,13 @@ type View interface {
 // feed for relaying, and then the cache.
 type Tee struct {
 	View  View
-	Feed  *Feed  // nil: none
-	Cache *Cache // nil: none
+	Feed  *Feed  // may be nil
+	Cache *Cache // may be nil
 	Now   func() time.Time
 }
 
-// Restore fills the view with what the cache held when it was opened, and returns
-// the number of regions. It belongs before anything is served.
+// Restore fills the view with what the cache held when it was opened, and returns the number of regions. Call it before the
+// replica serves clients.
 func (t *Tee) Restore() (int, error) {
 	if t.Cache == nil {
 		return 0, nil
@@ -76,14 +76,14 @@ func (t *Tee) Apply(d catalog.Delta) error {
 	return nil
 }
 
-// refill repairs a cache that has missed something.
+// refill rewrites a region in the cache after the cache has missed a change.
 func (t *Tee) refill(region string) {
 	if s, ok := t.View.Snapshot(region); ok {
 		t.Cache.Reset(s)
 	}
 }
 
-// Forget drops a region everywhere.
+// Forget removes a region from the view, the feed and the cache.
 func (t *Tee) Forget(region string) {
 	t.View.Forget(region)
 	if t.Feed != nil {

@@ -27,9 +27,9 @@ type watch struct {
 	relayed bool
 	stream  grpc.ServerStreamingServer[pb.WatchEvent]
 	caller  Caller
-	epoch   uint64          // of the caller's region
-	held    catalog.Version // what the consumer holds once it received all that was sent
-	full    bool            // the next is to be a snapshot
+	epoch   uint64          // the epoch of the caller's region
+	held    catalog.Version // the consumer's version once it has received all sent events
+	full    bool            // a snapshot must be sent next
 	sent    atomic.Int64    // events sent
 }
 
@@ -78,7 +78,7 @@ func (w *watch) catchUp(ctx context.Context) error {
 		}
 		for _, d := range deltas {
 			if d.Version.Compare(w.held) <= 0 {
-				continue // a snapshot went out meanwhile
+				continue // a snapshot that was sent meanwhile includes this delta
 			}
 			if err := w.delta(d); err != nil {
 				return err
@@ -134,7 +134,7 @@ func (w *watch) heartbeat() error {
 // never is the age reported for a region that was never heard from.
 const never = 100 * 365 * 24 * time.Hour
 
-// age is how long ago something was heard.
+// age returns the time since a region was last heard from.
 func age(now, heard time.Time) time.Duration {
 	if heard.IsZero() {
 		return never
@@ -142,7 +142,7 @@ func age(now, heard time.Time) time.Duration {
 	return max(0, now.Sub(heard))
 }
 
-// delta sends one change, or a snapshot where that is smaller than the message.
+// delta sends one change. If the change has several records and exceeds maxDeltaBytes, it sends a snapshot instead.
 func (w *watch) delta(d catalog.Delta) error {
 	out := &pb.Delta{Region: d.Region, Version: VersionToPB(d.Version)}
 	for _, k := range d.Deletes {

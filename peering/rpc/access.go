@@ -18,10 +18,10 @@ import (
 // ReasonNotAllowed is the [Reason] of every refusal by [Access].
 const ReasonNotAllowed = "NOT_ALLOWED"
 
-// Access decides who may call what.
+// Access authorizes calls.
 type Access struct {
 	TrustDomain string
-	// Region is the replica's own.
+	// Region is the local region.
 	Region string
 	// Role returns an operator's current role, or false if it has none.
 	Role func(name string) (catalog.Role, bool)
@@ -31,13 +31,12 @@ type Access struct {
 	// Revoked returns why a caller with a valid certificate may no longer call a method, or nil if
 	// it may. The function may be nil.
 	Revoked func(p Peer, method string) error
-	// Refused is told of each request for a certificate that is refused. It must not block, and
-	// may be nil.
+	// Refused is called for each request for a certificate that is refused. It must not block, and may be nil.
 	Refused func(actor, origin, call, reason string)
 	Log     *slog.Logger
 }
 
-// roles in rising order: each includes the ones before it.
+// roles lists the roles in ascending order. Each includes the permissions of the previous ones.
 var roles = []catalog.Role{catalog.RoleViewer, catalog.RoleOperator, catalog.RoleAdmin}
 
 // Authorise decides whether the caller of ctx may call the method, written

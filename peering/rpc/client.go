@@ -18,7 +18,7 @@ const (
 	MaxEnrollMessage = 256 << 10
 )
 
-// Connect opens a proven connection.
+// Connect opens an authenticated connection.
 type Connect func(context.Context) (net.Conn, error)
 
 // Client makes a gRPC client whose connections come from connect. It connects

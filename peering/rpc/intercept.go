@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// maxUnary bounds a call with one answer, whatever deadline the caller set.
+// maxUnary limits the duration of a unary call, whatever the caller's deadline.
 const maxUnary = 2 * time.Minute
 
-// unary is around every call with one answer.
+// unary intercepts every unary call.
 func (s *interceptors) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (resp any, err error) {
 	ctx, cancel := context.WithTimeout(ctx, maxUnary)
 	defer cancel()
@@ -76,7 +76,7 @@ func newInterceptors(a *Access, m *metrics) *interceptors {
 	return &interceptors{access: a, log: a.Log, metrics: m, limit: rate.NewLimiter(1, 20)}
 }
 
-// recover turns a panic into an error of the one call.
+// recover turns a panic into an error, so that only this call fails.
 func (s *interceptors) recover(ctx context.Context, method string, err *error) {
 	if v := recover(); v != nil {
 		s.log.Error("a call panicked", "method", method, "peer", Actor(ctx), "panic", v, "stack", string(debug.Stack()))

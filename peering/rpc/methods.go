@@ -23,11 +23,11 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// need is who may call a method: one of the constants below or an operator's role.
+// need is the kind of caller that a method requires: one of the constants below, or an operator's role.
 type need string
 
 const (
-	stranger need = "stranger" // only by protocol fed-enroll
+	stranger need = "stranger" // a client without a certificate, on the protocol fed-enroll
 	sibling  need = "sibling"  // a replica of the same region
 	replica  need = "replica"  // a replica of the trust domain
 	viewer        = need(catalog.RoleViewer)
@@ -207,7 +207,7 @@ var methods = map[string]need{
 	pb.Operator_StartDrill_FullMethodName:     operator,
 	pb.Operator_StopDrill_FullMethodName:      operator,
 	pb.Operator_ExtendDrill_FullMethodName:    operator,
-	pb.Operator_OpenGate_FullMethodName:       operator, // and named by the gate
+	pb.Operator_OpenGate_FullMethodName:       operator, // the gate must also name the caller
 	pb.Operator_CloseGate_FullMethodName:      operator,
 	pb.Operator_ApplySchedule_FullMethodName:  operator,
 	pb.Operator_DeleteSchedule_FullMethodName: operator,

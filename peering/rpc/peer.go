@@ -19,7 +19,7 @@ type Peer struct {
 	Protocol string
 	// ID is the zero value for a peer without a certificate.
 	ID identity.ID
-	// Issuer is the region whose CA certified it.
+	// Issuer is the region whose CA issued the caller's certificate.
 	Issuer string
 	// Key is the certificate's key, and CA the key that signed it.
 	Key, CA identity.KeyID
@@ -32,7 +32,7 @@ type Peer struct {
 // Local is a process on this machine.
 type Local struct{ UID, PID int }
 
-// AuthType names the kind of proof, for gRPC.
+// AuthType implements gRPC's credentials.AuthInfo.
 func (p Peer) AuthType() string {
 	if p.Local != nil {
 		return "socket"

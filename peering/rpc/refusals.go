@@ -23,8 +23,8 @@ var signing = []string{
 	pb.Operator_SignSVID_FullMethodName, pb.Operator_CreateOperator_FullMethodName,
 }
 
-// refusals calls [Access.Refused]. It is no interceptor, because gRPC refuses a message that is too
-// large before any of those runs.
+// refusals calls [Access.Refused]. It cannot be an interceptor, because gRPC rejects an oversized message before
+// interceptors run.
 type refusals struct{ access *Access }
 
 func (r refusals) HandleRPC(ctx context.Context, s stats.RPCStats) {
@@ -43,7 +43,7 @@ func isRefusal(err error) bool {
 	case codes.InvalidArgument, codes.PermissionDenied, codes.Unauthenticated, codes.NotFound:
 		return true
 	case codes.ResourceExhausted:
-		return Reason(err) == "" // too large, and not too many
+		return Reason(err) == "" // an oversized message has no reason, unlike a rate limit
 	}
 	return strings.HasPrefix(Reason(err), "TOKEN_")
 }

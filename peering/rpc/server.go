@@ -15,14 +15,14 @@ import (
 // Servers are the gRPC servers of a replica. One serves authenticated callers (h2 and the
 // local socket). The other serves unauthenticated callers (fed-enroll), with tighter limits.
 type Servers struct {
-	// Main and Enroll take the registrations of services.
+	// Services are registered on Main for authenticated callers, and on Enroll for the others.
 	Main, Enroll *grpc.Server
 }
 
-// NewServers makes both; metrics may be nil.
+// NewServers creates both servers. metrics may be nil.
 func NewServers(a *Access, r prometheus.Registerer) (*Servers, error) { return NewServersWith(a, r) }
 
-// NewServersWith is [NewServers] with more options for both.
+// NewServersWith is like [NewServers], and passes more options to both servers.
 func NewServersWith(a *Access, r prometheus.Registerer, more ...grpc.ServerOption) (*Servers, error) {
 	m, err := newMetrics(r)
 	if err != nil {
@@ -35,11 +35,11 @@ func NewServersWith(a *Access, r prometheus.Registerer, more ...grpc.ServerOptio
 	}, nil
 }
 
-// limits bound what one connection may cost.
+// limits restrict the resources that one connection may use.
 type limits struct {
 	message   int
 	streams   uint32
-	window    int32 // of a stream, and of the connection
+	window    int32 // the flow-control window of each stream and of the connection
 	keepalive keepalive.ServerParameters
 }
 

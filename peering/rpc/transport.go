@@ -11,7 +11,7 @@ import (
 // transport lets gRPC use connections that are already authenticated.
 type transport struct{}
 
-// ServerHandshake takes over what package port learned of the peer.
+// ServerHandshake passes the peer that package port has authenticated to gRPC.
 func (transport) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	p, ok := peerOf(c)
 	if !ok {
@@ -20,7 +20,7 @@ func (transport) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, er
 	return c, p, nil
 }
 
-// ClientHandshake does the same at the other end.
+// ClientHandshake is the client's counterpart of ServerHandshake.
 func (transport) ClientHandshake(_ context.Context, _ string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if p, ok := peerOf(c); ok {
 		return c, p, nil

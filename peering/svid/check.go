@@ -60,7 +60,7 @@ func (o CheckOptions) Check(dir string, now time.Time) (*x509.Certificate, error
 	return leaf, nil
 }
 
-// verify checks a chain as a peer does that has the same bundle.
+// verify checks a chain as a peer with the same bundle would.
 func verify(pair tls.Certificate, version string, now time.Time) error {
 	roots, err := files.Read(filepath.Join(version, BundleFile), maxFile)
 	if err != nil {

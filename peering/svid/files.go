@@ -23,17 +23,17 @@ const (
 	KeyFile         = "key.pem"
 	BundleFile      = "bundle.pem"
 
-	// With [Format.PKCS12].
+	// These files are written only with [Format.PKCS12].
 	KeyStoreFile   = "svid.p12"
 	TrustStoreFile = "bundle.p12"
 )
 
 const (
-	current  = "..data"     // links to the version in use
-	next     = "..data-new" // is renamed to it
-	versions = "..svid-"    // begins the name of a version
-	unloaded = "..reload"   // is in a version until the workload was told of it
-	failure  = "..error"    // is in a version while its renewal fails, and holds the last error
+	current  = "..data"     // the symbolic link to the version in use
+	next     = "..data-new" // the new link, until it is renamed to current
+	versions = "..svid-"    // the prefix of each version's directory
+	unloaded = "..reload"   // exists in a version until the workload has been reloaded
+	failure  = "..error"    // exists in a version while its renewal fails, and holds the last error
 )
 
 // maxFile limits the size of a file that is read back from the directory, in bytes.
@@ -42,13 +42,13 @@ const maxFile = 1 << 20
 // errCleanup reports that the new files are in place, but an old version could not be removed.
 var errCleanup = errors.New("could not remove an old version of the files")
 
-// Bundle is what is written.
+// Bundle holds a workload's certificate, key and trusted roots.
 type Bundle struct {
 	// Chain is leaf, intermediate and, perhaps, root in DER.
 	Chain [][]byte
 	Key   crypto.Signer
 	Roots []*x509.Certificate
-	// Upstream is what [identity.Verifier.Upstream] has for the chain.
+	// Upstream is the result of [identity.Verifier.Upstream] for the chain.
 	Upstream [][]byte
 }
 
@@ -74,7 +74,7 @@ func write(dir string, b Bundle, format Format, more ...file) error {
 	if err != nil {
 		return err
 	}
-	before, _ := os.Readlink(filepath.Join(dir, current)) // none at first
+	before, _ := os.Readlink(filepath.Join(dir, current)) // the link does not exist before the first write
 	if err := link(dir, filepath.Base(version), format.names()); err != nil {
 		return errors.Join(err, os.RemoveAll(version))
 	}
@@ -147,8 +147,8 @@ func writeVersion(dir string, contents []file, owner *Owner) (_ string, err erro
 	if err := os.Chmod(version, 0o755); err != nil {
 		return version, err
 	}
-	// Unchanged files are linked first, so that writing the others syncs the directory for them too.
-	// The mark of a reload that is still owed keeps its age that way, by which [Check] judges it.
+	// Unchanged files are linked first, so that writing the others syncs the directory for them too. Linking also keeps the
+	// modification time of a pending reload's marker file, which [Check] reads.
 	contents = slices.DeleteFunc(contents, func(f file) bool {
 		old := filepath.Join(dir, current, f.name)
 		return f.mode == public && files.Matches(old, f.content, f.mode) && os.Link(old, filepath.Join(version, f.name)) == nil
@@ -167,7 +167,7 @@ func writeVersion(dir string, contents []file, owner *Owner) (_ string, err erro
 	return version, nil
 }
 
-// link makes a version the current one, in its last step: if it fails, the one before stays.
+// link makes a version the current one. If it fails, the previous version remains current.
 func link(dir, version string, names []string) error {
 	for _, name := range names {
 		target := filepath.Join(current, name)
@@ -183,7 +183,7 @@ func link(dir, version string, names []string) error {
 
 func replaceLink(dir, target, temporary, name string) error {
 	made := filepath.Join(dir, temporary)
-	if err := os.Remove(made); err != nil && !errors.Is(err, fs.ErrNotExist) { // of a crash
+	if err := os.Remove(made); err != nil && !errors.Is(err, fs.ErrNotExist) { // a crash may have left the link behind
 		return err
 	}
 	if err := os.Symlink(target, made); err != nil {

@@ -18,7 +18,7 @@ import (
 // secret: the file mode protects the key, as it does for the PEM file.
 const StorePassword = "changeit"
 
-// Format says which files are written, and for whom. The zero value is PEM, for the user who writes.
+// Format selects the files to write, and their owner. The zero value writes PEM files for the current user.
 type Format struct {
 	// PKCS12 adds a key store and a trust store for the JVM.
 	PKCS12 bool
@@ -73,7 +73,7 @@ func javaStores(b Bundle) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The JVM keeps one entry of a name, and roots may share a subject.
+	// Each root needs a unique alias, because the JVM keeps only one entry for each, and roots may share a subject.
 	var entries []pkcs12.TrustStoreEntry
 	for _, root := range b.Roots {
 		entries = append(entries, pkcs12.TrustStoreEntry{Cert: root, FriendlyName: fmt.Sprintf("federator-%.8x", sha256.Sum256(root.Raw))})
@@ -85,7 +85,7 @@ func javaStores(b Bundle) ([]file, error) {
 	return []file{{KeyStoreFile, keys, secret}, {TrustStoreFile, roots, public}}, err
 }
 
-// isIn reports whether dir has all files, and for the right user.
+// isIn reports whether dir has all files of the format, with the right owner.
 func (f Format) isIn(dir string) bool {
 	for _, name := range f.names() {
 		info, err := os.Stat(filepath.Join(dir, name))

@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	// firstPause is between the first two attempts to renew, maxPause between later
-	// ones.
+	// firstPause and maxPause bound the backoff between attempts to renew.
 	firstPause = time.Second
 	maxPause   = time.Minute
 	// atLeast is the minimum time between two renewals, regardless of the clocks. It is lower
@@ -37,23 +36,23 @@ type Fetched struct {
 	Upstream [][]byte
 }
 
-// Keeper keeps a certificate valid, as a rule in a directory.
+// Keeper fetches and renews a workload's certificate, and normally stores it in a directory.
 type Keeper struct {
-	// Dir is where, ID whose.
+	// Dir is the directory for the files, and ID is the workload's identity.
 	Dir string
 	ID  identity.ID
-	// Fetch gets a certificate for a key. It bounds its own time.
+	// Fetch gets a certificate for a key. It must apply its own timeout.
 	Fetch func(ctx context.Context, key crypto.Signer) (Fetched, error)
 	Now   func() time.Time
-	// Jitter is in [0, 1), so that pods that started together do not renew together.
+	// Jitter returns a random number in [0, 1), so that pods that started together do not renew together.
 	Jitter func() float64
 	Log    *slog.Logger
 	Format Format
-	// Reload, if set, tells the workload of new files. It bounds its own time.
+	// Reload, if set, notifies the workload of new files. It must apply its own timeout.
 	Reload func(ctx context.Context) error
 	// Take, if set, gets each certificate in place of the directory.
 	Take func(Bundle) error
-	// Outdated, if set, makes the certificate due at once.
+	// Outdated, if set, triggers an immediate renewal whenever it delivers a value.
 	Outdated <-chan struct{}
 	// Retryable, if set, selects the errors after which Run tries again to get its first certificate.
 	Retryable func(error) bool
@@ -95,8 +94,8 @@ func (k *Keeper) replace(ctx context.Context) (Fetched, error) {
 	return got, err
 }
 
-// attempt is replace for loops. It requests no certificate that it could not store, because the
-// replicas audit each one.
+// attempt is like replace, but first checks that the certificate could be stored. The replicas audit each certificate, so a
+// retry loop must not request them in vain.
 func (k *Keeper) attempt(ctx context.Context) (Fetched, error) {
 	if k.Take == nil {
 		if err := prepare(k.Dir, k.Format); err != nil {
@@ -116,11 +115,9 @@ func (k *Keeper) first(ctx context.Context) (got Fetched, err error) {
 	return got, err
 }
 
-// Run keeps the certificate valid until ctx ends. One that is in the directory
-// already, as an init container leaves it, is kept until it is due. Without one the
-// first is fetched at once, and a failure ends Run unless it is Retryable. Renewals are
-// tried again until one succeeds, while the old files stay. Files that are removed are
-// replaced with a new certificate.
+// Run keeps the certificate valid until ctx ends. An existing certificate, such as one from an init container, is kept until
+// it is due. Otherwise Run fetches one at once, and returns the error unless it is Retryable. A failed renewal is retried,
+// and the old files stay in place meanwhile. If files are removed, Run fetches a new certificate.
 func (k *Keeper) Run(ctx context.Context) error {
 	leaf, kept := k.usable()
 	if !kept {
@@ -144,7 +141,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		}
 		leaf = got.Leaf
 		k.told(got)
-		// If this machine's clock is behind, every certificate looks early. Back off then.
+		// If this machine's clock is behind, every new certificate appears not to be valid yet, so back off.
 		if k.Now().Before(leaf.NotBefore) {
 			patience = wait.Backoff(patience, look, identity.Life(leaf))
 		} else {
@@ -167,7 +164,7 @@ func (k *Keeper) renewAt(leaf *x509.Certificate) time.Time {
 	return due
 }
 
-// usable returns the certificate in the directory, if it will do.
+// usable returns the certificate in the directory, or nil if a new one is needed.
 func (k *Keeper) usable() (*x509.Certificate, bool) {
 	if k.Take != nil {
 		return nil, false
@@ -179,7 +176,7 @@ func (k *Keeper) usable() (*x509.Certificate, bool) {
 	return leaf, leaf != nil && k.Now().Before(leaf.NotAfter) && !k.Now().Before(leaf.NotBefore) && k.Format.isIn(k.Dir)
 }
 
-// renew waits until it is due, and tries until it succeeds; false if ctx ended.
+// renew waits until the certificate is due, and retries until it is renewed. It returns false if ctx ends.
 func (k *Keeper) renew(ctx context.Context, old *x509.Certificate, due time.Time, patience time.Duration) (Fetched, bool) {
 	if !k.until(ctx, old, due, patience) {
 		return Fetched{}, false
@@ -212,10 +209,12 @@ func (k *Keeper) told(got Fetched) {
 	k.Log.Info("installed a certificate", "id", k.ID.String(), "dir", k.Dir, "until", got.Leaf.NotAfter.Format(time.RFC3339), "from", got.From)
 }
 
-// until waits for a time of the clock, and never longer than it was away at first: if
-// the clock is set back meanwhile, others see the certificate age all the same. It
-// returns early if the files are gone, or if after waiting for patience the certificate is not
-// valid yet because a clock was ahead when it was signed. It returns false if ctx ended first.
+// until waits until the wall clock reaches at. It returns false if ctx ends first.
+//
+// The certificate expires by the peers' clocks, so this machine's clock must not be able to delay the renewal. The wait is
+// split into short sleeps to notice a clock that jumps forward. It is also limited to its initial length, in case the clock
+// is set back. It ends early if the files are gone, or if the certificate is still not valid after gracePeriod, because the
+// issuer's clock may have been ahead.
 func (k *Keeper) until(ctx context.Context, leaf *x509.Certificate, at time.Time, patience time.Duration) bool {
 	for longest, waited := at.Sub(k.Now()), time.Duration(0); ; {
 		left := min(at.Sub(k.Now()), longest-waited)
@@ -243,7 +242,7 @@ func (k *Keeper) until(ctx context.Context, leaf *x509.Certificate, at time.Time
 	}
 }
 
-// ending is no error if the end was asked for.
+// ending returns the result of Run after a failure, which is nil if ctx has ended.
 func ending(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil

@@ -14,8 +14,7 @@ import (
 	"github.com/federator/federator/internal/host/files"
 )
 
-// Load returns the certificate in dir if it is for the identity and has its key;
-// nil if there is none.
+// Load returns the certificate in dir if it has the given identity and matches the stored key. Otherwise it returns nil.
 func Load(dir string, id identity.ID) (*x509.Certificate, error) {
 	pair, _, err := load(dir)
 	switch {
@@ -45,8 +44,8 @@ func load(dir string) (pair tls.Certificate, version string, err error) {
 	return pair, version, nil
 }
 
-// versionIn returns the directory of the current version, whose files no renewal changes; dir
-// itself if the certificate there is no link.
+// versionIn returns the directory of the current version, whose files never change. It returns dir itself if the certificate
+// is not a symbolic link.
 func versionIn(dir string) string {
 	if _, err := os.Readlink(filepath.Join(dir, CertificateFile)); err == nil {
 		if version, err := filepath.EvalSymlinks(filepath.Join(dir, current)); err == nil {

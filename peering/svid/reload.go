@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// reload tells the workload of a version, unless that was done. The mark is on disk, so a restart
-// neither loses a reload nor repeats one.
+// reload notifies the workload of a new version once. A marker file records the pending reload, so a restart neither loses
+// nor repeats it.
 func (k *Keeper) reload(ctx context.Context, version string) error {
 	mark := filepath.Join(version, unloaded)
 	if _, err := os.Stat(mark); k.Reload == nil || errors.Is(err, fs.ErrNotExist) {

@@ -21,8 +21,8 @@ type Table struct {
 	new, old map[netip.Addr]*rate.Limiter
 }
 
-// New makes a table of at most size addresses (at least 2), each with burst
-// tokens that come back at perSecond. The clock is now.
+// New returns a table for at most size addresses (at least 2). Each bucket holds burst tokens, and refills at perSecond. now
+// returns the current time.
 func New(perSecond float64, burst, size int, now func() time.Time) *Table {
 	return &Table{
 		rate: rate.Limit(perSecond), burst: burst, half: max(size/2, 1), now: now,
@@ -30,7 +30,7 @@ func New(perSecond float64, burst, size int, now func() time.Time) *Table {
 	}
 }
 
-// Allow takes a token of the address, or reports that none is left.
+// Allow takes a token from the address's bucket. It returns false if the bucket is empty.
 func (t *Table) Allow(a netip.Addr) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -10,9 +10,8 @@ import (
 	"github.com/federator/federator/internal/pemfile"
 )
 
-// Load returns the token that an operator's argument means: the token itself,
-// "-" for standard input, or the path of a file. The argument is never part of
-// an error, for it may be a secret that was mistyped.
+// Load reads a token from a command-line argument, which is the token itself, "-" for standard input, or a file path. Errors
+// never contain the argument, because it may be a mistyped secret.
 func Load(arg string, stdin io.Reader) (Token, error) {
 	arg = strings.TrimSpace(arg)
 	if arg == "-" {

@@ -22,7 +22,7 @@ type Machine struct {
 	Description string    `json:"description,omitempty"`
 	SecretHash  []byte    `json:"secretHash"`
 	Expires     time.Time `json:"expires"`
-	// Key is that of the machine that redeemed it, From that address; zero until then.
+	// Key and From are the key and the address of the machine that redeemed the token. They are zero until then.
 	Key  identity.KeyID `json:"key,omitzero"`
 	From string         `json:"from,omitempty"`
 }

@@ -16,7 +16,7 @@ const maxPurpose = 128
 //
 //	join region=eu-central cluster=eu-1 # rack 7
 type JoinPurpose struct {
-	// Region and Cluster are all the token is good for; empty is any.
+	// Region and Cluster, if set, restrict where the token is valid.
 	Region, Cluster string
 	Description     string
 }
@@ -37,7 +37,7 @@ func (p JoinPurpose) String() string {
 	return b.String()
 }
 
-// Validate reports whether the purpose can be written down and read back.
+// Validate returns an error unless the purpose can be formatted and parsed again.
 func (p JoinPurpose) Validate() error {
 	if p.Region != "" {
 		if err := catalog.ValidateLabel("region", p.Region); err != nil {
@@ -60,7 +60,7 @@ func (p JoinPurpose) Validate() error {
 
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 
-// ParsePurpose reads the text form; false if the token is for something else.
+// ParsePurpose parses the text form. It returns false for a token that is not a join token.
 func ParsePurpose(s string) (JoinPurpose, bool) {
 	var p JoinPurpose
 	rest, ok := strings.CutPrefix(s, "join")
@@ -85,8 +85,8 @@ func ParsePurpose(s string) (JoinPurpose, bool) {
 	return p, p.Validate() == nil
 }
 
-// Allows reports whether a replica of the region and cluster may join with the
-// token; the error says what the token is good for.
+// Allows returns an error unless a replica of the region and cluster may join with the token. The error names the
+// restriction.
 func (p JoinPurpose) Allows(region, cluster string) error {
 	if p.Region != "" && p.Region != region {
 		return fmt.Errorf("the token is valid only for region %s, not for %s; create another with federator token create --region %s", p.Region, region, region)

@@ -14,17 +14,17 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// What can be wrong with the text of a token.
+// The errors of [Parse].
 var (
-	// ErrGarbage: the text is no join token at all.
+	// ErrGarbage means that the text is no join token at all.
 	ErrGarbage = errors.New("this is not a join token: expected a text that begins with " + Prefix + "; copy the whole line that `federator token create` or `federator svid token create` printed")
-	// ErrVersion: the token is of a version that this build does not know.
+	// ErrVersion means that the token is of a version that this build does not know.
 	ErrVersion = errors.New("this join token is of another version than " + Prefix + ", which this release supports; use the same release on both sides")
-	// ErrTruncated: the end of the token is missing.
+	// ErrTruncated means that the end of the token is missing.
 	ErrTruncated = errors.New("this join token is cut short; copy the whole line that `federator token create` or `federator svid token create` printed")
-	// ErrCorrupt: the token's checksum is wrong.
+	// ErrCorrupt means that the token's checksum is wrong.
 	ErrCorrupt = errors.New("this join token is corrupted (its checksum is wrong); copy it again")
-	// ErrContent: the token is intact, but its content is invalid.
+	// ErrContent means that the token is intact, but its content is invalid.
 	ErrContent = errors.New("this join token cannot be used; create another with `federator token create`")
 )
 
@@ -50,7 +50,7 @@ type payload struct {
 	Expires     int64    `json:"exp"` // seconds since the Unix epoch
 }
 
-// Encode returns the text of the token, secret and all.
+// Encode returns the text of the token, including the secret.
 func (t *Token) Encode() (string, error) {
 	if err := t.Validate(); err != nil {
 		return "", fmt.Errorf("encode token: %w", err)
@@ -125,8 +125,8 @@ func isVersion(s string) bool {
 	return ok && number != "" && len(number) <= 4 && strings.Trim(number, "0123456789") == ""
 }
 
-// unframe returns the payload of the base64 text. The header alone tells how
-// long the text has to be, so that a cut is seen wherever it is.
+// unframe returns the payload of the base64 text. The header gives the expected length, so truncation is detected at any
+// position.
 func unframe(s string) ([]byte, error) {
 	headerText := encoding.EncodedLen(headerSize)
 	if len(s) < headerText {

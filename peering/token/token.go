@@ -16,11 +16,11 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// Bounds of what a token holds.
+// The size limits of a token.
 const (
 	MaxPins      = 8
 	MaxAddresses = 16
-	// MaxLength is of the text, in bytes.
+	// MaxLength is the maximum length of a token's text, in bytes.
 	MaxLength = 4096
 
 	maxString  = 255
@@ -40,18 +40,18 @@ type Token struct {
 	// ID names the token in lists and in the audit trail: 16 hex digits.
 	ID     string
 	Secret Secret
-	// TrustDomain, Region and Pins are what the client verifies of the server.
+	// The client verifies the server against TrustDomain, Region and Pins.
 	TrustDomain string
 	Pins        []Pin
-	// Region issued the token, and alone redeems it.
+	// Region is the region that issued the token. No other region can redeem it.
 	Region string
-	// Addresses of replicas of the issuing region, host:port, tried in order.
+	// Addresses lists replicas of the issuing region as host:port, in the order in which they are tried.
 	Addresses []string
-	// Expires is by the issuing region's clock, to the second.
+	// Expires is the expiry time by the issuing region's clock, in whole seconds.
 	Expires time.Time
 }
 
-// New makes an ID and a secret from random and returns t with them.
+// New returns t with a new ID and secret, which it reads from random.
 func New(random io.Reader, t Token) (Token, error) {
 	var id [idLength / 2]byte
 	if _, err := io.ReadFull(random, id[:]); err != nil {
@@ -154,7 +154,7 @@ func (Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, redacted) }
 // MarshalText returns "redacted", so that no encoder writes a secret.
 func (Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 
-// Hash is what the issuing region keeps of a secret.
+// Hash returns the hash that the issuing region stores in place of the secret.
 func (s Secret) Hash() [sha256.Size]byte {
 	return sha256.Sum256(append([]byte("federator token secret v1\n"), s[:]...))
 }

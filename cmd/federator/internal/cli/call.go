@@ -70,8 +70,8 @@ func (a *App) RequireContext(cmd *cobra.Command, meaning string) {
 	})
 }
 
-// WarnOfUnknownGateway warns if the agent knows no Gateway NAMESPACE/NAME. It is no error, because the Gateway may
-// be applied later, or be in another cluster.
+// WarnOfUnknownGateway warns if the agent knows no Gateway NAMESPACE/NAME. That is not an error, because the Gateway may be
+// applied later, or be in another cluster.
 func (a *App) WarnOfUnknownGateway(ctx context.Context, conn grpc.ClientConnInterface, name string) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()

@@ -72,7 +72,7 @@ func (a *App) CheckFile(path string, validator validator) error {
 	return nil
 }
 
-// mistakesOf returns all mistakes of a file, including those that the error's text omits.
+// mistakesOf returns all validation errors of a file, including those that the error's text omits.
 func mistakesOf(err error) (out []mistake) {
 	var ofServices file.Mistakes
 	var ofDocuments strictyaml.Mistakes

@@ -47,7 +47,7 @@ func (a *App) PrintDocument(kind, name string, spec []byte) error {
 	return err
 }
 
-// warningsOf returns what "federator apply" would warn of in a valid file of documents.
+// warningsOf returns the warnings that "federator apply" would print for a valid file.
 func warningsOf(path string, data []byte) (warnings []string) {
 	loader := kinds.Loader{Kinds: builtin.Kinds()}
 	loader.Load(path, data, file.Beside(path))

@@ -18,10 +18,9 @@ const (
 	flushTimeout = 10 * time.Second
 )
 
-// logQueue is an [io.Writer] that never blocks. Standard error does when it is a full pipe, a paused terminal
-// or a file on a hung disk, and with it every goroutine that logs. Each call of Write is one line. Lines reach the
-// destination whole and in order. When the queue is full the oldest lines are dropped, so
-// that the last lines before an exit are kept.
+// logQueue is an [io.Writer] that never blocks. Standard error blocks when it is a full pipe, a paused terminal or a file on
+// a hung disk, which would stall every goroutine that logs. Each call of Write is one line. Lines reach the destination
+// whole and in order. When the queue is full the oldest lines are dropped, so that the last lines before an exit are kept.
 //
 // A goroutine runs only while lines are queued, so a logQueue needs no Close.
 type logQueue struct {
@@ -37,7 +36,6 @@ type logQueue struct {
 	onRecovery func(dropped uint64)
 }
 
-// newLogQueue returns a Writer that writes to out.
 func newLogQueue(out io.Writer) *logQueue {
 	return &logQueue{out: out, progress: make(chan struct{}, 1)}
 }

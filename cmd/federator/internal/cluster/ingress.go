@@ -29,7 +29,7 @@ func withInstalledIngress(s, installed ingress.Installation, given func(flag str
 	return s
 }
 
-// ingressPurposes returns what the user must be allowed to do to get from the installed settings to the wanted ones.
+// ingressPurposes returns the permissions that the user needs to change from the installed settings to the wanted ones.
 func ingressPurposes(wanted, installed ingress.Installation) []link.Purpose {
 	switch {
 	case wanted.Enabled:

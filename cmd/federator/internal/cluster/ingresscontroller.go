@@ -48,7 +48,7 @@ func (a *app) ingressControllerCmd() *cobra.Command {
 
 func (a *app) runIngressController(ctx context.Context, pod *identity.GatewayPod) error {
 	log := a.Logger(cli.Log{Level: "info", Format: "json"})
-	klog.SetSlogLogger(log) // client-go's log
+	klog.SetSlogLogger(log) // redirect client-go's log
 	keeper, err := pod.Keeper(a.App, log, "")
 	if err != nil {
 		return err

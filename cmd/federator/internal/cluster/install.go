@@ -190,7 +190,7 @@ func (i *installFlags) validate() error {
 	v := i.values
 	v.Region, v.Cluster = cmp.Or(v.Region, "region"), cmp.Or(v.Cluster, "cluster")
 	v.Network = cmp.Or(v.Network, "installed") // the gateway's flags may rely on the installed network
-	v.Sidecars.Enabled = true                  // and those of sidecars on the installed settings
+	v.Sidecars.Enabled = true                  // the sidecar flags may rely on the installed settings
 	v.Ingress.Enabled = true
 	v.Egress.Enabled = true
 	v.Sidecars.Capture = cmp.Or(v.Sidecars.Capture, inject.CaptureCNI)

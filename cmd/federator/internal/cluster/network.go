@@ -48,7 +48,7 @@ func withInstalledNetwork(v deploy.Values, f *link.Facts, given func(flag string
 	return v
 }
 
-// installPurposes returns what the user must be allowed to do, which depends on whether the cluster has a network.
+// installPurposes returns the permissions that the user needs, which depend on whether the cluster has a network.
 func installPurposes(ctx context.Context, c *laptop.Cluster, v deploy.Values) []link.Purpose {
 	if v.Network == "" && link.Installed(ctx, c).Network == "" {
 		return []link.Purpose{link.ToInstall}
@@ -56,8 +56,7 @@ func installPurposes(ctx context.Context, c *laptop.Cluster, v deploy.Values) []
 	return []link.Purpose{link.ToInstall, link.ToInstallGateway}
 }
 
-// noteExposure explains what the way in which the replicas are exposed means for the installation.
-// before is the installed way, or "".
+// noteExposure explains the consequences of the --expose mode. before is the installed mode, or "".
 func (a *app) noteExposure(expose, before, network string) {
 	switch {
 	case network == "" && expose != "" && expose != "pod":

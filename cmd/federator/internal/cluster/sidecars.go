@@ -50,7 +50,7 @@ func withInstalledSidecars(s, installed inject.Installation, given func(flag str
 	return s
 }
 
-// sidecarPurposes returns what the user must be allowed to do to get from the installed settings to the wanted ones.
+// sidecarPurposes returns the permissions that the user needs to change from the installed settings to the wanted ones.
 func sidecarPurposes(wanted, installed inject.Installation) (purposes []link.Purpose) {
 	if wanted.Enabled {
 		purposes = append(purposes, link.ToInstallSidecars)

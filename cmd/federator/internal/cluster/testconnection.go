@@ -76,7 +76,7 @@ func (a *app) answerConnections(ctx context.Context, address, word string) error
 	if err != nil {
 		return err
 	}
-	go func() { // it ends with the process if the input stays open
+	go func() { // if the input stays open, this goroutine ends with the process
 		_, _ = io.Copy(io.Discard, a.In)
 		cancel()
 	}()

@@ -41,7 +41,8 @@ func (a *app) testWebhookCmd() *cobra.Command {
 }
 
 // withReachableWebhook tests the webhook's port, if the values enable sidecars or move their webhook. It returns the values
-// with a port that the API server reaches; that is another one only if anyPort is true. A test that cannot run is only noted.
+// with a port that the API server reaches. It chooses a different port only if anyPort is true. If the test cannot run, it
+// only prints a note.
 func (a *app) withReachableWebhook(ctx context.Context, c *laptop.Cluster, v deploy.Values, anyPort bool) (deploy.Values, error) {
 	current, err := installed.Sidecars(ctx, c.Core, c.Namespace)
 	unchanged := current.Enabled && current.Port() == v.Sidecars.Port() && current.HostNetwork == v.Sidecars.HostNetwork

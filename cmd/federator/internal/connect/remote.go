@@ -23,7 +23,7 @@ import (
 // and the certificate.
 const trustListFile = "trust-list.json"
 
-// SaveOperator completes an operator's directory, which holds its key already.
+// SaveOperator saves the certificate and the trust list in an operator's directory, which already holds the key.
 func SaveOperator(dir string, source *identity.Source, r *pb.CreateOperatorResponse) error {
 	chain, err := withRoot(r.GetChain(), r.GetRoots())
 	if err != nil {
@@ -78,7 +78,7 @@ func operatorCredentials(ctx context.Context, dir, address string) (credentials.
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
 		err := verify(cs)
 		if err != nil && followRotations(ctx, verifier, address, cs) {
-			_ = verifier.SaveList(filepath.Join(dir, trustListFile)) // a directory that is read-only asks each time
+			_ = verifier.SaveList(filepath.Join(dir, trustListFile)) // if this fails, the next command fetches the list again
 			return verify(cs)
 		}
 		return err
@@ -86,8 +86,8 @@ func operatorCredentials(ctx context.Context, dir, address string) (credentials.
 	return credentials.NewTLS(config), nil
 }
 
-// followRotations asks an agent whose CA is not known for a newer trust list, and reports whether
-// there was one that a known root, or a successor of it, has signed.
+// followRotations fetches a newer trust list from an agent whose CA is unknown. It reports whether it got a list that a
+// known root or one of its successors has signed.
 func followRotations(ctx context.Context, verifier *identity.Verifier, address string, cs tls.ConnectionState) bool {
 	if len(cs.PeerCertificates) < 2 {
 		return false
@@ -101,6 +101,5 @@ func followRotations(ctx context.Context, verifier *identity.Verifier, address s
 	return changed
 }
 
-// AtOneReplica bounds the attempt at one address, so that one that is silent leaves
-// time for the others.
+// AtOneReplica limits the attempt at one address, so that an unresponsive replica leaves time to try the others.
 const AtOneReplica = 8 * time.Second

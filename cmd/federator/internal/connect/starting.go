@@ -38,8 +38,8 @@ func listens(ctx context.Context, socket string) bool {
 	return true
 }
 
-// starts reports whether an agent has just taken a data directory: it writes its process
-// id into the lock there before anything else.
+// starts reports whether an agent has just started in a data directory. An agent first writes its process ID to the lock
+// file there.
 func starts(dir string) bool {
 	path := filepath.Join(dir, "lock")
 	about, err := os.Stat(path)

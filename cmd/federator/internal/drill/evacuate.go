@@ -92,7 +92,7 @@ A service stays if the evacuation would violate a safety rule of its policy, unl
 	return cmd
 }
 
-// within connects to the agent for one use within --timeout.
+// within connects to the agent and makes one call, limited by --timeout.
 func (a *app) within(ctx context.Context, use func(context.Context, grpc.ClientConnInterface) error) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
@@ -141,12 +141,12 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 	var plan *drill.Plan
 	if !a.MachineReadable() {
 		limited, cancel := context.WithTimeout(ctx, planPatience)
-		plan, _, _ = planEvacuation(limited, client, request) // an emergency does not depend on it
+		plan, _, _ = planEvacuation(limited, client, request) // a missing plan must not block an evacuation
 		cancel()
 	}
 	var e *pb.EvacuationInfo
 	var err error
-	if isWholeRegion(scope) && f.percent == 100 && f.ramp == 0 && f.back == 0 { // an agent of any release can do that
+	if isWholeRegion(scope) && f.percent == 100 && f.ramp == 0 && f.back == 0 { // agents of every release support this form
 		whole := &pb.EvacuateRequest{Region: scope.Region, Duration: request.Duration, Reason: f.reason, Force: f.force}
 		e, err = pb.NewOperatorClient(conn).Evacuate(ctx, whole)
 	} else {
@@ -340,7 +340,7 @@ func movedLabel(s *pb.EvacuationScope) string {
 	return fmt.Sprintf("%.0f%%", s.GetMovedPercent())
 }
 
-// remainder formats an amount of traffic so that only none is shown as 0.
+// remainder formats an amount of traffic without rounding a small amount down to 0.
 func remainder(amount float64) string {
 	if amount > 0 && amount < 10 {
 		return fmt.Sprintf("%.1f", max(amount, 0.1))

@@ -124,7 +124,8 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 	return json.Marshal(d)
 }
 
-// callBudget has only the flags that were passed, because replicas of earlier releases know none of them.
+// callBudget returns a budget with only the flags that were passed, because replicas of earlier releases do not know these
+// fields.
 func (f *startFlags) callBudget(cmd *cobra.Command) (budget catalog.CallBudget, err error) {
 	budget.RecordOnly = f.calls.RecordOnly
 	if cmd.Flags().Changed("max-error-increase-percent") {

@@ -60,7 +60,7 @@ func placeOf(l *whatifpb.Loss) string {
 	return catalog.Locality{Region: l.GetRegion(), Zone: l.GetZone()}.String()
 }
 
-// printAnalysis prints a summary of each loss, or with detailed all that is known of it.
+// printAnalysis prints a summary of each loss, or all its details if detailed is true.
 func printAnalysis(p *output.Printer, a *whatifpb.Analysis, detailed bool) {
 	const few = 5
 	p.Row("LOSS OF", "RESULT", "SERVICES", "REQUESTS/S", "TRAFFIC MOVES TO", "FULLEST")

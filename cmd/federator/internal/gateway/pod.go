@@ -89,7 +89,7 @@ func writePodBootstrap(env func(string) string, trustDomain, dir string) error {
 	})
 }
 
-// writeEgressPodBootstrap does the same for an egress gateway.
+// writeEgressPodBootstrap is like writePodBootstrap, for an egress gateway.
 func writeEgressPodBootstrap(env func(string) string, trustDomain, dir string) error {
 	address, err := netip.ParseAddr(env("POD_IP"))
 	if err != nil {

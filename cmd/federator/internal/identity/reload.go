@@ -42,9 +42,9 @@ func runReloads(ctx context.Context, line string, output io.Writer) error {
 	return nil
 }
 
-// asFile returns a file that leads to output. A server that the command starts inherits that file,
-// and would die of SIGPIPE if its reader went away. So the copying goes on until the last process
-// has closed the file, and flush waits only a second for that.
+// asFile returns a pipe that is copied to output. A server that the command starts inherits that file, and would die of
+// SIGPIPE if its reader went away. So the copying goes on until the last process has closed the file, and flush waits only a
+// second for that.
 func asFile(output io.Writer) (file *os.File, flush func(), err error) {
 	if file, ok := output.(*os.File); ok {
 		return file, func() {}, nil
@@ -71,7 +71,7 @@ func asFile(output io.Writer) (file *os.File, flush func(), err error) {
 // hangUp sends SIGHUP to the process whose id is the first line of a file. A missing file is an
 // error: a server that does not run yet cannot be told from a wrong path.
 func hangUp(path string) error {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // which a named pipe would block
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // without O_NONBLOCK, opening a named pipe would block
 	if err != nil {
 		return fmt.Errorf("%w; this is harmless if the server has not started yet; otherwise check where the server writes its process id", err)
 	}

@@ -51,7 +51,7 @@ type workloadClient struct {
 	timeout time.Duration
 }
 
-// followReplicas keeps the addresses that a machine has of the replicas current, until the returned function is called.
+// followReplicas keeps a machine's list of replica addresses up to date, until the returned function is called.
 func followReplicas(ctx context.Context, m *machinetoken.Machine, log *slog.Logger) (stop func()) {
 	if m == nil {
 		return func() {}
@@ -101,7 +101,7 @@ func (a *app) authenticateMachine(ctx context.Context, p authFlags, start startu
 		}
 		ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 		defer cancel()
-		// A token file that was deleted after its use is no error.
+		// A token file that was deleted after its use is not an error.
 		if m, err = machinetoken.OpenMachine(ctx, p.state, given, newJoiner()); errors.Is(err, machinetoken.ErrNoToken) {
 			return cmp.Or(missing, error(pendingFileError{usage.Errorf("--state %w; check the directory's path, or pass --join with a token from \"federator svid token create\"", err)}))
 		}

@@ -15,7 +15,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// tokenPoll is much shorter than half a token's lifetime, which every token from the socket has left.
+// tokenPoll is the interval at which the token is fetched. It is much shorter than half a token's lifetime, which is the
+// least that a token from the socket has left.
 const tokenPoll = 5 * time.Second
 
 func (a *app) svidJWTCmd() *cobra.Command {

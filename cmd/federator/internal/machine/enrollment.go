@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// No message of this file has the value of --join, which may be a mistyped secret.
+// Messages in this file never include the value of --join, which may be a mistyped secret.
 
 // enrollment finds the token and the state directory. A token file may be deleted once the machine has redeemed it.
 func (a *app) enrollment(f *sharedFlags, log *slog.Logger) (registrar.Enrollment, error) {
@@ -46,7 +46,7 @@ func (a *app) enrollment(f *sharedFlags, log *slog.Logger) (registrar.Enrollment
 	return e, err
 }
 
-// stateWithoutToken returns the state directory for a token file that does not exist. given is that of --state, or "".
+// stateWithoutToken returns the state directory for a token file that does not exist. given is the value of --state, or "".
 func (a *app) stateWithoutToken(given, path string, log *slog.Logger) (string, error) {
 	const missing = "--join or $" + joinVariable + " is not a token, and no file has that name"
 	if given != "" {

@@ -29,7 +29,7 @@ const (
 // serviceFlagNames define a service on the command line.
 var serviceFlagNames = []string{"service", "port", "check", "check-interval", "check-timeout", "ip", "zone", "weight"}
 
-// sharedFlags are those of both run and register.
+// sharedFlags are the flags that run and register have in common.
 type sharedFlags struct {
 	service     definition.Flags
 	file        string

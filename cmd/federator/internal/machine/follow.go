@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// crashPatience is how long the exit of a program that ended by itself is delayed to withdraw its endpoint.
+	// crashPatience is how long the command waits to withdraw the endpoint of a program that has exited by itself.
 	crashPatience = 2 * time.Second
 	// daemonStart is the time within which a server that exits successfully has probably started a daemon.
 	daemonStart = 10 * time.Second

@@ -18,7 +18,7 @@ import (
 	"github.com/federator/federator/internal/sidecar/capture"
 )
 
-// meshFlags are those of "run --mesh".
+// meshFlags are the flags of "run --mesh".
 type meshFlags struct {
 	wanted  bool
 	options mesh.Options

@@ -117,7 +117,7 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 		defer stopSidecar(sidecar, s.log)
 		options.Start = sidecar.StartProgram
 		options.Processes = sidecar.Processes
-		options.Orphaned = syscall.SIGKILL // as Envoy gets; no program may outlive its policies
+		options.Orphaned = syscall.SIGKILL // like Envoy, the program must not outlive the enforcement of its policies
 	}
 	if ctx.Err() != nil {
 		return program.Exit{Signal: syscall.SIGTERM}, nil
@@ -140,7 +140,8 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 	return p.Exit(), err
 }
 
-// keyboard leaves Ctrl-C to this command if there is an endpoint to withdraw first.
+// keyboard decides when the program gets the terminal. If there is an endpoint to withdraw first, this command must receive
+// Ctrl-C itself.
 func (f *runFlags) keyboard() program.Keyboard {
 	switch {
 	case !f.definesService():
@@ -151,8 +152,8 @@ func (f *runFlags) keyboard() program.Keyboard {
 	return program.WhenUsed
 }
 
-// flush waits for the sidecar to deliver what the program has sent. A program that has failed keeps its exit code, and
-// gets less patience, because it has often given up on a receiver itself.
+// flush waits for the sidecar to deliver what the program has sent. A program that has failed keeps its exit code, and gets
+// a shorter timeout, because it has often given up on a receiver itself.
 func (f *runFlags) flush(ctx context.Context, sidecar *mesh.Sidecar, exit program.Exit, signals <-chan os.Signal) error {
 	ctx, stop := untilStopSignal(ctx, signals)
 	defer stop()
@@ -165,7 +166,7 @@ func (f *runFlags) flush(ctx context.Context, sidecar *mesh.Sidecar, exit progra
 	return nil
 }
 
-// prepareRun finds the mistakes that need no replica, before the token is spent.
+// prepareRun runs the validations that need no replica, before the token is used up.
 func (a *app) prepareRun(f *runFlags, name string) (*session, error) {
 	services, err := f.services(definition.Options{ProvidesTTLFile: true})
 	if err != nil {
@@ -196,7 +197,7 @@ func cannotStart(err error) error {
 	return ExitError{Code: program.StartFailureCode(err), Cause: fmt.Errorf("start the program: %w", err)}
 }
 
-// provideTTLFile gives the program a directory for the file of TTL checks that name none.
+// provideTTLFile creates a directory for the program's TTL file, if a TTL check does not name its own file.
 func provideTTLFile(e *check.Environment, services []definition.Service) (remove func(), err error) {
 	needsFile := func(c definition.Check) bool { return c.TTL > 0 && c.File == "" }
 	if !slices.ContainsFunc(services, func(s definition.Service) bool { return slices.ContainsFunc(s.Checks, needsFile) }) {

@@ -109,7 +109,7 @@ func (s *session) address(ctx context.Context, service definition.Service) (addr
 	err = wait.Retry(ctx, s.log, "find the endpoint's address", func(error) bool { return mayCome }, func() error {
 		address, err = registrar.Address(service, scope)
 		if err != nil && mayCome {
-			_ = s.manager.Waiting([]string{"an address in " + strings.Join(scope.CIDRTexts(), ", ")}) // it is only shown
+			_ = s.manager.Waiting([]string{"an address in " + strings.Join(scope.CIDRTexts(), ", ")}) // the status is only informational
 		}
 		return err
 	})
@@ -120,7 +120,7 @@ func (s *session) address(ctx context.Context, service definition.Service) (addr
 func (s *session) start(ctx context.Context) {
 	ctx = context.WithoutCancel(ctx)
 	s.stopLeases = func() {}
-	if len(s.services) == 0 && s.directory == nil { // the program only calls others
+	if len(s.services) == 0 && s.directory == nil { // the program is only a client
 		s.stopChecks = inBackground(ctx, func(ctx context.Context) {
 			lease.Watch(ctx, lease.Config{Machine: s.machine, Log: s.log, Learned: s.machine.Learn})
 		})
@@ -141,7 +141,8 @@ func (s *session) start(ctx context.Context) {
 	}
 }
 
-// failingAtFirst is empty without a credential, because the checks then have no address, and nothing to wait for.
+// failingAtFirst returns what readiness waits for before the first check has run. It is empty without a credential, because
+// the checks then have no address.
 func (s *session) failingAtFirst() []string {
 	if s.machine == nil {
 		return nil
@@ -230,12 +231,13 @@ func (s *session) notifyManager() {
 	}
 }
 
-// withdraw ends the registration, and then waits for the drain time unless ctx ends. A negative one is the default.
+// withdraw ends the registration, and then waits for the drain time unless ctx ends. A negative drain time selects the
+// default.
 func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 	s.mu.Lock()
 	s.ended = true
 	s.mu.Unlock()
-	_ = s.manager.Stopping() // it is only shown
+	_ = s.manager.Stopping() // the status is only informational
 	s.stopChecks()
 	defer s.stopLeases()
 	if s.leases == nil {

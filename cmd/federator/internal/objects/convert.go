@@ -67,7 +67,7 @@ func (c commands) readAll(f fileFlags, more []string) (files []istio.File, err e
 			return nil, fmt.Errorf("%s", unreadable(path, err))
 		}
 		for _, name := range names {
-			if seen[filepath.Clean(name)] || size > istio.MaxBytes { // the conversion refuses the latter
+			if seen[filepath.Clean(name)] || size > istio.MaxBytes { // the conversion reports input that is too large
 				continue
 			}
 			seen[filepath.Clean(name)] = true

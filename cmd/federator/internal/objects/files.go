@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/source/file"
 )
 
-// maxReported limits the mistakes that are printed as text.
+// maxReported limits the errors that are printed as text.
 const maxReported = 100
 
 var errNoFile = errors.New("no file was given; pass -f FILE, -f DIRECTORY, or -f - for standard input")
@@ -146,7 +146,7 @@ func describe(problems []kinds.Problem) string {
 	return output.Sanitize(b.String())
 }
 
-// loadValid is load for the commands that write. It prints the warnings.
+// loadValid is like load, for commands that change objects. It prints the warnings.
 func (c commands) loadValid(f fileFlags, more []string) ([]kinds.Object, error) {
 	loader, err := c.load(f, more)
 	if err != nil {

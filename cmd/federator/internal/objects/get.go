@@ -62,7 +62,7 @@ only with --from-clusters.
 	return cmd
 }
 
-// toGet also accepts "all", and several kinds separated by commas.
+// toGet parses the arguments of get, which may also be "all" or several kinds separated by commas.
 func (c commands) toGet(s selection, args []string) (wanted []kinds.Object, err error) {
 	switch {
 	case len(args) == 0:

@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
 
-// isServices reports whether a word is one of kubectl's names for services. They are no kind,
-// because most services come from Kubernetes or from an agent's file.
+// isServices reports whether a word is one of kubectl's names for services. Services are not a kind in the registry, because
+// most services come from Kubernetes or from an agent's file.
 func isServices(word string) bool {
 	return slices.Contains([]string{"services", "service", "svc"}, strings.ToLower(word))
 }

@@ -39,7 +39,7 @@ func (c commands) all() []*cobra.Command {
 var errOldAgent = errors.New(`the agent does not support "apply", "get" and "delete", because it runs release 0.2 or older. ` +
 	"Upgrade the agent. Until then, the commands of that release still work")
 
-// call connects to the agent for one use.
+// call connects to the agent, runs a function and closes the connection.
 func (c commands) call(ctx context.Context, use func(context.Context, kindspb.ObjectsClient) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -62,8 +62,8 @@ func (c commands) kindsHelp() string {
 	return b.String()
 }
 
-// withOwnCommand adds a hint to the error for a word that is no kind but has a command of its own,
-// such as "services" or "tokens".
+// withOwnCommand adds a hint to the error for a word that is not a kind but has a command of its own, such as "services" or
+// "tokens".
 func withOwnCommand(cmd *cobra.Command, args []string, err error) error {
 	for _, other := range cmd.Root().Commands() {
 		if errors.Is(err, kinds.ErrUnknown) && strings.TrimSuffix(args[0], "s") == strings.TrimSuffix(other.Name(), "s") {

@@ -48,7 +48,7 @@ func (c commands) printValidation(loader *kinds.Loader) error {
 		if err := c.PrintData(v); err != nil || v.Valid {
 			return err
 		}
-		return usage.Wrap(errors.New("")) // the output has the mistakes
+		return usage.Wrap(errors.New("")) // the output already lists the errors
 	}
 	if !v.Valid {
 		return usage.Errorf("the input is not valid:%s", describe(v.Mistakes))

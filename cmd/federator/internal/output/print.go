@@ -19,7 +19,7 @@ type Printer struct {
 	// widths so far, and known the widths at the last flush.
 	Table                 string
 	widths, flushedWidths []int
-	// remarks are the footnotes of the current table. told counts those printed earlier.
+	// remarks are the footnotes of the current table. printedRemarks counts those printed earlier.
 	remarks        []string
 	printedRemarks int
 }
@@ -120,7 +120,7 @@ func Line(format string, args ...any) Show {
 	return func(p *Printer) { p.Line(format, args...) }
 }
 
-// Time writes a time, "" if it is unset.
+// Time formats a time. It returns "" if the time is unset.
 func Time(t *timestamppb.Timestamp) string {
 	if t == nil {
 		return ""
@@ -128,7 +128,7 @@ func Time(t *timestamppb.Timestamp) string {
 	return t.AsTime().UTC().Format(time.RFC3339)
 }
 
-// Rounded writes a duration to three digits or so, "" if it is unset.
+// Rounded formats a duration with about three significant digits. It returns "" if the duration is unset.
 func Rounded(d *durationpb.Duration) string {
 	if d == nil {
 		return ""

@@ -60,7 +60,7 @@ func (p *prober) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.log.Warn("a probe or hook of the program failed", "name", nameOf(r.URL.Path), "port", action.Port, "error", err)
 	}
 	if action.Hook {
-		panic(http.ErrAbortHandler) // the kubelet takes any response to a hook for success
+		panic(http.ErrAbortHandler) // the kubelet treats any response to a hook as success
 	}
 	w.WriteHeader(http.StatusServiceUnavailable)
 }

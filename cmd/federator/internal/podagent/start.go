@@ -105,7 +105,7 @@ func (s *start) serveStarted(_ http.ResponseWriter, r *http.Request) {
 	for pause := pollEvery; reason != nil; pause = min(pause+time.Millisecond, 10*pollEvery) {
 		if !wait.For(ctx, pause) {
 			s.log.Warn("the pod's containers cannot start yet", "reason", reason)
-			panic(http.ErrAbortHandler) // the kubelet takes any response to a hook for success
+			panic(http.ErrAbortHandler) // the kubelet treats any response to a hook as success
 		}
 		reason = s.missing(ctx)
 	}

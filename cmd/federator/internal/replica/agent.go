@@ -34,7 +34,7 @@ logs which changes require a restart.`,
 				return a.printConfig(config)
 			}
 			log, level := a.LeveledLogger(cli.Log(config.Log))
-			klog.SetSlogLogger(log) // client-go's log
+			klog.SetSlogLogger(log) // redirect client-go's log
 			process := flags.reloader(cmd.Flags(), config, log, level).follow(cmd.Context(), systemd.Of(a.Env))
 			process.Metrics = a.DroppedLogLines()
 			err = federation.RunIn(cmd.Context(), config, log, nil, process)

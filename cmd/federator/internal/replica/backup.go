@@ -151,7 +151,7 @@ func saveBackup(next func() (*pb.BackupResponse, error), path string) (*pb.Regio
 		err = closed
 	}
 	if err != nil {
-		_ = os.Remove(path) // what matters is why there is no backup
+		_ = os.Remove(path) // the error that caused the failure is reported instead
 		return nil, err
 	}
 	return region, nil

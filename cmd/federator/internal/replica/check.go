@@ -190,8 +190,8 @@ func showEffects(p *output.Printer, effects []*pb.Problem, verbose bool) {
 	}
 }
 
-// showHealth prints the health, with the reasons that are not among the problems above. It returns what to say
-// if there are no problems.
+// showHealth prints the health, with the reasons that are not among the problems above. It returns the text to print if
+// there are no problems.
 func showHealth(p *output.Printer, found *pb.CheckResponse) string {
 	if found.GetHealth() == "" || found.GetHealth() == "healthy" {
 		return "all is well"
@@ -210,8 +210,7 @@ func showHealth(p *output.Printer, found *pb.CheckResponse) string {
 	return "to see which endpoints fail, run: federator endpoints NAMESPACE/NAME"
 }
 
-// addHealth gives all the worse of its own health and that of one cluster's findings, which include those of
-// the Kubernetes side.
+// addHealth merges the health and the problems of one cluster into all. The worst health wins.
 func addHealth(all, found *pb.CheckResponse) {
 	levels := []string{all.GetHealth(), found.GetHealth()}
 	for _, p := range found.GetProblems() {
@@ -226,7 +225,7 @@ func addHealth(all, found *pb.CheckResponse) {
 	}
 }
 
-// seenBy names the replicas that found a problem; "" if all of them did.
+// seenBy lists the replicas that found a problem. It returns "" if all of them did.
 func seenBy(replicas []string) string {
 	switch len(replicas) {
 	case 0:
@@ -237,7 +236,7 @@ func seenBy(replicas []string) string {
 	return "replicas " + strings.Join(replicas, ", ")
 }
 
-// severities are those of problems, the worst first.
+// severities lists the severities of problems, the worst first.
 func severities() []string { return []string{"error", "warning", "info"} }
 
 // markOf returns the status mark of a check, from its most severe finding.
@@ -250,7 +249,7 @@ func markOf(check string, problems []*pb.Problem) string {
 	for _, p := range slices.SortedStableFunc(slices.Values(problems), bySeverity) {
 		if p.GetCheck() == check {
 			if p.GetSeverity() == "info" && slices.Contains([]string{"replica-unchecked", "dns-off"}, p.GetCode()) {
-				return output.MarkNever // it says that something was not checked
+				return output.MarkNever // the finding reports a skipped check
 			}
 			return cmp.Or(marks[p.GetSeverity()], output.MarkGood)
 		}

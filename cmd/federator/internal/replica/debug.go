@@ -78,8 +78,8 @@ func (a *app) writeBundle(ctx context.Context, path string, profile time.Duratio
 	return a.PrintResult(bundleResult{path, missing}, "Wrote "+path+". It has no logs; add those of journalctl or kubectl logs if you need them.")
 }
 
-// collectBundle writes the archive. A part that fails is listed in the archive instead, because a
-// bundle is most needed when the replica is in trouble.
+// collectBundle writes the archive. A part that fails is listed in the archive instead, because a bundle is most needed when
+// the replica is unhealthy.
 func (a *app) collectBundle(ctx context.Context, to *bytes.Buffer, profile time.Duration) (missing []string, err error) {
 	missing = []string{}
 	compressed := gzip.NewWriter(to)

@@ -37,8 +37,8 @@ func (p bundlePart) collect(ctx context.Context, timeout time.Duration) ([]byte,
 	return redactJSON(content)
 }
 
-// bundleParts lists everything in a bundle. Of long lists it takes the first page. It must never
-// use a call that returns a key or a token.
+// bundleParts lists everything in a bundle. Long lists are cut to their first page. It must never use a call that returns a
+// key or a token.
 func bundleParts(conn grpc.ClientConnInterface, profile time.Duration) []bundlePart {
 	operator, support := pb.NewOperatorClient(conn), supportpb.NewSupportClient(conn)
 	parts := []bundlePart{

@@ -65,7 +65,7 @@ func (a *app) dev(ctx context.Context, options demo.Options, story bool) error {
 	lab.Say("Open the web page: %s\n", page.URL)
 	if err := lab.Start(ctx); err != nil {
 		if ctx.Err() != nil {
-			return nil // Ctrl-C while it starts
+			return nil // the user pressed Ctrl-C during the start
 		}
 		return err
 	}

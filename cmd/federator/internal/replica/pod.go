@@ -62,7 +62,7 @@ NODE_NAME from the downward API. "federator manifests" prints a complete example
 			}
 			var level *slog.LevelVar
 			options.Log, level = a.LeveledLogger(cli.Log(options.Config.Log))
-			klog.SetSlogLogger(options.Log) // client-go's log
+			klog.SetSlogLogger(options.Log) // redirect client-go's log
 			options.Rights = kube.NewRights(options.Log)
 			if config, err = options.Rights.Watch(config); err != nil {
 				return err
@@ -161,7 +161,7 @@ func (a *agentFlags) loadFile() (federation.Config, error) {
 	return federation.LoadConfig(a.file)
 }
 
-// reloader reads the same configuration again, which was config.
+// reloader returns a reloader that reads the same file and flags again. config is the configuration in use.
 func (a *agentFlags) reloader(given *pflag.FlagSet, config federation.Config, log *slog.Logger, level *slog.LevelVar) *reloader {
 	return &reloader{read: func() (federation.Config, error) { return a.config(given) }, current: config, file: a.file, log: log, level: level}
 }

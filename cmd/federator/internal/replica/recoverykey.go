@@ -70,7 +70,7 @@ func SaveRecoveryKey(path string) (recipient string, err error) {
 	return recipient, nil
 }
 
-// newKeyFile makes a file that nobody else may read, and replaces none.
+// newKeyFile creates a file that only its owner can read. It fails if the file exists.
 func newKeyFile(path string) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {

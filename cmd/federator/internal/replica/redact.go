@@ -60,7 +60,7 @@ func walk(value any, key string) any {
 // redactText cuts every URL after its host, and removes its user and password.
 func redactText(text string) string { return urlInText.ReplaceAllStringFunc(text, cutURL) }
 
-// cutURL takes a text that is one URL, which may follow an opening quote.
+// cutURL redacts a single URL, which may follow an opening quote.
 func cutURL(url string) string {
 	parts := urlParts.FindStringSubmatch(url)
 	switch {

@@ -16,8 +16,8 @@ import (
 // reloader reloads a replica's configuration on SIGHUP.
 type reloader struct {
 	read    func() (federation.Config, error)
-	current federation.Config // as it was read last
-	file    string            // "" if there are flags only
+	current federation.Config // the configuration that was read last
+	file    string            // empty if there is no config file
 	level   *slog.LevelVar
 	log     *slog.Logger
 	reloads chan federation.Config
@@ -52,8 +52,7 @@ func (r *reloader) follow(ctx context.Context, manager *systemd.Manager) federat
 	return federation.Process{Reload: r.reloads, Waiting: func(reasons []string) { say(manager.Waiting(reasons)) }}
 }
 
-// reload reads the configuration and hands it to the replica. One that is not valid
-// changes nothing.
+// reload reads the configuration and hands it to the replica. An invalid configuration changes nothing.
 func (r *reloader) reload() {
 	next, err := r.read()
 	if err != nil {
@@ -61,7 +60,7 @@ func (r *reloader) reload() {
 		return
 	}
 	live, restart := federation.Changed(r.current, next)
-	_ = r.level.UnmarshalText([]byte(next.Log.Level)) // validated
+	_ = r.level.UnmarshalText([]byte(next.Log.Level)) // the configuration was validated
 	select {
 	case <-r.reloads: // discard a configuration that was not picked up
 	default:

@@ -18,7 +18,7 @@ func AddContext(root *cobra.Command, context, installedIn string, p *pb.Problem)
 	if about := "context " + context; p.GetSubject() != about {
 		p.Subject = about + ": " + p.GetSubject()
 	}
-	if p.GetCausedBy() != "" { // it begins with a subject
+	if p.GetCausedBy() != "" { // CausedBy begins with a subject, which needs the same prefix
 		p.CausedBy = "context " + context + ": " + p.GetCausedBy()
 	}
 	flags := " --context " + context

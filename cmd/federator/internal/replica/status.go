@@ -28,7 +28,7 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 	p.Line("replica\t%s of %s, cluster %s, up %s", self.GetName(), self.GetRegion(), self.GetCluster(), output.Rounded(s.GetUptime()))
 	p.Line("trust domain\t%s, zone %s", s.GetTrustDomain(), s.GetZone())
 	p.Line("version\t%s (protocol %d)", s.GetBuild().GetVersion(), s.GetBuild().GetProtocol())
-	if s.GetHealth() != "" { // an older agent has none
+	if s.GetHealth() != "" { // older agents do not report it
 		p.Line("health\t%s", s.GetHealth())
 		for _, reason := range s.GetHealthReasons() {
 			p.Line("\t%s", firstOf(reason))

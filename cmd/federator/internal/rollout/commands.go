@@ -42,7 +42,7 @@ ROLLOUT is the ID of a rollout, or NAMESPACE/NAME for the latest one of a servic
 
 var errOldAgent = errors.New("the agent does not support rollouts, because it runs release 0.2 or older; upgrade all replicas first")
 
-// call connects to the agent for one use.
+// call connects to the agent, runs a function and closes the connection.
 func (a *app) call(ctx context.Context, use func(context.Context, rolloutpb.RolloutsClient) error) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()

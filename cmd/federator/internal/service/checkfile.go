@@ -55,7 +55,7 @@ func localEndpointWarnings(sets []catalog.EndpointSet) (warnings []string) {
 	return warnings
 }
 
-// secretHeader returns a header of a check that usually is a secret, "" if there is none.
+// secretHeader returns a header of a health check that usually holds a secret, or "".
 func secretHeader(c *catalog.Check) string {
 	if c == nil {
 		return ""

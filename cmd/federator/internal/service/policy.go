@@ -90,7 +90,7 @@ func (a *app) policyListCmd() *cobra.Command {
 	return cmd
 }
 
-// printClusterPolicies prints those that come from clusters, if there are any.
+// printClusterPolicies prints the policies that come from clusters, if there are any.
 func printClusterPolicies(p *output.Printer, policies []*pb.ClusterPolicyInfo) {
 	if len(policies) == 0 {
 		return

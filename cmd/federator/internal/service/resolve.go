@@ -124,7 +124,7 @@ func localityName(l *pb.ResolvedLocality) string {
 	return strings.TrimSuffix(l.GetRegion()+"/"+l.GetZone(), "/")
 }
 
-// percent writes hundredths of a percent.
+// percent formats a value that is given in hundredths of a percent.
 func percent(bp uint32) string {
 	if bp%100 == 0 {
 		return fmt.Sprintf("%d%%", bp/100)

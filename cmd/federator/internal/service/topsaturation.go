@@ -44,7 +44,7 @@ func saturationCells(r *loadpb.TopRow) []any {
 	}
 }
 
-// breakerCell never rounds up to a full breaker.
+// breakerCell formats the usage of a circuit breaker. It never rounds up to 100 %.
 func breakerCell(b *loadpb.BreakerUse) string {
 	return fmt.Sprintf("%.0f%%", math.Floor(b.GetPercent()+1e-9))
 }
@@ -66,7 +66,7 @@ func (v topView) showSaturation(p *output.Printer, r *loadpb.TopResponse) {
 	}
 }
 
-// laterNotes follow any table, and also the lack of one.
+// laterNotes returns the notes that end the output, even if there is no table.
 func (v topView) laterNotes(r *loadpb.TopResponse) []string {
 	return append(v.saturationNotes(r), periodNotes(r)...)
 }

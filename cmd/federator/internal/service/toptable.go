@@ -102,7 +102,7 @@ func statusCells(r *loadpb.TopRow) []any {
 	return cells
 }
 
-// shareCell has the share of a rate among the requests whose status is known.
+// shareCell formats the share of a rate among the requests whose status is known.
 func shareCell(s *loadpb.StatusRates, rate float64) string {
 	known := s.GetHttp_2Xx() + s.GetHttp_3Xx() + s.GetHttp_4Xx() + s.GetHttp_5Xx() + s.GetNoResponse() +
 		s.GetBroken() + s.GetRefused() + s.GetAbandoned()
@@ -170,7 +170,7 @@ func causeNotes(causes []*loadpb.TopRow) (notes []string) {
 func rateCell(rate float64) string       { return fmt.Sprintf("%.1f", rate) }
 func percentCell(percent float64) string { return fmt.Sprintf("%.1f%%", percent) }
 
-// latencyCell has two or three digits, which is what a histogram knows.
+// latencyCell formats a latency with two or three digits, which is the precision of the histogram.
 func latencyCell(seconds float64) string {
 	switch {
 	case seconds == 0:

@@ -63,7 +63,7 @@ Pass --language for all of these.`,
 	return cmd
 }
 
-// kindFlags are those that say what kind of client it is.
+// kindFlags are the flags that select the kind of client.
 func (flags *bootstrapFlags) kindFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&flags.language, "language", "go", "language of the gRPC library: go, cpp, python, java or node")
 	flags.envoy.flags(cmd)

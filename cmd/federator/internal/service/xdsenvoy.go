@@ -18,7 +18,7 @@ import (
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 
-// envoyFlags are those of "xds bootstrap --envoy".
+// envoyFlags are the flags of "xds bootstrap --envoy".
 type envoyFlags struct {
 	wanted                 bool
 	listen, admin, secrets string

@@ -1,2 +1,2 @@
-// Package usage validates flags and arguments, and reports mistakes in a command line.
+// Package usage validates flags and arguments, and reports errors in a command line.
 package usage

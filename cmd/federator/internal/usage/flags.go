@@ -63,7 +63,7 @@ func DescribeDefaults(f *pflag.FlagSet, means map[string]string) {
 		g.Usage += " (default: " + what + ")"
 		g.DefValue = ""
 		if g.Value.Type() == "int" || g.Value.Type() == "duration" {
-			g.DefValue = "0" // which is not printed
+			g.DefValue = "0" // pflag does not print a zero default
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Error is a mistake in the command line.
+// Error is an error in the command line.
 type Error struct{ error }
 
 // Unwrap returns the cause.
@@ -30,7 +30,7 @@ func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 			return Error{UnknownCommand(cmd, args[0])}
 		case len(args) > 0 && check(cmd, nil) == nil && check(cmd, args[:1]) != nil:
 			err = fmt.Errorf("expected no argument, found %q", args[0])
-			if strings.Contains(cmd.Use, " --") { // its input goes into a flag
+			if strings.Contains(cmd.Use, " --") { // the command takes its input from a flag, so show the usage
 				err = fmt.Errorf("%w; usage: %s %s", err, cmd.Parent().CommandPath(), cmd.Use)
 			}
 		}
@@ -48,7 +48,7 @@ func UnknownCommand(cmd *cobra.Command, typed string) error {
 
 // nearest returns the subcommands whose names are similar to typed, joined with "or".
 func nearest(cmd *cobra.Command, typed string) string {
-	cmd.SuggestionsMinimumDistance = 2 // letters
+	cmd.SuggestionsMinimumDistance = 2
 	if len(strings.TrimLeft(typed, "-")) < 4 {
 		cmd.SuggestionsMinimumDistance = 1 // a distance of two matches unrelated short words
 	}
