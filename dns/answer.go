@@ -113,8 +113,8 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, d node) {
 	if shares.trusted.has(p.from) {
 		ecs, resolver = w.q.ecs.prefix, true
 	}
-	who := snapshot.clients.locate(ecs, p.from, resolver)
-	if !p.tcp && !resolver && who.shared && !w.admit(p) {
+	client := snapshot.clients.locate(ecs, p.from, resolver)
+	if !p.tcp && !resolver && client.shared && !w.admit(p) {
 		return
 	}
 	w.flags |= flagAA
@@ -129,8 +129,8 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, d node) {
 	case nodeHost:
 		w.an = w.host(headerLen, p.local, w.q.qtype)
 	case nodeService, nodePort, nodeEndpoint:
-		w.scope = who.scope
-		w.service(snapshot, d, who)
+		w.scope = client.scope
+		w.service(snapshot, d, client)
 	case nodeNone:
 		w.rcode = rcodeName
 		if snapshot.conditions.Isolated {
@@ -138,7 +138,7 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, d node) {
 		}
 	}
 	if w.q.qtype == typeANY && d.kind > nodeEmpty && w.rcode == rcodeOK {
-		w.minimal()
+		w.answerANY()
 	}
 	if w.an == 0 && w.flags&flagTC == 0 {
 		w.ns++
@@ -166,15 +166,15 @@ func (w *worker) admit(p peer) bool {
 }
 
 // service answers for a service, one of its ports or one of its endpoints.
-func (w *worker) service(snapshot *snapshot, d node, who clientInfo) {
-	if who.inside && w.answerWithVIP(d) {
+func (w *worker) service(snapshot *snapshot, d node, client clientInfo) {
+	if client.inside && w.answerWithVIP(d) {
 		return
 	}
 	key := d.pin
-	if key == 0 || snapshot.localities[who.at].Region == snapshot.localities[d.pin&^pinned].Region {
-		key = d.pin&pinned | tableKey(who.at)
+	if key == 0 || snapshot.localities[client.at].Region == snapshot.localities[d.pin&^pinned].Region {
+		key = d.pin&pinned | tableKey(client.at)
 		if d.service.byCluster {
-			key |= tableKey(who.cluster) << clusterShift
+			key |= tableKey(client.cluster) << clusterShift
 		}
 	}
 	t := d.service.peek(key)
@@ -194,8 +194,8 @@ func (w *worker) service(snapshot *snapshot, d node, who clientInfo) {
 	case d.kind == nodeService && isAddress && t.all != nil:
 		w.headless(t)
 	case d.kind == nodeService && isAddress:
-		stable := mix64(w.s.salt.Load()^who.key, d.service.hash)
-		w.picks.choose(t.outcome, qtype, who.shared, randomness{stable, w.rand.Uint64()})
+		stable := mix64(w.s.salt.Load()^client.key, d.service.hash)
+		w.picks.choose(t.outcome, qtype, client.shared, randomness{stable, w.rand.Uint64()})
 		for _, r := range w.picks.records[:w.picks.n] {
 			if !w.fits(len(r)) {
 				break
@@ -260,16 +260,16 @@ func (w *worker) fits(n int) bool {
 // unless it gets traffic in panic mode.
 func (w *worker) endpoint(d node, t *table) {
 	ready := false
-	var told []netip.Addr // two endpoints may listen on one address
+	var answered []netip.Addr // two endpoints may listen on one address
 	d.any(func(b *catalog.Backend, i int) bool {
 		a := b.Set.Endpoints[i].Address.Unmap().WithZone("")
 		if d.service.service.Headless && !usable(b, i) && !t.all.family(familyOf(a)).has(a) {
 			return false
 		}
 		ready = true
-		if a.IsValid() && familyOf(a) == w.q.qtype && w.an < maxAddresses && (w.an == 0 || d.service.service.Headless && !slices.Contains(told, a)) {
+		if a.IsValid() && familyOf(a) == w.q.qtype && w.an < maxAddresses && (w.an == 0 || d.service.service.Headless && !slices.Contains(answered, a)) {
 			if w.fits(strideA - 4 + a.BitLen()/8) {
-				told = append(told, a)
+				answered = append(answered, a)
 				w.out = appendAddress(put16(w.out, ownerAtQ), a, w.s.ttl)
 				w.an++
 			}

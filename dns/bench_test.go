@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// The two benchmarks of an answer differ in who makes it: this package, or
-// miekg's parser and packer with a map of records. Compare them in one run.
+// One benchmark measures this package's answers. The other uses miekg/dns with a map of records as a baseline. Compare them
+// in one run.
 
 func benchServer(b *testing.B) (*Server, []byte) {
 	f := newFixture(b)
@@ -104,7 +104,7 @@ func BenchmarkPrepare(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/10_000, "ns/service")
 }
 
-func TestTheHotPathDoesNotAllocate(t *testing.T) {
+func TestHotPathDoesNotAllocate(t *testing.T) {
 	s := newFixture(t).server()
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)
 	for _, name := range []string{svc, "db.shop.svc.clusterset.local.", "x." + svc, "example.com.", "checkout.shop.svc.us-west.region.clusterset.local."} {

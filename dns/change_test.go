@@ -31,7 +31,7 @@ func (f *fixture) follow(s *Server) func(at time.Duration) {
 	return func(at time.Duration) { s.apply(w.Take(), epoch.Add(at)) }
 }
 
-func TestAnUnhealthyEndpointLeavesTheAnswersAtOnce(t *testing.T) {
+func TestUnhealthyEndpointLeavesTheAnswersAtOnce(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	apply := f.follow(s)
@@ -44,7 +44,7 @@ func TestAnUnhealthyEndpointLeavesTheAnswersAtOnce(t *testing.T) {
 	}
 }
 
-func TestAnEvacuatedRegionLeavesTheAnswersOfEveryService(t *testing.T) {
+func TestEvacuatedRegionLeavesTheAnswersOfEveryService(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	apply := f.follow(s)
@@ -91,7 +91,7 @@ func TestReturningCapacityRamps(t *testing.T) {
 	}
 }
 
-func TestServicesComeAndGo(t *testing.T) {
+func TestAnswersFollowAddedAndRemovedServices(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	apply := f.follow(s)
@@ -138,7 +138,7 @@ func weights(f *fixture, spec string) {
 	f.upsert("us-west", object(catalog.KindPolicy, "shop/checkout", spec))
 }
 
-func TestAKnownClientIsDrawnOneLocalityByWeight(t *testing.T) {
+func TestKnownClientGetsOneLocalityByWeight(t *testing.T) {
 	f := newFixture(t)
 	weights(f, `{"weights":{"us-west":1,"eu-central":3}}`)
 	s := f.server()
@@ -160,7 +160,7 @@ func TestAKnownClientIsDrawnOneLocalityByWeight(t *testing.T) {
 	}
 }
 
-func TestASharedResolverGetsAddressesApportionedByWeight(t *testing.T) {
+func TestSharedResolverGetsAddressesApportionedByWeight(t *testing.T) {
 	f := newFixture(t)
 	weights(f, `{"weights":{"us-west":1,"eu-central":2}}`)
 	s := f.server()
@@ -182,7 +182,7 @@ func TestASharedResolverGetsAddressesApportionedByWeight(t *testing.T) {
 	}
 }
 
-func TestAAndAAAAComeFromOneSubset(t *testing.T) {
+func TestAddressFamiliesShareOneSubset(t *testing.T) {
 	f := newFixture(t)
 	weights(f, `{"weights":{"us-west/a":1,"eu-central/a":1}}`)
 	s := f.server()
@@ -202,7 +202,7 @@ func TestAAndAAAAComeFromOneSubset(t *testing.T) {
 	}
 }
 
-func TestEndpointsComeFirstByWeight(t *testing.T) {
+func TestFirstAddressIsChosenByWeight(t *testing.T) {
 	f := newFixture(t)
 	name := catalog.ServiceName{Namespace: "new", Name: "one"}
 	var eps []catalog.Endpoint
@@ -234,7 +234,7 @@ func TestEndpointsComeFirstByWeight(t *testing.T) {
 	}
 }
 
-func TestUnusedTablesGo(t *testing.T) {
+func TestSweepDropsUnusedTables(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "10.3.0.9")
@@ -249,7 +249,7 @@ func TestUnusedTablesGo(t *testing.T) {
 	}
 }
 
-func TestTheScopeOfASubnetCoversOnlyClientsPlacedAlike(t *testing.T) {
+func TestECSScopeCoversOnlyOneLocality(t *testing.T) {
 	ids := &localities{}
 	prefixes := map[netip.Prefix]catalog.Locality{}
 	for i, p := range []string{"10.0.0.0/8", "10.1.0.0/16", "10.1.128.0/20", "192.168.0.0/24", "0.0.0.0/1", "255.255.255.255/32", "2001:db8::/32", "2001:db8:1::/48"} {
@@ -276,7 +276,7 @@ func TestTheScopeOfASubnetCoversOnlyClientsPlacedAlike(t *testing.T) {
 	}
 }
 
-func TestASecondServerWithTheSameFactsAnswersAlike(t *testing.T) {
+func TestServersWithEqualCatalogsGiveEqualAnswers(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	apply := f.follow(s)
@@ -291,6 +291,6 @@ func TestASecondServerWithTheSameFactsAnswersAlike(t *testing.T) {
 		s.stepRamps(epoch.Add(time.Duration(i)*time.Hour + 30*time.Minute))
 		m := new(mdns.Msg).SetQuestion("_http._tcp."+svc, mdns.TypeSRV)
 		m.SetEdns0(1232, false)
-		same(t, fmt.Sprint("after change ", i, ", answer"), ask(t, s, m, "10.1.0.9").Answer, brief(ask(t, f.server(), m, "10.1.0.9").Answer))
+		same(t, fmt.Sprint("after change ", i, ", answer"), ask(t, s, m, "10.1.0.9").Answer, formatRecords(ask(t, f.server(), m, "10.1.0.9").Answer))
 	}
 }

@@ -62,7 +62,7 @@
 // network.
 //
 // A client inside the replica's own cluster, Config.Cluster, gets the service's clusterset IPs from
-// Config.VIPs instead, if there are any. For a new service it gets no records until they arrive; see vipPatience.
+// Config.VIPs instead, if there are any. For a new service it gets no records until they arrive; see vipGracePeriod.
 //
 // No other answer contains an endpoint in another network than the replica's, because a client cannot
 // reach its address. Such endpoints have no names either.

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-func TestTheNamesOfAServiceInDNS(t *testing.T) {
+func TestNamesListsAServicesDNSNames(t *testing.T) {
 	s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: "db"}, Backends: []catalog.Backend{
 		exportOf("us-west", "db", "10.0.0.1", "10.0.0.2", "fd00::"),
 	}}
@@ -30,7 +30,7 @@ func TestTheNamesOfAServiceInDNS(t *testing.T) {
 	}
 }
 
-func TestWhatDNSAnswers(t *testing.T) {
+func TestAnswersListsServedAddresses(t *testing.T) {
 	s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: "checkout"}}
 	for _, region := range []string{"eu-central", "us-west"} {
 		var addresses []string
@@ -52,7 +52,7 @@ func TestWhatDNSAnswers(t *testing.T) {
 	}
 }
 
-// exportOf is what the first cluster of a region exports, all of it healthy.
+// exportOf returns a backend with healthy endpoints in the first cluster of a region.
 func exportOf(region, name string, addresses ...string) catalog.Backend {
 	b := catalog.Backend{Region: region, Set: &catalog.EndpointSet{
 		SetKey: catalog.SetKey{Cluster: region + "-0", Service: catalog.ServiceName{Namespace: "shop", Name: name}},

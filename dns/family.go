@@ -34,7 +34,7 @@ func forFamily(res locality.Resolution, qtype uint16) (moved locality.Resolution
 		moved.Priorities[i].Localities = slices.Clone(moved.Priorities[i].Localities)
 	}
 	for _, from := range lacking {
-		substitutes := nearest(slices.DeleteFunc(slices.Clone(able), func(to position) bool { return !to.besides(from) }))
+		substitutes := nearest(slices.DeleteFunc(slices.Clone(able), func(to position) bool { return !to.sameRegionAndVersion(from) }))
 		if len(substitutes) == 0 && qtype == typeA {
 			substitutes = nearest(slices.Clone(able))
 		}
@@ -57,8 +57,8 @@ func (p position) in(res *locality.Resolution) *locality.Locality {
 	return &res.Priorities[p.priority].Localities[p.index]
 }
 
-// besides reports whether two localities have the same region and version.
-func (p position) besides(other position) bool {
+// sameRegionAndVersion reports whether two localities have the same region and version.
+func (p position) sameRegionAndVersion(other position) bool {
 	sameVersion := p.Version == other.Version || p.Version != nil && other.Version != nil && *p.Version == *other.Version
 	return sameVersion && p.Region == other.Region
 }

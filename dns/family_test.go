@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-func TestALocalityWithoutAnAddressFamilyPassesItsShareOn(t *testing.T) {
+func TestLocalityWithoutAnAddressFamilyPassesItsShareOn(t *testing.T) {
 	const (
 		inZoneA, withoutZone, resolver = "10.1.0.9", "10.4.0.9", "10.2.9.1"
 		inZoneB                        = "fd01::9"
@@ -96,7 +96,7 @@ func everyAnswer(t *testing.T, s *Server, ref *reference, qname string, qtype ui
 	return strings.Join(slices.Sorted(maps.Keys(seen)), " ")
 }
 
-func TestAnAddressFamilyKeepsTheSharesOfVersions(t *testing.T) {
+func TestAddressFamilyKeepsTheSharesOfVersions(t *testing.T) {
 	stable, canary := &traffic.Target{Cluster: "stable"}, &traffic.Target{Cluster: "canary"}
 	at := func(version *traffic.Target, address string, percent uint32) locality.Locality {
 		return locality.Locality{
@@ -130,7 +130,7 @@ func TestAnAddressFamilyKeepsTheSharesOfVersions(t *testing.T) {
 	}
 }
 
-func TestTheExplanationNamesTheSubstitutes(t *testing.T) {
+func TestAnswersListsSubstituteLocalities(t *testing.T) {
 	s := &catalog.Service{Name: shop, Backends: []catalog.Backend{
 		exportOf("eu-central", "checkout", "10.2.0.1", "fd02::1"), exportOf("us-west", "checkout", "fd01::1"),
 	}}

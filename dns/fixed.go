@@ -86,8 +86,8 @@ func (w *worker) version() {
 	}
 }
 
-// minimal answers ANY (RFC 8482 4.2).
-func (w *worker) minimal() {
+// answerANY answers ANY (RFC 8482 4.2).
+func (w *worker) answerANY() {
 	const data = "\x07RFC8482\x00"
 	w.out = append(head(put16(w.out, ownerAtQ), typeHINFO, w.s.ttl, len(data)), data...)
 	w.an++

@@ -105,7 +105,7 @@ func config() Config {
 	}
 }
 
-// server returns a server that has taken over the fixture, without sockets.
+// server returns a server that has loaded the fixture, without sockets.
 func (f *fixture) server(change ...func(*Config)) *Server {
 	cfg := config()
 	for _, c := range change {
@@ -147,8 +147,7 @@ func (f *fixture) run(change ...func(*Config)) *Server {
 	return s
 }
 
-// Case is one question and the answer it must get. Answers are written
-// "NAME TYPE DATA" and compared without order.
+// Case is one query and the answer it must get. Answers are written "NAME TYPE DATA" and compared without order.
 type Case struct {
 	Name              string
 	Qname             string
@@ -181,8 +180,8 @@ func (c Case) run(t *testing.T, s *Server) {
 	if got := edeOf(r); got != c.EDE {
 		t.Errorf("extended error %d, want %d", got, c.EDE)
 	}
-	if asked, told := m.IsEdns0() != nil, r.IsEdns0() != nil; asked != told {
-		t.Errorf("OPT in the question %v, in the answer %v (RFC 6891 6.1.1)", asked, told)
+	if asked, answered := m.IsEdns0() != nil, r.IsEdns0() != nil; asked != answered {
+		t.Errorf("OPT in the question %v, in the answer %v (RFC 6891 6.1.1)", asked, answered)
 	}
 	same(t, "answer", r.Answer, c.Answer)
 	same(t, "authority", r.Ns, c.Ns)
@@ -191,7 +190,7 @@ func (c Case) run(t *testing.T, s *Server) {
 
 func same(t *testing.T, what string, got []mdns.RR, want []string) {
 	t.Helper()
-	have := brief(got)
+	have := formatRecords(got)
 	want = slices.Clone(want)
 	slices.Sort(have)
 	slices.Sort(want)
@@ -200,8 +199,8 @@ func same(t *testing.T, what string, got []mdns.RR, want []string) {
 	}
 }
 
-// brief writes records as "NAME TYPE DATA", SOA without data, and leaves OPT out.
-func brief(rrs []mdns.RR) []string {
+// formatRecords writes records as "NAME TYPE DATA", SOA without data, and leaves OPT out.
+func formatRecords(rrs []mdns.RR) []string {
 	out := []string{}
 	for _, rr := range rrs {
 		h := rr.Header()
@@ -228,7 +227,7 @@ func edeOf(m *mdns.Msg) int {
 	return 0
 }
 
-// ask puts a question to the handler as if it had come over UDP.
+// ask passes a query to the handler as if it had arrived over UDP.
 func ask(t testing.TB, s *Server, m *mdns.Msg, client string) *mdns.Msg {
 	t.Helper()
 	packet, err := m.Pack()

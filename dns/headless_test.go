@@ -8,28 +8,27 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func unwell(e catalog.Endpoint, h catalog.Health) catalog.Endpoint {
+func withHealth(e catalog.Endpoint, h catalog.Health) catalog.Endpoint {
 	e.Health = h
 	return e
 }
 
-// unready adds headless services of which few or no endpoints are ready: none of
-// "mute" and one of four of "part", as their sources say, and none of "sick", as our
-// checks say.
+// unready adds three headless services. The source reports no endpoint of "mute" as ready, and one of the four of "part".
+// All endpoints of "sick" fail their health checks.
 func (f *fixture) unready() {
 	name := func(s string) catalog.ServiceName { return catalog.ServiceName{Namespace: "shop", Name: s} }
 	down, leaving := catalog.Unhealthy, catalog.Draining
-	sick := set("us-west-1", name("sick"), true, unwell(host("a", "10.1.5.1", "a"), catalog.Unknown), unwell(host("b", "10.1.5.2", "a"), catalog.Unknown), unwell(host("c", "10.1.5.3", "b"), leaving))
+	sick := set("us-west-1", name("sick"), true, withHealth(host("a", "10.1.5.1", "a"), catalog.Unknown), withHealth(host("b", "10.1.5.2", "a"), catalog.Unknown), withHealth(host("c", "10.1.5.3", "b"), leaving))
 	sick.Set.Check = &catalog.Check{Kind: catalog.CheckTCP}
 	f.upsert("us-west",
-		set("us-west-1", name("mute"), true, unwell(host("a", "10.1.3.1", "a"), down), unwell(host("b", "10.1.3.2", "b"), leaving)),
-		set("us-west-1", name("part"), true, host("a", "10.1.4.1", "a"), unwell(host("b", "10.1.4.2", "a"), down), unwell(host("c", "10.1.4.3", "a"), down)),
+		set("us-west-1", name("mute"), true, withHealth(host("a", "10.1.3.1", "a"), down), withHealth(host("b", "10.1.3.2", "b"), leaving)),
+		set("us-west-1", name("part"), true, host("a", "10.1.4.1", "a"), withHealth(host("b", "10.1.4.2", "a"), down), withHealth(host("c", "10.1.4.3", "a"), down)),
 		sick, catalog.Record{Health: &catalog.HealthTable{SetKey: sick.Set.SetKey, Health: map[string]catalog.Health{"10.1.5.1": down, "10.1.5.2": down}}},
 	)
-	f.upsert("eu-central", set("eu-central-1", name("part"), true, unwell(host("a", "10.2.4.1", "a"), down)))
+	f.upsert("eu-central", set("eu-central-1", name("part"), true, withHealth(host("a", "10.2.4.1", "a"), down)))
 }
 
-func TestAHeadlessServiceAnswersWithWhatItsSourceCallsReady(t *testing.T) {
+func TestHeadlessAnswersContainOnlyReadyEndpoints(t *testing.T) {
 	f := newFixture(t)
 	f.unready()
 	s := f.server()
@@ -59,7 +58,7 @@ func TestAHeadlessServiceAnswersWithWhatItsSourceCallsReady(t *testing.T) {
 	Case{Qname: mute, Qtype: mdns.TypeA, Answer: []string{mute + " A 10.1.3.1"}}.run(t, s)
 }
 
-func TestOwnProbesDoNotCloseAHeadlessService(t *testing.T) {
+func TestHeadlessServiceSurvivesFailedProbes(t *testing.T) {
 	f := newFixture(t)
 	key := catalog.SetKey{Cluster: "us-west-1", Service: peers}
 	f.cat.SetProbed(key, map[string]catalog.Health{"10.1.1.1": catalog.Unhealthy, "10.1.1.2": catalog.Unhealthy, "fd01::11": catalog.Unhealthy})
@@ -68,8 +67,8 @@ func TestOwnProbesDoNotCloseAHeadlessService(t *testing.T) {
 	Case{Qname: db, Qtype: mdns.TypeA, Answer: []string{db + " A 10.1.1.1", db + " A 10.1.1.2", db + " A 10.1.2.1"}}.run(t, f.server())
 }
 
-// TestAnAddressComesOnceAtTheNameOfAnEndpoint has two servers on one host.
-func TestAnAddressComesOnceAtTheNameOfAnEndpoint(t *testing.T) {
+// Two endpoints share one address.
+func TestEndpointNameHasNoDuplicateAddress(t *testing.T) {
 	f := newFixture(t)
 	first, second := host("a", "10.1.6.1", "a"), host("a", "10.1.6.1", "a")
 	second.ID, second.Ports = "second", map[string]uint16{"http": 8080}

@@ -73,7 +73,7 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 				if r.IntN(2) == 0 { // so that some names are first queried in the middle of a ramp
 					m, client := new(mdns.Msg).SetQuestion(name.Name+".shop.svc.clusterset.local.", mdns.TypeSRV), fmt.Sprintf("10.%d.0.9", 1+r.IntN(3))
 					m.SetEdns0(1232, false)
-					same(t, fmt.Sprintf("seed %d, step %d, %s: answer", seed, step, name), ask(t, s, m, client).Answer, brief(ask(t, reference, m, client).Answer))
+					same(t, fmt.Sprintf("seed %d, step %d, %s: answer", seed, step, name), ask(t, s, m, client).Answer, formatRecords(ask(t, reference, m, client).Answer))
 				}
 			}
 			f.changeAtRandom(r, step)
@@ -82,7 +82,7 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 }
 
 // A query that began before a policy changed must not leave a table with the old policy behind.
-func TestASlowQueryDoesNotKeepAnOldPolicy(t *testing.T) {
+func TestSlowQueryDoesNotKeepAnOldPolicy(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	apply, before := f.follow(s), s.snapshot.Load()
@@ -94,7 +94,7 @@ func TestASlowQueryDoesNotKeepAnOldPolicy(t *testing.T) {
 	}
 }
 
-func TestARunningServerFinishesARamp(t *testing.T) {
+func TestRunningServerFinishesARamp(t *testing.T) {
 	f := newFixture(t)
 	f.upsert("us-west", set("us-west-1", far, false, ep("10.1.7.1", "a")))
 	var elapsed atomic.Int64

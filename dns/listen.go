@@ -37,8 +37,8 @@ type listenAddress struct {
 	open []*listener
 	// perAddress is true if the wildcard address is in use, so that the server listens on each address
 	// of the machine separately.
-	perAddress bool
-	said       string // the addresses in the last warning, so that it is not repeated
+	perAddress  bool
+	lastWarning string // the addresses in the last warning, so that it is not repeated
 }
 
 // listener is an address at which the server listens: one TCP listener, and a few UDP
@@ -80,7 +80,7 @@ func (s *Server) listen(ctx context.Context, g *errgroup.Group) error {
 				refusals = append(refusals, *refusal)
 			}
 		}
-		s.note(addresses)
+		s.recordAddresses(addresses)
 		if len(refusals) > 0 || refused {
 			s.cfg.Refused(refusals)
 		}
@@ -102,8 +102,8 @@ func (s *Server) listen(ctx context.Context, g *errgroup.Group) error {
 	}
 }
 
-// note records the open addresses, in the order of Config.Listen.
-func (s *Server) note(addresses []*listenAddress) {
+// recordAddresses records the open addresses, in the order of Config.Listen.
+func (s *Server) recordAddresses(addresses []*listenAddress) {
 	var open []netip.AddrPort
 	for _, d := range addresses {
 		for _, o := range d.open {
@@ -138,7 +138,7 @@ func (s *Server) reopen(ctx context.Context, g *errgroup.Group, d *listenAddress
 // addresses that are gone. Another server, such as a local resolver, may keep any address except
 // the primary one.
 func (s *Server) openPerAddress(ctx context.Context, g *errgroup.Group, d *listenAddress) (refusal *Refusal) {
-	own := s.own(d.at.Addr().Unmap())
+	own := s.machineAddresses(d.at.Addr().Unmap())
 	if len(own) == 0 {
 		return &Refusal{d.at, errors.New("another server uses the port, and this machine has no other address to listen on")}
 	}
@@ -175,15 +175,15 @@ func (s *Server) openPerAddress(ctx context.Context, g *errgroup.Group, d *liste
 	for i, o := range d.open {
 		open[i] = o.at.String()
 	}
-	if say := fmt.Sprint(open, left); say != d.said && len(open) > 0 {
-		d.said = say
+	if summary := fmt.Sprint(open, left); summary != d.lastWarning && len(open) > 0 {
+		d.lastWarning = summary
 		s.log.Warn("another server uses the DNS port on an address of this machine; listening on each of the other addresses instead", "addresses", strings.Join(open, ", "), "taken", strings.Join(left, ", "))
 	}
 	return refusal
 }
 
-// own returns the addresses of the machine that a wildcard address covers.
-func (s *Server) own(wildcard netip.Addr) (out []netip.Addr) {
+// machineAddresses returns the addresses of the machine that a wildcard address covers.
+func (s *Server) machineAddresses(wildcard netip.Addr) (out []netip.Addr) {
 	for _, a := range s.cfg.Machine() {
 		a = a.Unmap()
 		if (a.Is4() || wildcard.Is6()) && !a.IsLinkLocalUnicast() && !slices.Contains(out, a) && len(out) < maxSeparateAddresses {
@@ -220,14 +220,14 @@ func unlessClosed(err error) error {
 func openAt(ctx context.Context, a netip.AddrPort, readers int) (o *listener, err error) {
 	a = netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
 	for range bindRetries {
-		if o, err = try(ctx, a, readers); err == nil || a.Port() != 0 {
+		if o, err = openListener(ctx, a, readers); err == nil || a.Port() != 0 {
 			return o, err
 		}
 	}
 	return nil, err
 }
 
-func try(ctx context.Context, a netip.AddrPort, readers int) (*listener, error) {
+func openListener(ctx context.Context, a netip.AddrPort, readers int) (*listener, error) {
 	var lc net.ListenConfig
 	l, err := lc.Listen(ctx, network("tcp", a), hostPort(a))
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-// hold takes a port at an address over UDP and TCP, as another DNS server does.
-func hold(t *testing.T, address string) (at netip.AddrPort, release func()) {
+// occupyPort occupies a port at an address over UDP and TCP, as another DNS server does.
+func occupyPort(t *testing.T, address string) (at netip.AddrPort, release func()) {
 	t.Helper()
 	for range 100 {
 		l, err := net.Listen("tcp", net.JoinHostPort(address, "0"))
@@ -58,10 +58,10 @@ func answers(to netip.AddrPort, network string) bool {
 	return err == nil && len(r.Answer) > 0
 }
 
-// As systemd-resolved does at 127.0.0.53.
-func TestBesideAResolverOfTheMachineEachOtherAddressIsServed(t *testing.T) {
+// Another server holds the port on one address, as systemd-resolved does on 127.0.0.53.
+func TestListenFallsBackToSeparateAddresses(t *testing.T) {
 	for _, wildcard := range []string{"0.0.0.0", "::"} {
-		held, _ := hold(t, "127.0.0.53")
+		held, _ := occupyPort(t, "127.0.0.53")
 		at := func(host string) netip.AddrPort { return netip.AddrPortFrom(netip.MustParseAddr(host), held.Port()) }
 		var machine atomic.Pointer[[]netip.Addr]
 		has := func(hosts ...string) {
@@ -103,9 +103,9 @@ func TestBesideAResolverOfTheMachineEachOtherAddressIsServed(t *testing.T) {
 	}
 }
 
-func TestAnAddressThatIsTakenIsServedOnceItIsFree(t *testing.T) {
-	held, release := hold(t, "127.0.0.5")
-	free, let := hold(t, "127.0.0.6")
+func TestListenRetriesAddressInUse(t *testing.T) {
+	held, release := occupyPort(t, "127.0.0.5")
+	free, let := occupyPort(t, "127.0.0.6")
 	let()
 	var last atomic.Pointer[[]Refusal]
 	s := newFixture(t).start(func(c *Config) {
@@ -130,9 +130,9 @@ func TestAnAddressThatIsTakenIsServedOnceItIsFree(t *testing.T) {
 	}
 }
 
-// The one by which others know the machine is what it is for.
-func TestTheMainAddressOfAMachineIsNotLeftToOthers(t *testing.T) {
-	held, release := hold(t, "127.0.0.7")
+// Other machines use the primary address, so the server must report it if that one is taken.
+func TestListenRequiresPrimaryAddress(t *testing.T) {
+	held, release := occupyPort(t, "127.0.0.7")
 	at := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.8"), held.Port())
 	var last atomic.Pointer[[]Refusal]
 	s := newFixture(t).start(func(c *Config) {
@@ -152,7 +152,7 @@ func TestTheMainAddressOfAMachineIsNotLeftToOthers(t *testing.T) {
 	await.True(t, 30*time.Second, "the main address is served", func() bool { return answers(held, "udp") })
 }
 
-func TestResolversCanBeReplacedWhileItServes(t *testing.T) {
+func TestSetResolversWhileServing(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	query := func() int {

@@ -79,7 +79,7 @@ func webServer(t *testing.T, headless bool, seed uint64, endpoints []catalog.End
 	return f.server(func(c *Config) { c.Rand = mathrand.NewPCG(seed, seed) })
 }
 
-func TestAListIsCompleteWhereItFits(t *testing.T) {
+func TestListingIsCompleteIfItFits(t *testing.T) {
 	for _, c := range []struct {
 		endpoints int
 		headless  bool
@@ -127,10 +127,10 @@ func forEachSubset(t *testing.T, test func(t *testing.T, endpoints []catalog.End
 	}
 }
 
-func TestASubsetIsTheSameOverTimeAndOnEveryReplica(t *testing.T) {
+func TestSubsetIsTheSameOverTimeAndOnEveryReplica(t *testing.T) {
 	forEachSubset(t, func(t *testing.T, endpoints []catalog.Endpoint, ask func(*Server) *mdns.Msg) {
 		s := webServer(t, false, 1, endpoints)
-		first := brief(ask(s).Answer)
+		first := formatRecords(ask(s).Answer)
 		if len(first) == 0 || len(first) == len(endpoints) {
 			t.Fatalf("expected a subset, found %d records", len(first))
 		}
@@ -144,7 +144,7 @@ func TestASubsetIsTheSameOverTimeAndOnEveryReplica(t *testing.T) {
 	})
 }
 
-func TestOneEndpointMoreOrLessChangesAtMostOneMemberOfASubset(t *testing.T) {
+func TestSubsetChangesByAtMostOneEndpoint(t *testing.T) {
 	forEachSubset(t, func(t *testing.T, endpoints []catalog.Endpoint, ask func(*Server) *mdns.Msg) {
 		all := members(ask(webServer(t, false, 1, endpoints)))
 		if len(all) == 0 {
@@ -161,7 +161,7 @@ func TestOneEndpointMoreOrLessChangesAtMostOneMemberOfASubset(t *testing.T) {
 	})
 }
 
-func TestTheActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
+func TestActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
 	f := newFixture(t)
 	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7"})))
 	const name, pinned = "checkout.shop.svc.active.clusterset.local.", "checkout.shop.svc.asia-east.region.active.clusterset.local."
@@ -216,7 +216,7 @@ func TestWeightsKeepTheSharesOfRegions(t *testing.T) {
 	}
 }
 
-func TestASubsetIsAnsweredWithoutAllocating(t *testing.T) {
+func TestSubsetIsAnsweredWithoutAllocating(t *testing.T) {
 	s := webServer(t, false, 1, endpointsIn(1, 50, "a"))
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)
 	for _, name := range []string{webName, webActive} {

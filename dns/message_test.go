@@ -168,7 +168,7 @@ func TestTCPClosesAfterAResponseOrAnOversizedQuery(t *testing.T) {
 	await.True(t, 30*time.Second, "the connections are no longer counted", func() bool { return s.conns.open.Load() == 0 })
 }
 
-func TestAFloodOfUnusualMessagesIsDroppedAndOrdinaryQueriesAreNot(t *testing.T) {
+func TestFloodOfUnusualMessagesIsDroppedAndOrdinaryQueriesAreNot(t *testing.T) {
 	s := newFixture(t).server()
 	w, p := s.newWorker(&stats{}), peer{from: netip.MustParseAddr("10.1.0.9")}
 	ordinary := packQuery(t, svc, typeA)

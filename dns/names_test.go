@@ -162,8 +162,7 @@ func TestKEP1645SRVNamesEndpointsOfExportersThatExposeThePort(t *testing.T) {
 	}
 }
 
-// TestSRVAtAServicesOwnNameListsEveryPort asks as CoreDNS answers for Services, and as
-// the conformance tests of the Multi-Cluster Services API do.
+// CoreDNS answers this way for Services, and the conformance tests of the Multi-Cluster Services API expect it.
 func TestSRVAtAServicesOwnNameListsEveryPort(t *testing.T) {
 	f := newFixture(t)
 	both, quiet := catalog.ServiceName{Namespace: "shop", Name: "both"}, catalog.ServiceName{Namespace: "shop", Name: "quiet"}

@@ -15,7 +15,7 @@ func replicaIn(region, network string) catalog.Record {
 
 func (f *fixture) setNetwork(region, network string) { f.upsert(region, replicaIn(region, network)) }
 
-func TestNoAnswerHasAnAddressOfAnotherNetwork(t *testing.T) {
+func TestAnswersOmitOtherNetworks(t *testing.T) {
 	f := newFixture(t)
 	queue := catalog.ServiceName{Namespace: "shop", Name: "queue"}
 	f.upsert("eu-central", set("eu-central-1", peers, true, host("db-9", "10.2.2.1", "a")), set("eu-central-1", queue, true, host("q", "10.2.3.1", "a")))
@@ -45,7 +45,7 @@ func TestNoAnswerHasAnAddressOfAnotherNetwork(t *testing.T) {
 }
 
 // The server reads the conditions first and the services afterwards, so a region can join in between.
-func TestAServiceThatIsNewerThanTheConditionsHasNoRemoteAddress(t *testing.T) {
+func TestServiceThatIsNewerThanTheConditionsHasNoRemoteAddress(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	name := catalog.ServiceName{Namespace: "shop", Name: "new"}
@@ -54,7 +54,7 @@ func TestAServiceThatIsNewerThanTheConditionsHasNoRemoteAddress(t *testing.T) {
 	Case{Qname: "new.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Ns: []string{soa}}.run(t, s)
 }
 
-func TestAChangeOfAPathKeepsThePreparedAnswers(t *testing.T) {
+func TestChangeOfAPathKeepsThePreparedAnswers(t *testing.T) {
 	with := func(path catalog.Path) *catalog.Conditions {
 		return &catalog.Conditions{Topology: &catalog.Topology{Paths: map[string]catalog.Path{"eu-central": path}}}
 	}

@@ -151,7 +151,7 @@ func (p *prepared) build(w *snapshot, key tableKey, b *budget) *table {
 	made := p.outcome(&res)
 	p.addFamilies(made, res)
 	made.unconfirmed = p.unconfirmed(w, key)
-	t := &table{key: key, generation: w.generation, outcome: p.share(made, w.generation)}
+	t := &table{key: key, generation: w.generation, outcome: p.reuseOutcome(made, w.generation)}
 	p.keep(t, b)
 	return t
 }
@@ -241,8 +241,8 @@ func (p *prepared) retire(b *budget) {
 	b.give(len(p.allTables()))
 }
 
-// share returns an equal outcome of the same generation if there is one.
-func (p *prepared) share(o *outcome, generation uint64) *outcome {
+// reuseOutcome returns an equal outcome of the same generation if there is one.
+func (p *prepared) reuseOutcome(o *outcome, generation uint64) *outcome {
 	for _, t := range p.allTables() {
 		if t.generation == generation && t.equal(o) {
 			return t.outcome
@@ -283,14 +283,14 @@ func (p *prepared) outcome(res *locality.Resolution) *outcome {
 		for j := range res.Priorities[i].Localities {
 			l := &res.Priorities[i].Localities[j]
 			before := all.count()
-			if p.service.Headless && (l.Weight > 0 || p.lacks(before)) {
+			if p.service.Headless && (l.Weight > 0 || p.hasRoom(before)) {
 				all.addAll(l.Endpoints)
-				o.name(p.tallyIndex.counterIDs(p.service.Name, l), before, all.count())
+				o.addCounters(p.tallyIndex.counterIDs(p.service.Name, l), before, all.count())
 			}
 			if l.Weight == 0 {
 				continue
 			}
-			o.addShare(p.image(l), l.Weight, &sum)
+			o.addShare(p.placeFor(l), l.Weight, &sum)
 			if p.service.Headless {
 				o.first = all.count()
 			}
@@ -306,14 +306,14 @@ func (p *prepared) outcome(res *locality.Resolution) *outcome {
 	return o
 }
 
-// lacks reports whether an answer with n A and AAAA records has room for more, in a family that the service has.
-func (p *prepared) lacks(n [2]int) bool {
+// hasRoom reports whether an answer with n A and AAAA records has room for more, in a family that the service has.
+func (p *prepared) hasRoom(n [2]int) bool {
 	return p.families[0] && n[0] < maxRecords || p.families[1] && n[1] < maxRecords
 }
 
-// name records that answers with all endpoints include a locality, for each address family that has
+// addCounters records that answers with all endpoints include a locality, for each address family that has
 // gained records.
-func (o *outcome) name(n counterIDs, before, now [2]int) {
+func (o *outcome) addCounters(n counterIDs, before, now [2]int) {
 	for i := range now {
 		if now[i] > before[i] {
 			o.named[i] = append(o.named[i], n)
@@ -340,11 +340,11 @@ func (o *outcome) finish() {
 	}
 }
 
-// image returns the record sets of a locality, and reuses equal ones.
-func (p *prepared) image(l *locality.Locality) *place {
-	im := rrsetBuilder{ttl: p.ttl}
-	im.addAll(l.Endpoints)
-	made := im.build(l.Locality)
+// placeFor returns the record sets of a locality, and reuses equal ones.
+func (p *prepared) placeFor(l *locality.Locality) *place {
+	builder := rrsetBuilder{ttl: p.ttl}
+	builder.addAll(l.Endpoints)
+	made := builder.build(l.Locality)
 	for _, at := range p.places {
 		if at.at == made.at && at.a.equal(&made.a) && at.aaaa.equal(&made.aaaa) {
 			return at
@@ -356,8 +356,8 @@ func (p *prepared) image(l *locality.Locality) *place {
 }
 
 // count returns how many A and AAAA records were gathered.
-func (im *rrsetBuilder) count() (n [2]int) {
-	for _, a := range im.addrs {
+func (builder *rrsetBuilder) count() (n [2]int) {
+	for _, a := range builder.addrs {
 		if a.Is4() {
 			n[0]++
 		} else {

@@ -64,7 +64,7 @@ func TestProtocolRules(t *testing.T) {
 	}
 }
 
-func TestRFC6891ErrorsCarryAnOPTIfTheQuestionDid(t *testing.T) {
+func TestRFC6891ErrorsEchoOPT(t *testing.T) {
 	s := newFixture(t).server()
 	for _, c := range []Case{
 		{Name: "NOTIFY", Rcode: mdns.RcodeNotImplemented, Change: func(m *mdns.Msg) { m.Opcode = mdns.OpcodeNotify }},
@@ -90,7 +90,7 @@ func TestRFC6891ErrorsCarryAnOPTIfTheQuestionDid(t *testing.T) {
 	}
 }
 
-func TestPacketsThatDeserveNoAnswerGetNone(t *testing.T) {
+func TestNonQueriesAreDropped(t *testing.T) {
 	s := newFixture(t).server()
 	m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
 	m.Response = true
@@ -120,8 +120,8 @@ func TestRFC7871SubnetCountsFromTrustedSendersOnly(t *testing.T) {
 			m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
 			edns(1232, subnetOf(c.subnet))(m)
 			r := ask(t, s, m, c.client)
-			if len(r.Answer) == 0 || !strings.Contains(strings.Join(brief(r.Answer), "\n"), c.answer) {
-				t.Errorf("answer %v lacks %s", brief(r.Answer), c.answer)
+			if len(r.Answer) == 0 || !strings.Contains(strings.Join(formatRecords(r.Answer), "\n"), c.answer) {
+				t.Errorf("answer %v lacks %s", formatRecords(r.Answer), c.answer)
 			}
 			e, ok := r.IsEdns0().Option[0].(*mdns.EDNS0_SUBNET)
 			want := subnetOf(c.subnet)
@@ -174,7 +174,7 @@ func TestRFC7873CookiesAreAnswered(t *testing.T) {
 	}
 }
 
-func TestUnprovenClientsPastTheirRateGetNoData(t *testing.T) {
+func TestRateLimitWithholdsRecordsFromUnverifiedClients(t *testing.T) {
 	s := newFixture(t).server(func(c *Config) { c.Rate = 1 })
 	ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "203.0.113.1")
 	Case{Qname: svc, Qtype: mdns.TypeA, Client: "203.0.113.2", NotAuthoritative: true, Truncated: true}.run(t, s)
@@ -215,9 +215,8 @@ func TestRFC7766AnswersThatDoNotFitAreTruncated(t *testing.T) {
 	}
 }
 
-// TestATruncatedAnswerHasWhatFits asks for a service with more endpoints than fit, as
-// clients do that never ask over TCP (musl before 1.2.4).
-func TestATruncatedAnswerHasWhatFits(t *testing.T) {
+// Some clients never retry over TCP (musl before 1.2.4), so a truncated answer must still be usable.
+func TestTruncatedAnswerKeepsRecordsThatFit(t *testing.T) {
 	f := newFixture(t)
 	many := catalog.ServiceName{Namespace: "shop", Name: "many"}
 	var all []catalog.Endpoint
@@ -230,7 +229,7 @@ func TestATruncatedAnswerHasWhatFits(t *testing.T) {
 	for _, c := range []struct {
 		qname             string
 		qtype             uint16
-		size              uint16 // of EDNS; 0 for none
+		size              uint16 // the EDNS buffer size; 0 for no EDNS
 		tcp               bool
 		atLeast, atMost   int
 		truncated, differ bool
@@ -259,7 +258,7 @@ func TestATruncatedAnswerHasWhatFits(t *testing.T) {
 			if n := len(r.Answer); n < c.atLeast || n > c.atMost || r.Truncated != c.truncated || !c.tcp && len(raw) > max(512, int(c.size)) {
 				t.Fatalf("%s %d, %d bytes over TCP %v: expected %d to %d records and truncated %v, found %d, %v, in %d bytes", c.qname, c.qtype, c.size, c.tcp, c.atLeast, c.atMost, c.truncated, n, r.Truncated, len(raw))
 			}
-			for _, rr := range brief(r.Answer) {
+			for _, rr := range formatRecords(r.Answer) {
 				seen[rr] = true
 			}
 		}
@@ -269,7 +268,7 @@ func TestATruncatedAnswerHasWhatFits(t *testing.T) {
 	}
 }
 
-func TestALargeServiceInOneZoneIsAnsweredOverTCP(t *testing.T) {
+func TestLargeServiceInOneZoneIsAnsweredOverTCP(t *testing.T) {
 	f := newFixture(t)
 	huge := catalog.ServiceName{Namespace: "shop", Name: "huge"}
 	var all []catalog.Endpoint
@@ -283,9 +282,8 @@ func TestALargeServiceInOneZoneIsAnsweredOverTCP(t *testing.T) {
 	}
 }
 
-// TestAnAddressComesOnceInTheAdditionalSection has one host in two clusters that
-// listen on other numbers: two SRV records of one target.
-func TestAnAddressComesOnceInTheAdditionalSection(t *testing.T) {
+// One host is in two clusters with different port numbers, so two SRV records have the same target.
+func TestAdditionalSectionHasNoDuplicates(t *testing.T) {
 	f := newFixture(t)
 	one := catalog.ServiceName{Namespace: "shop", Name: "one"}
 	moved := ep("10.1.6.1", "a")
@@ -296,7 +294,7 @@ func TestAnAddressComesOnceInTheAdditionalSection(t *testing.T) {
 		Answer: []string{name + " SRV 0 5000 80 " + target, name + " SRV 0 5000 8080 " + target}, Extra: []string{target + " A 10.1.6.1"}}.run(t, f.server())
 }
 
-func TestTheNameServerIsWhereItIsAnnounced(t *testing.T) {
+func TestNameServerUsesAnnouncedAddresses(t *testing.T) {
 	const ns = "ns.dns.clusterset.local."
 	s := newFixture(t).server(func(c *Config) {
 		c.Announced = []netip.Addr{netip.MustParseAddr("::ffff:192.0.2.53"), netip.MustParseAddr("2001:db8::53")}
@@ -313,7 +311,7 @@ func TestTheNameServerIsWhereItIsAnnounced(t *testing.T) {
 	Case{Qname: ns, Qtype: mdns.TypeAAAA, Ns: []string{soa}}.run(t, s)
 }
 
-func TestOneNameLeadsToAllReplicasThatServeXDS(t *testing.T) {
+func TestXDSNameListsAllReplicas(t *testing.T) {
 	const xds = "xds.clusterset.local."
 	s := newFixture(t).server(func(c *Config) {
 		c.XDS = func() []netip.Addr {
@@ -326,7 +324,7 @@ func TestOneNameLeadsToAllReplicasThatServeXDS(t *testing.T) {
 	Case{Qname: xds, Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}}.run(t, newFixture(t).server())
 }
 
-func TestRFC8914StaleAnswersSaySo(t *testing.T) {
+func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 	f := newFixture(t)
 	f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.ControlPlaneLost}}, epoch)
 	s := f.server()
@@ -337,7 +335,7 @@ func TestRFC8914StaleAnswersSaySo(t *testing.T) {
 	Case{Qname: "new.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Change: edns(1232), Rcode: mdns.RcodeNameError, Ns: []string{soa}, EDE: 19}.run(t, s)
 }
 
-func TestRFC8914StaleAnswersWithoutDataSaySo(t *testing.T) {
+func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
 	const pinned = "checkout.shop.svc.asia-east.region.clusterset.local."
 	lost := func(reach catalog.Reach) catalog.Reachability {
 		return catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": reach}}
@@ -374,7 +372,7 @@ func TestRFC8914StaleAnswersWithoutDataSaySo(t *testing.T) {
 	Case{Qname: svc, Qtype: mdns.TypeA, Change: edns(1232), Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}}.run(t, f.server())
 }
 
-func TestBadConfigurationIsReportedAllAtOnce(t *testing.T) {
+func TestConfigReportsAllErrors(t *testing.T) {
 	_, err := New(Config{Zone: "Bad_Zone", TTL: time.Millisecond, Listen: []string{"nowhere"}, CookieSecret: []byte("x")}, nil)
 	for _, want := range []string{"bad_zone", "TTL", "nowhere", "cookie", "region"} {
 		if err == nil || !strings.Contains(err.Error(), want) {

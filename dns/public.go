@@ -141,16 +141,16 @@ func (w *worker) resolvePublic(snapshot *snapshot, p peer, n names) {
 	case qtype == publiczone.TypeTXT || qtype == publiczone.TypeCAA:
 		w.publicRecords(records, qtype)
 	case qtype == typeANY && (isApex || service != nil || len(records) > 0):
-		w.minimal()
+		w.answerANY()
 	case qtype == typeSOA && isApex:
 		w.apex(zoneAt, p.local)
 	case qtype == typeNS && isApex:
 		w.publicNameServers()
 	case service != nil && (qtype == typeA || qtype == typeAAAA):
-		who := snapshot.clients.locate(w.q.ecs.prefix, p.from, true)
-		who.shared = true
-		w.scope = who.scope
-		w.service(snapshot, node{kind: nodeService, service: service}, who)
+		client := snapshot.clients.locate(w.q.ecs.prefix, p.from, true)
+		client.shared = true
+		w.scope = client.scope
+		w.service(snapshot, node{kind: nodeService, service: service}, client)
 	}
 	if w.an == 0 && w.flags&flagTC == 0 {
 		w.ns++

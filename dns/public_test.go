@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	publicSOA = "app.example.com. SOA"
-	stranger  = "198.51.100.7"
-	european  = "198.18.0.7"
+	publicSOA     = "app.example.com. SOA"
+	unknownClient = "198.51.100.7"
+	european      = "198.18.0.7"
 )
 
 func publicName(label string) catalog.ServiceName {
@@ -72,27 +72,27 @@ func noPublicName(host string) Case {
 	return c
 }
 
-func TestThePublicZoneHasOnlyHostNamesOfGateways(t *testing.T) {
+func TestPublicZoneHasOnlyHostNamesOfGateways(t *testing.T) {
 	_, s := newPublicFixture(t)
 	const www, apex = "www.app.example.com.", "app.example.com."
 	refused := func(name string) Case {
 		return Case{Name: name, Qname: name, Qtype: mdns.TypeA, Rcode: mdns.RcodeRefused, NotAuthoritative: true}
 	}
 	for _, c := range []Case{
-		publicCase("www.", stranger, "203.0.113.1"),
-		publicCase("WwW.", stranger, "203.0.113.1"),
+		publicCase("www.", unknownClient, "203.0.113.1"),
+		publicCase("WwW.", unknownClient, "203.0.113.1"),
 		publicCase("www.", european, "203.0.113.101"),
 		publicCase("www.", "10.2.0.7", "203.0.113.1"), // the private networks of clusters mean nothing here
-		publicCase("", stranger, "203.0.113.2"),
+		publicCase("", unknownClient, "203.0.113.2"),
 		publicCase("api.v1.eu.", european, "203.0.113.3"),
-		publicCase("v1.eu.", stranger),
-		publicCase("eu.", stranger),
-		publicCase("pr.", stranger),
-		publicCase("a.pr.", stranger, "203.0.113.4"),
-		publicCase("b.pr.", stranger, "203.0.113.4"),
-		publicCase("x.y.b.pr.", stranger, "203.0.113.5"),
-		publicCase("main.pr.", stranger, "203.0.113.6"),
-		publicCase("x.main.pr.", stranger, "203.0.113.4"),
+		publicCase("v1.eu.", unknownClient),
+		publicCase("eu.", unknownClient),
+		publicCase("pr.", unknownClient),
+		publicCase("a.pr.", unknownClient, "203.0.113.4"),
+		publicCase("b.pr.", unknownClient, "203.0.113.4"),
+		publicCase("x.y.b.pr.", unknownClient, "203.0.113.5"),
+		publicCase("main.pr.", unknownClient, "203.0.113.6"),
+		publicCase("x.main.pr.", unknownClient, "203.0.113.4"),
 		noPublicName("x.www."),
 		noPublicName("zone-apex."),
 		noPublicName("api-dot-v1-dot-eu."),
@@ -113,7 +113,7 @@ func TestThePublicZoneHasOnlyHostNamesOfGateways(t *testing.T) {
 	} {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
-	r := ask(t, s, new(mdns.Msg).SetQuestion(apex, mdns.TypeSOA), stranger)
+	r := ask(t, s, new(mdns.Msg).SetQuestion(apex, mdns.TypeSOA), unknownClient)
 	if primary := r.Answer[0].(*mdns.SOA).Ns; primary != "ns1.example.com." || r.RecursionAvailable {
 		t.Errorf("expected the first name server and no recursion, found %v", r)
 	}
@@ -123,7 +123,7 @@ func TestPublicAnswersFollowTheClientSubnetOfAnyResolver(t *testing.T) {
 	_, s := newPublicFixture(t)
 	m := new(mdns.Msg).SetQuestion("www.app.example.com.", mdns.TypeA)
 	edns(1232, &mdns.EDNS0_SUBNET{Code: mdns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.ParseIP("198.19.3.0")})(m)
-	r := ask(t, s, m, stranger)
+	r := ask(t, s, m, unknownClient)
 	same(t, "answer", r.Answer, []string{"www.app.example.com. A 203.0.113.101"})
 	if scope := r.IsEdns0().Option[0].(*mdns.EDNS0_SUBNET).SourceScope; scope != 15 {
 		t.Errorf("expected the scope of the listed network, 15, found %d", scope)
@@ -140,11 +140,11 @@ func TestPublicAnswersFollowHealthAndRemovals(t *testing.T) {
 	changed := catalog.Changes{Services: []catalog.ServiceName{publicName("www"), publicName("api-dot-v1-dot-eu"), shop}}
 	f.upsert("us-west", publicSet("us-west-1", "www", down("203.0.113.1")))
 	s.apply(changed, epoch)
-	publicCase("www.", stranger, "203.0.113.101").run(t, s)
+	publicCase("www.", unknownClient, "203.0.113.101").run(t, s)
 
 	f.upsert("eu-central", publicSet("eu-central-1", "www", down("203.0.113.101")))
 	s.apply(changed, epoch)
-	if r := ask(t, s, new(mdns.Msg).SetQuestion("www.app.example.com.", mdns.TypeA), stranger); len(r.Answer) == 0 {
+	if r := ask(t, s, new(mdns.Msg).SetQuestion("www.app.example.com.", mdns.TypeA), unknownClient); len(r.Answer) == 0 {
 		t.Errorf("expected an address although all gateways are unhealthy, found %v", r)
 	}
 
@@ -155,7 +155,7 @@ func TestPublicAnswersFollowHealthAndRemovals(t *testing.T) {
 	noPublicName("eu.").run(t, s)
 }
 
-func TestThePublicZoneLimitsTheRateOfListedClientsToo(t *testing.T) {
+func TestPublicZoneLimitsTheRateOfListedClientsToo(t *testing.T) {
 	_, s := newPublicFixture(t)
 	m := new(mdns.Msg).SetQuestion("www.app.example.com.", mdns.TypeA)
 	answered := 0
@@ -171,7 +171,7 @@ func TestThePublicZoneLimitsTheRateOfListedClientsToo(t *testing.T) {
 	}
 }
 
-func TestThePublicZoneHasOtherRecords(t *testing.T) {
+func TestPublicZoneHasOtherRecords(t *testing.T) {
 	_, s := newPublicFixture(t)
 	records := publiczone.Records{}
 	records.Add("", publiczone.CAA(128, "issue", "ca.example"))
@@ -200,10 +200,10 @@ func TestThePublicZoneHasOtherRecords(t *testing.T) {
 		has("shop.", mdns.TypeA),
 		noPublicName("other.shop."),
 		has("text.pr.", mdns.TypeTXT, `TXT "`+strings.Repeat("x", 255)+`" "x"`),
-		publicCase("text.pr.", stranger, "203.0.113.4"),
+		publicCase("text.pr.", unknownClient, "203.0.113.4"),
 		has("alias.pr.", mdns.TypeA, "CNAME other.example.net."),
 		has("alias.pr.", mdns.TypeTXT, "CNAME other.example.net."),
-		publicCase("www.", stranger, "203.0.113.1"),
+		publicCase("www.", unknownClient, "203.0.113.1"),
 		has("www.", mdns.TypeCNAME),
 		{Name: "too large for UDP", Qname: "large.app.example.com.", Qtype: mdns.TypeTXT, Truncated: true},
 	} {
@@ -217,6 +217,6 @@ func TestPublicAnswersFollowAScopedEvacuation(t *testing.T) {
 	spec, _ := json.Marshal(catalog.ScopedEvacuation{Scope: scope, Target: 1_000_000, Started: epoch, Shape: catalog.Shape{Hold: catalog.Duration(time.Hour)}})
 	f.upsert("us-west", object(catalog.KindScopedEvacuation, scope.Key(catalog.KindScopedEvacuation).Name, string(spec)))
 	s.apply(catalog.Changes{All: true}, epoch)
-	publicCase("www.", stranger, "203.0.113.101").run(t, s)
-	publicCase("main.pr.", stranger, "203.0.113.6").run(t, s) // it has no other gateway
+	publicCase("www.", unknownClient, "203.0.113.101").run(t, s)
+	publicCase("main.pr.", unknownClient, "203.0.113.6").run(t, s) // it has no other gateway
 }

@@ -13,22 +13,21 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// reference answers questions the dumb way: from strings, one resolution for
-// every question, nothing prepared. It says which records an answer must have,
-// or may have where it is drawn.
+// reference is a slow but simple implementation of the server, which resolves the service again for every query. It lists
+// the records that an answer must have, or may have if they are chosen at random.
 type reference struct {
 	cat  *catalog.Catalog
 	cond *catalog.Conditions
-	// The own cluster and its clusterset IPs; "" for none.
+	// cluster is the server's own cluster, or "". The next field holds its clusterset IPs.
 	cluster string
 	vips    map[catalog.ServiceName][]netip.Addr
 }
 
 type expected struct {
 	rcode int
-	may   []string // of the answer
-	must  bool     // have all of may
-	some  bool     // have at least one of may
+	may   []string // the records that the answer may have
+	must  bool     // the answer must have all of them
+	some  bool     // the answer must have at least one of them
 }
 
 func (r *reference) answer(name string, qtype uint16, client netip.Addr) expected {
@@ -180,8 +179,7 @@ func withoutStandbys(res locality.Resolution) locality.Resolution {
 	return res
 }
 
-// inside reports whether a client is in the own cluster: no other network that
-// somebody announces is as narrow around it as one of the own cluster's.
+// inside reports whether the client's longest prefix match is a network of the server's own cluster.
 func (r *reference) inside(client netip.Addr) bool {
 	own, other := -1, -1
 	for p := range r.cond.Prefixes {
@@ -197,8 +195,8 @@ func (r *reference) inside(client netip.Addr) bool {
 	return own >= 0 && own >= other
 }
 
-// open returns the endpoints of a cluster that clients may be told of: those of a
-// headless service that its source calls ready, or a check decides about.
+// open returns the endpoints of a cluster that may appear in answers. For a headless service, those must be ready at the
+// source or have a health check.
 func open(s *catalog.Service, b catalog.Backend) (out []catalog.Endpoint) {
 	for i, e := range b.Set.Endpoints {
 		if !s.Headless || b.Set.Check != nil || b.Health[i] == catalog.Healthy || b.Health[i] == catalog.Degraded {
@@ -208,7 +206,7 @@ func open(s *catalog.Service, b catalog.Backend) (out []catalog.Endpoint) {
 	return out
 }
 
-// closed reports whether a resolution's endpoint is none of the open ones.
+// closed reports whether an endpoint must not appear in answers.
 func closed(s *catalog.Service, x locality.Endpoint) bool {
 	return !slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool {
 		return b.Set.Cluster == x.Cluster && slices.ContainsFunc(open(s, b), func(e catalog.Endpoint) bool { return e.ID == x.ID })

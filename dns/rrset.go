@@ -99,69 +99,69 @@ type rrsetBuilder struct {
 	seen  map[netip.Addr]int // the positions in addrs, if that is too long to search
 }
 
-func (im *rrsetBuilder) add(a netip.Addr, weight uint32) {
+func (builder *rrsetBuilder) add(a netip.Addr, weight uint32) {
 	a = a.Unmap().WithZone("")
 	if weight == 0 || !a.IsValid() {
 		return
 	}
-	if i := im.find(a); i >= 0 {
-		im.sums[i] += uint64(weight)
+	if i := builder.find(a); i >= 0 {
+		builder.sums[i] += uint64(weight)
 		return
 	}
-	im.addrs = append(im.addrs, a)
-	im.sums = append(im.sums, uint64(weight))
+	builder.addrs = append(builder.addrs, a)
+	builder.sums = append(builder.sums, uint64(weight))
 }
 
 // find returns the position of an address, or -1.
-func (im *rrsetBuilder) find(a netip.Addr) int {
+func (builder *rrsetBuilder) find(a netip.Addr) int {
 	const longestSearch = 32
-	if len(im.addrs) <= longestSearch {
-		return slices.Index(im.addrs, a)
+	if len(builder.addrs) <= longestSearch {
+		return slices.Index(builder.addrs, a)
 	}
-	if im.seen == nil {
-		im.seen = make(map[netip.Addr]int, cap(im.addrs))
+	if builder.seen == nil {
+		builder.seen = make(map[netip.Addr]int, cap(builder.addrs))
 	}
-	for i := len(im.seen); i < len(im.addrs); i++ {
-		im.seen[im.addrs[i]] = i
+	for i := len(builder.seen); i < len(builder.addrs); i++ {
+		builder.seen[builder.addrs[i]] = i
 	}
-	if i, ok := im.seen[a]; ok {
+	if i, ok := builder.seen[a]; ok {
 		return i
 	}
 	return -1
 }
 
-func (im *rrsetBuilder) addAll(endpoints []locality.Endpoint) {
-	im.addrs, im.sums = slices.Grow(im.addrs, len(endpoints)), slices.Grow(im.sums, len(endpoints))
+func (builder *rrsetBuilder) addAll(endpoints []locality.Endpoint) {
+	builder.addrs, builder.sums = slices.Grow(builder.addrs, len(endpoints)), slices.Grow(builder.sums, len(endpoints))
 	for i := range endpoints {
-		im.add(endpoints[i].Address, endpoints[i].Weight)
+		builder.add(endpoints[i].Address, endpoints[i].Weight)
 	}
 }
 
-func (im *rrsetBuilder) build(at catalog.Locality) *place {
-	return &place{at: at, a: im.family(true), aaaa: im.family(false)}
+func (builder *rrsetBuilder) build(at catalog.Locality) *place {
+	return &place{at: at, a: builder.family(true), aaaa: builder.family(false)}
 }
 
-func (im *rrsetBuilder) family(is4 bool) family {
+func (builder *rrsetBuilder) family(is4 bool) family {
 	f := family{stride: strideAAAA}
 	if is4 {
 		f.stride = strideA
 	}
-	n := im.count()[1]
+	n := builder.count()[1]
 	if is4 {
-		n = len(im.addrs) - n
+		n = len(builder.addrs) - n
 	}
 	f.records = slices.Grow(f.records, n*f.stride)
 	sums := make([]uint64, 0, n)
 	var sum uint64
 	level := true
-	for i, a := range im.addrs {
+	for i, a := range builder.addrs {
 		if a.Is4() != is4 {
 			continue
 		}
-		f.records = appendAddress(put16(f.records, ownerAtQ), a, im.ttl)
-		sum += im.sums[i]
+		f.records = appendAddress(put16(f.records, ownerAtQ), a, builder.ttl)
+		sum += builder.sums[i]
 		sums = append(sums, sum)
-		level = level && im.sums[i] == sums[0]
+		level = level && builder.sums[i] == sums[0]
 	}
 	f.records = slices.Clip(f.records)
 	if !level {

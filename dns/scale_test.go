@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// scaled is a server whose services have ten endpoints in each of their clusters.
-type scaled struct {
+// scaleFixture is a server whose services have ten endpoints in each of their clusters.
+type scaleFixture struct {
 	*fixture
 	s       *Server
 	watch   *catalog.Watch
@@ -48,8 +48,8 @@ func scaledRecords(cluster, services int) (region string, records []catalog.Reco
 	return region, records
 }
 
-func newScaled(tb testing.TB, clusters, services int) *scaled {
-	z := &scaled{fixture: &fixture{t: tb, cat: catalog.New(ownPlace.Region, "elsewhere"), seq: map[string]uint64{}}}
+func newScaleFixture(tb testing.TB, clusters, services int) *scaleFixture {
+	z := &scaleFixture{fixture: &fixture{t: tb, cat: catalog.New(ownPlace.Region, "elsewhere"), seq: map[string]uint64{}}}
 	for cluster := range clusters {
 		region, records := scaledRecords(cluster, services)
 		z.region(region, records...)
@@ -68,24 +68,24 @@ func newScaled(tb testing.TB, clusters, services int) *scaled {
 	return z
 }
 
-func (z *scaled) update() { z.s.apply(z.watch.Take(), epoch) }
+func (z *scaleFixture) update() { z.s.apply(z.watch.Take(), epoch) }
 
-func (z *scaled) query(service int) []byte {
+func (z *scaleFixture) query(service int) []byte {
 	z.out = z.worker.answer(z.queries[service], peer{from: netip.AddrFrom4([4]byte{10, 0, 0, 1})}, z.out[:0])
 	return z.out
 }
 
-func (z *scaled) queryAll() {
+func (z *scaleFixture) queryAll() {
 	for i := range z.queries {
 		z.query(i)
 	}
 }
 
-func (z *scaled) tables() int { return maxTables - int(z.s.tables.left.Load()) }
+func (z *scaleFixture) tables() int { return maxTables - int(z.s.tables.left.Load()) }
 
 // changeHealth lets an endpoint fail, or recover if it has just failed. Each failure is in another
 // service. The change is gossiped, answered and confirmed. A recovery includes the last step of its ramp.
-func (z *scaled) changeHealth() {
+func (z *scaleFixture) changeHealth() {
 	service, health := z.changes/2*7919%len(z.queries), []catalog.Health{catalog.Unhealthy, catalog.Healthy}[z.changes%2]
 	z.changes++
 	key := catalog.SetKey{Cluster: "cluster0", Service: scaledName(service)}
@@ -104,7 +104,7 @@ func (z *scaled) changeHealth() {
 }
 
 func TestAnswersArePreparedOnlyForQueriedNames(t *testing.T) {
-	z := newScaled(t, 1, 50)
+	z := newScaleFixture(t, 1, 50)
 	if n := z.tables(); n != 0 {
 		t.Errorf("%d tables before the first query", n)
 	}
@@ -123,7 +123,7 @@ func TestAnswersArePreparedOnlyForQueriedNames(t *testing.T) {
 }
 
 func TestQueriesAreAnsweredWhenNoMoreTablesFit(t *testing.T) {
-	z := newScaled(t, 1, 5)
+	z := newScaleFixture(t, 1, 5)
 	z.s.tables.left.Store(2)
 	for i := range z.queries {
 		if r := unpack(t, z.query(i)); len(r.Answer) != 4 {
@@ -135,19 +135,19 @@ func TestQueriesAreAnsweredWhenNoMoreTablesFit(t *testing.T) {
 	}
 }
 
-func TestAChangeDiscardsOnlyTheAnswersThatItAffects(t *testing.T) {
-	for name, change := range map[string]func(*scaled){
-		"a policy": func(z *scaled) {
+func TestChangeDiscardsOnlyTheAnswersThatItAffects(t *testing.T) {
+	for name, change := range map[string]func(*scaleFixture){
+		"a policy": func(z *scaleFixture) {
 			z.upsert(ownPlace.Region, object(catalog.KindPolicy, scaledName(0).String(), `{"overprovisioningPercent":200}`))
 			z.update()
 		},
-		"an mTLS policy": func(z *scaled) {
+		"an mTLS policy": func(z *scaleFixture) {
 			z.upsert(ownPlace.Region, object(catalog.KindMTLS, scaledName(0).String(), `{}`))
 			z.update()
 		},
-		"too many services to list": func(z *scaled) { z.s.apply(catalog.Changes{All: true}, epoch) },
+		"too many services to list": func(z *scaleFixture) { z.s.apply(catalog.Changes{All: true}, epoch) },
 	} {
-		z := newScaled(t, 2, 20)
+		z := newScaleFixture(t, 2, 20)
 		z.queryAll()
 		before := z.s.index.named(scaledName(1)).newest.Load()
 		change(z)
@@ -158,13 +158,13 @@ func TestAChangeDiscardsOnlyTheAnswersThatItAffects(t *testing.T) {
 	}
 }
 
-func TestTheAllocationsOfAChangeDoNotGrowWithTheZone(t *testing.T) {
-	small, large := newScaled(t, 1, 20), newScaled(t, 1, 1000)
+func TestAllocationsOfAChangeDoNotGrowWithTheZone(t *testing.T) {
+	small, large := newScaleFixture(t, 1, 20), newScaleFixture(t, 1, 1000)
 	small.queryAll()
 	large.queryAll()
-	for name, change := range map[string]func(*scaled){
-		"a health change": (*scaled).changeHealth,
-		"a new order of the regions": func(z *scaled) {
+	for name, change := range map[string]func(*scaleFixture){
+		"a health change": (*scaleFixture).changeHealth,
+		"a new order of the regions": func(z *scaleFixture) {
 			z.changes++
 			z.cat.SetReachability(catalog.Reachability{RTT: map[string]time.Duration{"a": 1, "b": time.Duration(z.changes % 2 * 2)}}, epoch)
 			z.update()
@@ -183,7 +183,7 @@ func BenchmarkHealthChange(b *testing.B) {
 			if testing.Short() {
 				size[1] = 10
 			}
-			z := newScaled(b, size[0], size[1])
+			z := newScaleFixture(b, size[0], size[1])
 			z.queryAll()
 			b.ReportAllocs()
 			for b.Loop() {

@@ -22,7 +22,7 @@ func measureHealthChanges(t *testing.T, services, changes int) changeCost {
 		}
 		return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	}
-	z := newScaled(t, 1, services)
+	z := newScaleFixture(t, 1, services)
 	z.queryAll()
 	runtime.GC()
 	var before, after runtime.MemStats

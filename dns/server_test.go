@@ -42,16 +42,16 @@ func TestAnswersOverRealSockets(t *testing.T) {
 			if len(r.Answer) != 2 {
 				t.Errorf("%s %v: %v", network, to, r)
 			}
-			// The client's socket is connected: it got this from the address it asked.
+			// The client's socket is connected, so the response came from the queried address.
 			ns := exchange(t, network, "ns.dns.clusterset.local.", mdns.TypeA, to)
-			if got := brief(ns.Answer); len(got) != 1 || !strings.HasSuffix(got[0], " "+to.Addr().String()) {
+			if got := formatRecords(ns.Answer); len(got) != 1 || !strings.HasSuffix(got[0], " "+to.Addr().String()) {
 				t.Errorf("%s %v: name server at %v", network, to, got)
 			}
 		}
 	}
 }
 
-func TestAListenAddressMayBeAMappedOne(t *testing.T) {
+func TestListenAcceptsIPv4MappedAddress(t *testing.T) {
 	s := newFixture(t).run(func(c *Config) { c.Listen = []string{"[::ffff:127.0.0.1]:0", "[::ffff:0.0.0.0]:0"} })
 	const ns = "ns.dns.clusterset.local."
 	for _, a := range s.Addr() {
@@ -76,7 +76,7 @@ func TestAnswersFollowTheCatalog(t *testing.T) {
 	})
 }
 
-func TestTCPAnswersPipelinedQuestionsInOrder(t *testing.T) {
+func TestTCPAnswersPipelinedQueriesInOrder(t *testing.T) {
 	s := newFixture(t).run()
 	c, err := net.Dial("tcp", s.Addr()[0].String())
 	if err != nil {
@@ -128,7 +128,7 @@ func TestTCPConnectionsOfOneClientAreBounded(t *testing.T) {
 	}
 }
 
-func TestAnAddressInUseIsAnErrorThatSaysSo(t *testing.T) {
+func TestListenReportsAddressInUse(t *testing.T) {
 	f := newFixture(t)
 	s := f.run()
 	cfg := config()
@@ -142,14 +142,14 @@ func TestAnAddressInUseIsAnErrorThatSaysSo(t *testing.T) {
 	}
 }
 
-func TestNothingListensBeforeTheAnswersArePrepared(t *testing.T) {
+func TestListenWaitsForPreparedAnswers(t *testing.T) {
 	s := newFixture(t).server(func(c *Config) { c.Listen = []string{"127.0.0.1:0"} })
 	if got := s.Addr(); got != nil {
 		t.Errorf("a server that does not run listens on %v", got)
 	}
 }
 
-func TestMetricsCountQuestions(t *testing.T) {
+func TestMetricsCountQueries(t *testing.T) {
 	reg := prometheus.NewPedanticRegistry()
 	f := newFixture(t)
 	s := f.run(func(c *Config) { c.Registerer = reg })
@@ -180,7 +180,7 @@ func TestMetricsCountQuestions(t *testing.T) {
 	}
 }
 
-func TestNoAnswerIsLostOrEmptyWhileEverythingChanges(t *testing.T) {
+func TestAnswersStayCompleteDuringConcurrentChanges(t *testing.T) {
 	f := newFixture(t)
 	s := f.run(func(c *Config) { c.Clock = time.Now })
 	done, enough := make(chan struct{}), make(chan struct{})
@@ -204,7 +204,7 @@ func TestNoAnswerIsLostOrEmptyWhileEverythingChanges(t *testing.T) {
 	stop := sync.OnceFunc(func() { close(enough) })
 	defer func() { stop(); <-done }()
 	for asked := 0; ; asked++ {
-		if asked == 10 { // so often it is asked at least while things change
+		if asked == 10 { // at least this many queries overlap with the changes
 			stop()
 		}
 		select {

@@ -88,7 +88,7 @@ func TestAddressRecordsFollowASplit(t *testing.T) {
 	}
 }
 
-func TestOnlySRVRecordsFollowASplitToAnotherPort(t *testing.T) {
+func TestSplitToAnotherPortAppliesOnlyToSRV(t *testing.T) {
 	s := splitFixture(t, 9090).server()
 	for i := range 100 {
 		r := ask(t, s, new(mdns.Msg).SetQuestion(webName, mdns.TypeA), fmt.Sprint("10.1.9.", i))

@@ -35,17 +35,17 @@ type Tally struct {
 func (t Tally) Since(older Tally) Tally {
 	named := make(map[string]uint64, len(t.Named))
 	for region, n := range t.Named {
-		if n = less(n, older.Named[region]); n > 0 {
+		if n = subtractOrZero(n, older.Named[region]); n > 0 {
 			named[region] = n
 		}
 	}
 	for i := range t.Latency {
-		t.Latency[i] = less(t.Latency[i], older.Latency[i])
+		t.Latency[i] = subtractOrZero(t.Latency[i], older.Latency[i])
 	}
-	return Tally{less(t.Lookups, older.Lookups), less(t.Failed, older.Failed), less(t.Explicit, older.Explicit), named, t.Latency}
+	return Tally{subtractOrZero(t.Lookups, older.Lookups), subtractOrZero(t.Failed, older.Failed), subtractOrZero(t.Explicit, older.Explicit), named, t.Latency}
 }
 
-func less(n, by uint64) uint64 { return n - min(n, by) }
+func subtractOrZero(n, by uint64) uint64 { return n - min(n, by) }
 
 // Histogram counts durations. Bucket i covers [2^(i-1), 2^i) nanoseconds, and the last bucket also counts all longer ones.
 type Histogram [36]uint64
@@ -109,11 +109,11 @@ func (s *Server) Named(scope catalog.Scope) uint64 {
 			n += sum(all, id)
 		}
 	}
-	return less(n, twice)
+	return subtractOrZero(n, twice)
 }
 
-// maxCells limits the counters. Beyond it, services share counters.
-const maxCells = chunks * chunkSize
+// maxCounters limits the counters. Beyond it, services share counters.
+const maxCounters = chunks * chunkSize
 
 // tallyIndex assigns a counter ID to each locality and region of each service. IDs are never released,
 // so counts never decrease.
@@ -145,15 +145,15 @@ type tallyEntry struct {
 }
 
 type areaKey struct {
-	spots string
-	whole bool
+	localities string
+	whole      bool
 }
 
 // tallyArea is a region if whole is set, and otherwise the localities of an answer.
 type tallyArea struct {
-	spots     []tallyLocality // has exactly one element if whole is set
-	whole     bool
-	regionSet uint32
+	localities []tallyLocality // has exactly one element if whole is set
+	whole      bool
+	regionSet  uint32
 }
 
 // tallyLocality is a locality, and the clusters that have endpoints in its answers.
@@ -167,7 +167,7 @@ func (c tallyEntry) within(s *catalog.Scope) bool {
 	if c.whole && (s.Zone != "" || s.Cluster != "") || s.Service != (catalog.ServiceName{}) && s.Service != *c.service {
 		return false
 	}
-	return slices.ContainsFunc(c.spots, func(at tallyLocality) bool {
+	return slices.ContainsFunc(c.localities, func(at tallyLocality) bool {
 		return at.Region == s.Region && (s.Zone == "" || s.Zone == at.Zone) &&
 			(s.Cluster == "" || slices.Contains(at.clusters, s.Cluster))
 	})
@@ -175,7 +175,7 @@ func (c tallyEntry) within(s *catalog.Scope) bool {
 
 func (c *tallyArea) key() areaKey {
 	b := make([]byte, 0, 128)
-	for _, at := range c.spots {
+	for _, at := range c.localities {
 		b = append(append(append(b, at.Region...), '/'), at.Zone...)
 		for _, cluster := range at.clusters {
 			b = append(append(b, ' '), cluster...)
@@ -200,8 +200,8 @@ func (c *tallyIndex) counterIDs(service catalog.ServiceName, l *locality.Localit
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	region := catalog.Locality{Region: l.Region}
-	whole := c.id(service, tallyArea{spots: []tallyLocality{{region, nil}}, whole: true})
-	place := c.id(service, tallyArea{spots: []tallyLocality{{l.Locality, clusters}}})
+	whole := c.id(service, tallyArea{localities: []tallyLocality{{region, nil}}, whole: true})
+	place := c.id(service, tallyArea{localities: []tallyLocality{{l.Locality, clusters}}})
 	return counterIDs{place: place, region: whole, regionSet: c.known[place].regionSet}
 }
 
@@ -216,12 +216,12 @@ func (c *tallyIndex) together(list []counterIDs) []counterIDs {
 	service := c.known[list[0].place].service
 	var made tallyArea
 	for _, n := range list {
-		made.spots = append(made.spots, c.known[n.place].spots...)
+		made.localities = append(made.localities, c.known[n.place].localities...)
 	}
-	slices.SortFunc(made.spots, func(a, b tallyLocality) int {
+	slices.SortFunc(made.localities, func(a, b tallyLocality) int {
 		return cmp.Or(a.Locality.Compare(b.Locality), slices.Compare(a.clusters, b.clusters))
 	})
-	if _, known := c.ids[tallyEntry{service, c.areas[made.key()]}]; !known && len(c.known) >= maxCells-maxShared {
+	if _, known := c.ids[tallyEntry{service, c.areas[made.key()]}]; !known && len(c.known) >= maxCounters-maxShared {
 		return list
 	}
 	place := c.id(*service, made)
@@ -236,9 +236,9 @@ func (c *tallyIndex) id(service catalog.ServiceName, area tallyArea) uint32 {
 		return id
 	}
 	switch {
-	case len(c.known) >= maxCells:
-		return maxCells - 1
-	case len(c.known) >= maxCells-maxShared && service != catalog.ServiceName{}:
+	case len(c.known) >= maxCounters:
+		return maxCounters - 1
+	case len(c.known) >= maxCounters-maxShared && service != catalog.ServiceName{}:
 		return c.id(catalog.ServiceName{}, area)
 	}
 	if c.ids == nil {
@@ -252,7 +252,7 @@ func (c *tallyIndex) id(service catalog.ServiceName, area tallyArea) uint32 {
 		c.services[service] = entry.service
 	}
 	if entry.tallyArea == nil {
-		area.regionSet = c.regionSetID(area.spots)
+		area.regionSet = c.regionSetID(area.localities)
 		entry.tallyArea = new(area)
 		c.areas[key] = entry.tallyArea
 	}
@@ -342,11 +342,11 @@ func (w *worker) tally(d node, t *table) {
 	}
 	switch {
 	case w.an > 0 && (w.q.qtype == typeSRV || d.active):
-		st.name(w.listed)
+		st.countAnswer(w.listed)
 	case w.an > 0 && t.all != nil:
-		st.name(t.named[familyIndex(w.q.qtype)])
+		st.countAnswer(t.named[familyIndex(w.q.qtype)])
 	case w.an > 0:
-		st.name(w.picks.names[:w.picks.places])
+		st.countAnswer(w.picks.names[:w.picks.places])
 	default:
 		st.unnamed.Add(1)
 		if wanted && w.flags&flagTC == 0 {
@@ -355,8 +355,8 @@ func (w *worker) tally(d node, t *table) {
 	}
 }
 
-// name counts an answer with endpoints of the listed localities.
-func (st *stats) name(list []counterIDs) {
+// countAnswer counts an answer with endpoints of the listed localities.
+func (st *stats) countAnswer(list []counterIDs) {
 	if len(list) > 0 {
 		st.withEndpoints.Add(1)
 	}

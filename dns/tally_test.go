@@ -16,18 +16,18 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// counted is a server whose one worker is tallied.
-type counted struct {
+// tallyFixture is a server whose one worker is tallied.
+type tallyFixture struct {
 	*Server
 	w *worker
 }
 
-func (f *fixture) counted(change ...func(*Config)) counted {
+func (f *fixture) counted(change ...func(*Config)) tallyFixture {
 	s := f.server(change...)
-	return counted{s, s.newWorker(s.newStats())}
+	return tallyFixture{s, s.newWorker(s.newStats())}
 }
 
-func (c counted) ask(t testing.TB, name string, qtype uint16, client string) {
+func (c tallyFixture) ask(t testing.TB, name string, qtype uint16, client string) {
 	t.Helper()
 	m := new(mdns.Msg).SetQuestion(name, qtype)
 	m.SetEdns0(maxUDP, false)
@@ -38,7 +38,7 @@ func (c counted) ask(t testing.TB, name string, qtype uint16, client string) {
 	c.w.timed(p, peer{from: netip.MustParseAddr(client)}, nil)
 }
 
-func TestATallyCountsWhatAnswersName(t *testing.T) {
+func TestTallyCountsAnsweredRegions(t *testing.T) {
 	f := newFixture(t)
 	f.upsert("us-west", object(catalog.KindPolicy, "shop/dead", `{"panicThresholdPercent":0}`),
 		set("us-west-1", catalog.ServiceName{Namespace: "shop", Name: "dead"}, false, dead("10.1.4.1", "a")),
@@ -104,7 +104,7 @@ func dead(addr, zone string) catalog.Endpoint {
 	return e
 }
 
-func TestAnswersAreCountedByScope(t *testing.T) {
+func TestTallyCountsByScope(t *testing.T) {
 	f := newFixture(t)
 	shared := catalog.ServiceName{Namespace: "shop", Name: "shared"}
 	f.upsert("us-west", set("us-west-1", shared, false, ep("10.1.6.1", "a"), ep("10.1.6.2", "b")), set("us-west.two", shared, false, ep("10.1.6.3", "a")))
@@ -137,12 +137,12 @@ func TestAnswersAreCountedByScope(t *testing.T) {
 	}
 }
 
-func TestAnAnswerFromManyZonesOfARegionCountsOnce(t *testing.T) {
+func TestTallyCountsEachRegionOncePerAnswer(t *testing.T) {
 	f := newFixture(t)
 	weights(f, `{"weights":{"us-west/a":1,"us-west/b":1,"eu-central":1}}`)
 	c := f.counted()
 	for range 10 {
-		c.ask(t, svc, mdns.TypeA, "10.2.9.1") // a resolver that many share
+		c.ask(t, svc, mdns.TypeA, "10.2.9.1") // a shared resolver
 	}
 	got := c.Tally()
 	if got.Named["us-west"] != 10 || got.Named["eu-central"] != 10 || len(got.Named) != 2 {
@@ -155,7 +155,7 @@ func TestAnAnswerFromManyZonesOfARegionCountsOnce(t *testing.T) {
 	}
 }
 
-func TestCountsSurviveChangesOfAService(t *testing.T) {
+func TestTallySurvivesServiceChanges(t *testing.T) {
 	f := newFixture(t)
 	c := f.counted()
 	apply := f.follow(c.Server)
@@ -172,13 +172,13 @@ func TestCountsSurviveChangesOfAService(t *testing.T) {
 	}
 }
 
-func TestNothingIsLostBetweenReaders(t *testing.T) {
+func TestTallySumsConcurrentReaders(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	var wg sync.WaitGroup
 	const readers, each = 4, 200
 	for i := range readers {
-		c := counted{s, s.newWorker(s.newStats())}
+		c := tallyFixture{s, s.newWorker(s.newStats())}
 		wg.Go(func() {
 			for k := range each {
 				c.ask(t, svc, mdns.TypeA, fmt.Sprintf("10.%d.0.9", 1+(i+k)%3))
@@ -199,7 +199,7 @@ func TestNothingIsLostBetweenReaders(t *testing.T) {
 	}
 }
 
-func TestWhereThereIsMuchTrafficASampleIsTimed(t *testing.T) {
+func TestLatencyIsSampledUnderLoad(t *testing.T) {
 	c := newFixture(t).counted()
 	for range 10 * sampleEvery {
 		c.ask(t, svc, mdns.TypeA, "10.1.0.9")
@@ -227,28 +227,28 @@ func TestQuantilesAreUpperBounds(t *testing.T) {
 	}
 }
 
-func TestCellsAreBounded(t *testing.T) {
+func TestTallyCountersAreBounded(t *testing.T) {
 	var c tallyIndex
 	var one counters
-	for i := range maxCells + 10 {
+	for i := range maxCounters + 10 {
 		at := catalog.Locality{Region: "us-west", Zone: []string{"a", "b"}[i%2]}
-		id := c.id(catalog.ServiceName{Namespace: "ns", Name: fmt.Sprint(i)}, tallyArea{spots: []tallyLocality{{at, nil}}})
-		if i%1000 == 0 || i > maxCells {
+		id := c.id(catalog.ServiceName{Namespace: "ns", Name: fmt.Sprint(i)}, tallyArea{localities: []tallyLocality{{at, nil}}})
+		if i%1000 == 0 || i > maxCounters {
 			one.add(id)
 		}
 	}
-	if n := len(c.list()); n != maxCells-maxShared+2 {
+	if n := len(c.list()); n != maxCounters-maxShared+2 {
 		t.Errorf("%d cells", n)
 	}
 	for i := range 2 * maxShared {
-		one.add(c.id(catalog.ServiceName{}, tallyArea{spots: []tallyLocality{{catalog.Locality{Region: fmt.Sprint(i)}, nil}}, whole: true}))
+		one.add(c.id(catalog.ServiceName{}, tallyArea{localities: []tallyLocality{{catalog.Locality{Region: fmt.Sprint(i)}, nil}}, whole: true}))
 	}
-	if n := len(c.list()); n != maxCells {
+	if n := len(c.list()); n != maxCounters {
 		t.Errorf("%d cells", n)
 	}
 }
 
-func TestTheCountersOfServicesInTheSamePlacesShareTheirDescriptions(t *testing.T) {
+func TestTallySharesAreasBetweenServices(t *testing.T) {
 	var c tallyIndex
 	for i := range 100 {
 		for _, zone := range []string{"a", "b"} {
@@ -258,7 +258,7 @@ func TestTheCountersOfServicesInTheSamePlacesShareTheirDescriptions(t *testing.T
 	}
 	descriptions := map[*tallyLocality]bool{}
 	for _, entry := range c.list() {
-		descriptions[&entry.spots[0]] = true
+		descriptions[&entry.localities[0]] = true
 	}
 	if len(c.list()) != 300 || len(descriptions) != 3 {
 		t.Errorf("got %d counters with %d descriptions, want 300 with those of the region and its two zones", len(c.list()), len(descriptions))
@@ -285,7 +285,7 @@ func TestAnswersFollowADrill(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.apply(catalog.Changes{All: true}, epoch)
-	c := counted{s, s.newWorker(s.newStats())}
+	c := tallyFixture{s, s.newWorker(s.newStats())}
 	scope := catalog.Scope{Region: "us-west"}
 	ask := func(percent uint32) float64 {
 		cat.drills = nil
@@ -319,7 +319,7 @@ func BenchmarkTally(b *testing.B) {
 	f.services(10_000)
 	s := f.server()
 	for range 4 {
-		c := counted{s, s.newWorker(s.newStats())}
+		c := tallyFixture{s, s.newWorker(s.newStats())}
 		for i := range 10_000 {
 			c.ask(b, fmt.Sprintf("svc%d.ns%d.svc.clusterset.local.", i, i%100), mdns.TypeA, "10.1.0.9")
 		}
@@ -331,12 +331,12 @@ func BenchmarkTally(b *testing.B) {
 	}
 }
 
-func TestATallyReadsAsManyCountersForManyServicesAsForOne(t *testing.T) {
+func TestTallyCostIsIndependentOfServiceCount(t *testing.T) {
 	f := newFixture(t)
 	const services = 200
 	f.services(services)
 	s := f.server()
-	c := counted{s, s.newWorker(s.newStats())}
+	c := tallyFixture{s, s.newWorker(s.newStats())}
 	for i := range services {
 		c.ask(t, fmt.Sprintf("svc%d.ns%d.svc.clusterset.local.", i, i%100), mdns.TypeSRV, "10.1.0.9")
 	}

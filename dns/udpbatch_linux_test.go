@@ -86,7 +86,7 @@ func TestWaitingQueriesShareTheirSystemCalls(t *testing.T) {
 	}
 }
 
-func TestALoneQueryIsAnsweredAtOnceWithTwoSystemCallsAndNoAllocation(t *testing.T) {
+func TestLoneQueryIsAnsweredAtOnceWithTwoSystemCallsAndNoAllocation(t *testing.T) {
 	f := newBatchFixture(t)
 	query, response := packQuery(t, svc, typeA, edns(1232)), make([]byte, maxUDP)
 	const runs = 50
@@ -111,7 +111,7 @@ func TestALoneQueryIsAnsweredAtOnceWithTwoSystemCallsAndNoAllocation(t *testing.
 	}
 }
 
-func TestAFailedSendDoesNotLoseTheRestOfItsBatch(t *testing.T) {
+func TestFailedSendDoesNotLoseTheRestOfItsBatch(t *testing.T) {
 	f := newBatchFixture(t)
 	fails := func(id int) bool { return id%3 == 0 }
 	full := true

@@ -58,9 +58,9 @@ func (s *Server) lookupVIP(service *catalog.Service) []netip.Addr {
 	return s.cfg.VIPs.Lookup(service.Name)
 }
 
-// vipPatience is how long the import of a new service may take. Until then, clients in the cluster get no records.
+// vipGracePeriod is how long the import of a new service may take. Until then, clients in the cluster get no records.
 // Programs that resolve a name only once would otherwise keep the address of an endpoint.
-const vipPatience = 3 * time.Second
+const vipGracePeriod = 3 * time.Second
 
 // vipDue returns when clients stop waiting for the first clusterset IP of a service. Old is nil if the service is new.
 func (s *Server) vipDue(old, next *prepared, now time.Time) time.Time {
@@ -72,22 +72,22 @@ func (s *Server) vipDue(old, next *prepared, now time.Time) time.Time {
 	case s.snapshot.Load() == nil: // the service already existed when the server started
 		return time.Time{}
 	}
-	return now.Add(vipPatience)
+	return now.Add(vipGracePeriod)
 }
 
 // newVIP prepares the answers for addresses.
 func (s *Server) newVIP(service *catalog.Service, ips []netip.Addr) *vip {
 	v := &vip{}
-	im := rrsetBuilder{ttl: s.ttl}
+	builder := rrsetBuilder{ttl: s.ttl}
 	for _, ip := range ips {
-		im.add(ip, 1)
+		builder.add(ip, 1)
 	}
-	a, aaaa := im.family(true), im.family(false)
-	v.a, v.aaaa, v.n = a.records, aaaa.records, im.count()
+	a, aaaa := builder.family(true), builder.family(false)
+	v.a, v.aaaa, v.n = a.records, aaaa.records, builder.count()
 	name := packLabel(packLabel(nil, service.Name.Name), service.Name.Namespace)
 	name = append(packLabel(name, "svc"), s.zone...)
 	record := func(number uint16) *listedRecord {
-		return &listedRecord{name: name, number: number, addresses: im.addrs}
+		return &listedRecord{name: name, number: number, addresses: builder.addrs}
 	}
 	var numbers []uint16
 	for _, port := range service.Ports {

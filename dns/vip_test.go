@@ -100,7 +100,7 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 	}
 }
 
-func TestAClustersetIPThatComesAndGoesIsAnsweredAtOnce(t *testing.T) {
+func TestClustersetIPChangesApplyAtOnce(t *testing.T) {
 	f := newFixture(t)
 	v := newVIPs(nil)
 	s := f.run(inCluster(v))
@@ -126,7 +126,7 @@ func TestAClustersetIPThatComesAndGoesIsAnsweredAtOnce(t *testing.T) {
 	}
 	v.set(shop, "10.96.0.7")
 	answers("10.96.0.7")
-	// Neither a change of the service takes it away, nor one of the conditions.
+	// The clusterset IP survives changes of the service and of the conditions.
 	f.upsert("us-west", set("us-west-1", shop, false, ep("10.1.0.8", "a")))
 	until("203.0.113.9", "10.1.0.8")
 	answers("10.96.0.7")
@@ -168,13 +168,13 @@ func TestClientsInTheClusterWaitForTheClustersetIPOfANewService(t *testing.T) {
 			v.set(fresh, "")
 			s.applyVIPs(now)
 		} else {
-			now = epoch.Add(vipPatience)
+			now = epoch.Add(vipGracePeriod)
 		}
 		answers(inside, endpoint)
 	}
 }
 
-func TestAnswersWithAClustersetIPCountAsLookupsThatNameNothing(t *testing.T) {
+func TestClustersetIPAnswersCountWithoutRegion(t *testing.T) {
 	f := newFixture(t)
 	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7"})))
 	w := s.newWorker(s.newStats())
@@ -193,7 +193,7 @@ func TestAnswersWithAClustersetIPCountAsLookupsThatNameNothing(t *testing.T) {
 	}
 }
 
-func TestAnAnswerWithAClustersetIPDoesNotAllocate(t *testing.T) {
+func TestAnswerWithAClustersetIPDoesNotAllocate(t *testing.T) {
 	s := newFixture(t).server(inCluster(newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7"})))
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)
 	for name, qtype := range map[string]uint16{svc: mdns.TypeA, "_http._tcp." + svc: mdns.TypeSRV} {

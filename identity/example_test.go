@@ -7,9 +7,8 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// A trust domain from nothing: the root certifies the intermediate of a region
-// and publishes the list; the intermediate certifies a replica; any verifier
-// that knows the root and the list can tell who that is.
+// This example creates a trust domain. The root certifies a region's intermediate and signs the trust list. The intermediate
+// certifies a replica, which a verifier then identifies using the root and the list.
 func Example() {
 	now := time.Now()
 	root, err := identity.NewRoot("acme.example", now)

@@ -19,7 +19,7 @@ func WriteFile(path string, content []byte, mode fs.FileMode) (err error) {
 			err = fmt.Errorf("write %s: %w", path, errors.Join(err, os.Remove(tmp.Name())))
 		}
 	}()
-	if err := fill(tmp, content, mode); err != nil {
+	if err := writeAndClose(tmp, content, mode); err != nil {
 		return err
 	}
 	if err := os.Rename(tmp.Name(), path); err != nil {
@@ -28,8 +28,8 @@ func WriteFile(path string, content []byte, mode fs.FileMode) (err error) {
 	return syncDir(filepath.Dir(path))
 }
 
-// fill writes, syncs and closes the file.
-func fill(f *os.File, content []byte, mode fs.FileMode) error {
+// writeAndClose writes, syncs and closes the file.
+func writeAndClose(f *os.File, content []byte, mode fs.FileMode) error {
 	err := f.Chmod(mode)
 	if err == nil {
 		_, err = f.Write(content)

@@ -57,8 +57,8 @@ func FuzzUnseal(f *testing.F) {
 	f.Add([]byte("age-encryption.org/v1\n-> X25519 "), 0, byte(0))
 	f.Add(blob, 30, byte(1))
 	f.Add(blob[:len(blob)-1], len(blob)-1, byte(128))
-	// Besides free bytes, a good blob is altered, so that the fuzzer, which runs
-	// in processes with keys of their own, also reaches past the header.
+	// The test also corrupts a valid blob. Each fuzzing process has its own key, so arbitrary bytes would never get past the
+	// header.
 	f.Fuzz(func(t *testing.T, free []byte, at int, flip byte) {
 		_, _ = Unseal(free, key)
 		if at < 0 || at >= len(blob) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestIDsAreReadBackAsWritten(t *testing.T) {
+func TestIDRoundTrip(t *testing.T) {
 	for text, want := range map[string]ID{
 		"spiffe://acme.example/federator/us-west/a1": ReplicaID(td, "us-west", "a1"),
 		"spiffe://acme.example/operator/jo.doe":      OperatorID(td, "jo.doe"),
@@ -20,7 +20,7 @@ func TestIDsAreReadBackAsWritten(t *testing.T) {
 	}
 }
 
-func TestIDsOfAnyOtherFormAreRefused(t *testing.T) {
+func TestParseIDRejectsOtherForms(t *testing.T) {
 	for _, s := range []string{
 		"", "acme.example", "http://acme.example/operator/jo", "spiffe:///operator/jo", "spiffe://ACME/operator/jo",
 		"spiffe://acme.example/", "spiffe://acme.example/operator", "spiffe://acme.example/operator/", "spiffe://acme.example/operator/a/b",
@@ -43,9 +43,9 @@ func TestIDsOfAnyOtherFormAreRefused(t *testing.T) {
 	}
 }
 
-func TestAuthorisersAdmitWhomTheyName(t *testing.T) {
+func TestAuthorisers(t *testing.T) {
 	west, east, jo := ReplicaID(td, "us-west", "a"), ReplicaID(td, "asia-east", "a"), OperatorID(td, "jo")
-	stranger, web := ReplicaID("b.example", "us-west", "a"), WorkloadID(td, "shop", "web")
+	foreign, web := ReplicaID("b.example", "us-west", "a"), WorkloadID(td, "shop", "web")
 	for name, c := range map[string]struct {
 		allow Authoriser
 		yes   []ID
@@ -60,7 +60,7 @@ func TestAuthorisersAdmitWhomTheyName(t *testing.T) {
 		for _, id := range c.yes {
 			admitted[id] = true
 		}
-		for _, id := range []ID{west, east, jo, stranger, web} {
+		for _, id := range []ID{west, east, jo, foreign, web} {
 			if err := c.allow(id); admitted[id] != (err == nil) || err != nil && !errors.Is(err, ErrNotAuthorised) {
 				t.Errorf("%s: %s: %v", name, id, err)
 			}
@@ -68,7 +68,7 @@ func TestAuthorisersAdmitWhomTheyName(t *testing.T) {
 	}
 }
 
-func TestKeyIDsAreReadBackAsWritten(t *testing.T) {
+func TestKeyIDRoundTrip(t *testing.T) {
 	id := SPKIKeyID([]byte("x"))
 	if got := must(ParseKeyID(id.String()))(t); got != id || got.IsZero() {
 		t.Fatalf("found %s", got)

@@ -17,7 +17,7 @@ import (
 	"filippo.io/age"
 )
 
-func TestNothingOutlivesItsSigner(t *testing.T) {
+func TestCertificateNeverOutlivesItsSigner(t *testing.T) {
 	w := newWorld(t, start)
 	late := w.west.Certificate.NotAfter.Add(-time.Hour)
 	key := must(NewKey())(t)
@@ -39,7 +39,7 @@ func TestNothingOutlivesItsSigner(t *testing.T) {
 	}
 }
 
-func TestLeavesHaveTheFormThatSPIFFEAsksFor(t *testing.T) {
+func TestLeavesFollowTheSPIFFEProfile(t *testing.T) {
 	w := newWorld(t, start)
 	raw := must(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: must(NewKey())(t).Public(),
 		DNSNames: []string{"a.example"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1).To4()}, TTL: 7 * time.Second}, start))(t)
@@ -56,7 +56,7 @@ func TestLeavesHaveTheFormThatSPIFFEAsksFor(t *testing.T) {
 	}
 }
 
-func TestAnIssuerRefusesBadRequests(t *testing.T) {
+func TestIssuerRefusesBadRequests(t *testing.T) {
 	w := newWorld(t, start)
 	p256 := must(NewKey())(t).Public()
 	p384 := must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t).Public()
@@ -93,7 +93,7 @@ func TestAnIssuerRefusesBadRequests(t *testing.T) {
 	}
 }
 
-func TestARequestIsReadBackAndABadOneIsRefused(t *testing.T) {
+func TestParseRequest(t *testing.T) {
 	s := must(NewSource())(t)
 	id := ReplicaID(td, "us-west", "a")
 	der := must(s.Request(id, []string{"a.example"}, []net.IP{net.IPv4(10, 0, 0, 1)}))(t)
@@ -153,7 +153,7 @@ func TestAuthoritiesOpenOnlyWithTheirOwnKey(t *testing.T) {
 	}
 }
 
-func TestASecretIsReadByItsRecipientsOnly(t *testing.T) {
+func TestUnsealRequiresARecipientKey(t *testing.T) {
 	a, b, c := must(NewSealKey())(t), must(NewSealKey())(t), must(NewSealKey())(t)
 	secret := []byte("the root key")
 	blob := must(Seal(secret, a.Recipient(), b.Recipient(), a.Recipient()))(t)
@@ -198,7 +198,7 @@ func TestSealingIsBounded(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-func TestOnlyTheUnsealedKeyProvesUnsealing(t *testing.T) {
+func TestUnsealProofRequiresTheKey(t *testing.T) {
 	w := newWorld(t, start)
 	nonce := bytes.Repeat([]byte{7}, 32)
 	proof := must(ProveUnseal(nonce, w.west.Signer()))(t)

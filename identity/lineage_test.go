@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// successors returns so many roots that follow one, and what each has signed of the next.
+// successors returns a chain of new roots, and the succession that each root has signed for the next.
 func successors(t *testing.T, first *Root, n int) (roots []*Root, chain []Succession) {
 	for roots = []*Root{first}; len(chain) < n; {
 		next := must(NewRoot(td, start))(t)
@@ -23,7 +23,7 @@ func successors(t *testing.T, first *Root, n int) (roots []*Root, chain []Succes
 	return roots, chain
 }
 
-func TestAnOldPinLeadsToTheNewestRoot(t *testing.T) {
+func TestOldPinLeadsToTheNewestRoot(t *testing.T) {
 	roots, chain := successors(t, newWorld(t, start).root, 3)
 	forged := slices.Clone(chain[:1])
 	forged[0].To = roots[3].KeyID()
@@ -45,7 +45,7 @@ func TestAnOldPinLeadsToTheNewestRoot(t *testing.T) {
 	}
 }
 
-func TestAVerifierFollowsTheRootsItMissed(t *testing.T) {
+func TestVerifierFollowsTheRootsItMissed(t *testing.T) {
 	w := newWorld(t, start)
 	roots, chain := successors(t, w.root, 3)
 	w.list.Sequence, w.list.Roots = 9, [][]byte{roots[2].Certificate.Raw, roots[3].Certificate.Raw}
@@ -58,7 +58,7 @@ func TestAVerifierFollowsTheRootsItMissed(t *testing.T) {
 	check(t, w.trust.SaveList(file))
 	w.list.Sequence++
 	_, err = must(LoadVerifier(td, file))(t).Update(must(roots[2].SignList(w.list))(t))
-	wantIs(t, err, ErrUntrustedList) // it is listed, and retired
+	wantIs(t, err, ErrUntrustedList) // the signer is still in the list, but is retired
 }
 
 func TestLeavesStayValidUnderARecertifiedCA(t *testing.T) {
@@ -79,7 +79,7 @@ func peerOf(t *testing.T, s *Source) tls.ConnectionState {
 	return tls.ConnectionState{PeerCertificates: must(ParseCertificates(s.Chain()))(t)}
 }
 
-func TestAConnectionOutlivesItsCAUntilARevocation(t *testing.T) {
+func TestConnectionOutlivesItsCAUntilARevocation(t *testing.T) {
 	w := newWorld(t, start)
 	guard, conn := NewGuard(w.trust), &watchedConn{}
 	defer guard.Close()
@@ -93,7 +93,7 @@ func TestAConnectionOutlivesItsCAUntilARevocation(t *testing.T) {
 	}
 }
 
-func TestAHandshakeNamesTheMeasuredSkew(t *testing.T) {
+func TestHandshakeNamesTheMeasuredSkew(t *testing.T) {
 	w := newWorld(t, start)
 	behind := TLS{Verifier: w.trust, Now: func() time.Time { return start.Add(-time.Hour) }, Skew: func(id ID) (time.Duration, bool) { return time.Hour, id.Name == "a" }}
 	if err := behind.verify(peerOf(t, w.replica(w.west, "a", time.Hour)), AllowReplica(td)); !strings.Contains(fmt.Sprint(err), "the peer's clock was measured to be 1h0m0s ahead") {
@@ -101,7 +101,7 @@ func TestAHandshakeNamesTheMeasuredSkew(t *testing.T) {
 	}
 }
 
-func TestAKeyIsReplacedWhereverItsOwnerCrashes(t *testing.T) {
+func TestKeyReplacementSurvivesCrashes(t *testing.T) {
 	w, dir := newWorld(t, start), t.TempDir()
 	s := must(OpenSource(dir))(t)
 	w.certify(s, w.west, "a", time.Hour, start)

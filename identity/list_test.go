@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestEqualListsAreSignedAsEqualBytes(t *testing.T) {
+func TestSignListIsCanonical(t *testing.T) {
 	w := newWorld(t, start)
 	l := w.list
 	l.Revoked = []Revocation{{Region: "b", At: start}, {Region: "a", At: start}}
@@ -29,7 +29,7 @@ func TestEqualListsAreSignedAsEqualBytes(t *testing.T) {
 	}
 }
 
-func TestABadListIsNotSigned(t *testing.T) {
+func TestSignListRejectsInvalidList(t *testing.T) {
 	w := newWorld(t, start)
 	other := newWorld(t, start)
 	foreign := must(NewRoot("b.example", start))(t)
@@ -70,7 +70,7 @@ func TestABadListIsNotSigned(t *testing.T) {
 	}
 }
 
-func TestAnAlteredListIsRefused(t *testing.T) {
+func TestAlteredListIsRefused(t *testing.T) {
 	w := newWorld(t, start)
 	other := newWorld(t, start)
 	cases := map[string]struct {

@@ -13,10 +13,10 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 
 const td = "acme.example"
 
-// start is when the test worlds begin.
+// start is the initial time of each test.
 var start = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// world is a small federation: a root, two regions and the list that says so.
+// world is a small federation: a root, two regions and their trust list.
 type world struct {
 	t     *testing.T
 	now   time.Time

@@ -94,7 +94,7 @@ func NewRenewerMetrics(reg prometheus.Registerer) *RenewerMetrics {
 // once if there is none or it is not valid now. Failures are retried with growing
 // pauses. It always returns nil.
 func (r *Renewer) Run(ctx context.Context) error {
-	pause := newPause()
+	pause := newBackoff()
 	for {
 		left := r.untilDue()
 		if left <= 0 {
@@ -114,8 +114,8 @@ func (r *Renewer) Run(ctx context.Context) error {
 	}
 }
 
-// newPause returns the backoff between failed attempts. [Renewer.retryIn] adds the jitter.
-func newPause() *backoff.ExponentialBackOff {
+// newBackoff returns the backoff between failed attempts. [Renewer.retryIn] adds the jitter.
+func newBackoff() *backoff.ExponentialBackOff {
 	b := backoff.NewExponentialBackOff()
 	b.InitialInterval, b.MaxInterval, b.Multiplier, b.RandomizationFactor = firstRetry, lastRetry, 2, 0
 	b.Reset()

@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// issuer is a stand-in for a voter: it signs, or fails as told, and counts.
+// issuer is a fake voter. It signs requests or fails on demand, and counts the calls.
 type issuer struct {
 	by  *Intermediate
 	ttl time.Duration
@@ -66,7 +66,7 @@ func run(t *testing.T, r *Renewer) {
 	t.Cleanup(func() { cancel(); check(t, <-done) })
 }
 
-func TestACertificateIsRenewedAtHalfLife(t *testing.T) {
+func TestRenewerRenewsAtHalfLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
 		i := &issuer{by: w.west, ttl: 24 * time.Hour}
@@ -92,7 +92,7 @@ func TestACertificateIsRenewedAtHalfLife(t *testing.T) {
 	})
 }
 
-func TestAReplicaWithoutOrWithAnExpiredCertificateRenewsAtOnce(t *testing.T) {
+func TestRenewerReplacesMissingOrExpiredCertificateAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
 		for _, s := range []*Source{must(NewSource())(t), w.replica(w.west, "a", time.Hour)} {
@@ -107,7 +107,7 @@ func TestAReplicaWithoutOrWithAnExpiredCertificateRenewsAtOnce(t *testing.T) {
 	})
 }
 
-func TestFailedRenewalsAreRetriedWithGrowingPauses(t *testing.T) {
+func TestRenewerBacksOffAfterFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
 		i := &issuer{by: w.west, ttl: time.Hour, fail: errors.New("no voter answers")}
@@ -137,7 +137,7 @@ func TestFailedRenewalsAreRetriedWithGrowingPauses(t *testing.T) {
 	})
 }
 
-func TestShortCertificatesAreRenewedInTime(t *testing.T) {
+func TestRenewerRenewsShortCertificatesInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
 		i := &issuer{by: w.west, ttl: 10 * time.Second}
@@ -155,7 +155,7 @@ func TestShortCertificatesAreRenewedInTime(t *testing.T) {
 	})
 }
 
-func TestARetryOfAShortCertificateComesSoon(t *testing.T) {
+func TestRenewerRetriesShortCertificatesSooner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
 		i := &issuer{by: w.west, ttl: 10 * time.Second, fail: errors.New("no voter answers")}
@@ -170,7 +170,7 @@ func TestARetryOfAShortCertificateComesSoon(t *testing.T) {
 	})
 }
 
-func TestAClockFarAheadDoesNotRenewInALoop(t *testing.T) {
+func TestRenewerDoesNotLoopWhenClockIsAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
 		i := &issuer{by: w.west, ttl: 24 * time.Hour}
@@ -184,7 +184,7 @@ func TestAClockFarAheadDoesNotRenewInALoop(t *testing.T) {
 	})
 }
 
-func TestABadAnswerNeverReplacesTheCertificate(t *testing.T) {
+func TestRenewerRejectsInvalidResponse(t *testing.T) {
 	w := newWorld(t, start.Add(-24*time.Hour))
 	w.now = start
 	other := newWorld(t, start)
@@ -228,7 +228,7 @@ func TestJitterOnlyRenewsEarlier(t *testing.T) {
 	}
 }
 
-func TestTheStateSaysTheLifeWithoutTheBackdating(t *testing.T) {
+func TestRenewerStateExcludesBackdating(t *testing.T) {
 	w := newWorld(t, start)
 	r := newRenewer(w, w.replica(w.west, "a", 2*time.Minute), nil)
 	if s := r.State(); s.Life != 2*time.Minute || s.NotAfter.Sub(s.NotBefore) != 2*time.Minute+Backdate {
@@ -236,9 +236,8 @@ func TestTheStateSaysTheLifeWithoutTheBackdating(t *testing.T) {
 	}
 }
 
-// On a full disk a replica would otherwise be refused by all others once its old
-// certificate ends.
-func TestACertificateThatCannotBeStoredIsUsed(t *testing.T) {
+// Otherwise, peers would reject a replica with a full disk once its old certificate expires.
+func TestRenewerUsesCertificateThatCannotBeStored(t *testing.T) {
 	w := newWorld(t, start)
 	dir := filepath.Join(t.TempDir(), "identity")
 	s := must(OpenSource(dir))(t)

@@ -31,8 +31,8 @@ var ErrNoSVID = errors.New("no certificate yet: this replica has not joined")
 // Source holds the identity of this process: its key and its current certificate. Both can be replaced at any moment without
 // disturbing connections. It is safe for concurrent use.
 type Source struct {
-	dir string // empty if nothing is stored on disk
-	now atomic.Pointer[svid]
+	dir     string // empty if nothing is stored on disk
+	current atomic.Pointer[svid]
 
 	mu   sync.Mutex
 	key  *ecdsa.PrivateKey
@@ -170,13 +170,13 @@ func (s *Source) Request(id ID, dnsNames []string, ips []net.IP) ([]byte, error)
 
 // Replace stores a new chain (leaf, intermediate, root in DER) for the source's
 // key or its next key, and uses it for every handshake from now on. It does not verify trust.
-func (s *Source) Replace(raw [][]byte) error { return s.take(raw, s.dir != "") }
+func (s *Source) Replace(raw [][]byte) error { return s.install(raw, s.dir != "") }
 
-func (s *Source) use(raw [][]byte) error { return s.take(raw, false) }
+func (s *Source) use(raw [][]byte) error { return s.install(raw, false) }
 
-// take installs a chain. It writes the certificate before it renames the next key, so that [OpenSource] can complete the
+// install installs a chain. It writes the certificate before it renames the next key, so that [OpenSource] can complete the
 // change after a crash between the two steps.
-func (s *Source) take(raw [][]byte, store bool) error {
+func (s *Source) install(raw [][]byte, store bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, err := s.newSVID(raw)
@@ -187,7 +187,7 @@ func (s *Source) take(raw [][]byte, store bool) error {
 		err = s.promote()
 	}
 	if err == nil {
-		s.now.Store(v)
+		s.current.Store(v)
 	}
 	return err
 }
@@ -225,7 +225,7 @@ func (s *Source) newSVID(raw [][]byte) (*svid, error) {
 
 // ID is the identity in the current certificate; [ErrNoSVID] if there is none.
 func (s *Source) ID() (ID, error) {
-	v := s.now.Load()
+	v := s.current.Load()
 	if v == nil {
 		return ID{}, ErrNoSVID
 	}
@@ -234,7 +234,7 @@ func (s *Source) ID() (ID, error) {
 
 // Chain returns the current chain (leaf, intermediate, root in DER), or nil.
 func (s *Source) Chain() [][]byte {
-	if v := s.now.Load(); v != nil {
+	if v := s.current.Load(); v != nil {
 		return v.raw
 	}
 	return nil
@@ -242,7 +242,7 @@ func (s *Source) Chain() [][]byte {
 
 // Leaf returns the current certificate, or nil.
 func (s *Source) Leaf() *x509.Certificate {
-	if v := s.now.Load(); v != nil {
+	if v := s.current.Load(); v != nil {
 		return v.leaf
 	}
 	return nil
@@ -263,7 +263,7 @@ func (s *Source) Valid(now time.Time) bool {
 }
 
 func (s *Source) certificate(withRoot bool) (*tls.Certificate, error) {
-	v := s.now.Load()
+	v := s.current.Load()
 	switch {
 	case v == nil:
 		return nil, ErrNoSVID

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestASourceSurvivesARestart(t *testing.T) {
+func TestSourceSurvivesARestart(t *testing.T) {
 	w := newWorld(t, start)
 	dir := filepath.Join(t.TempDir(), "identity")
 	s := must(OpenSource(dir))(t)
@@ -39,7 +39,7 @@ func TestASourceSurvivesARestart(t *testing.T) {
 	}
 }
 
-func TestADamagedIdentityIsNamedAndKept(t *testing.T) {
+func TestOpenSourceReportsAndKeepsDamagedFiles(t *testing.T) {
 	w := newWorld(t, start)
 	for name, c := range map[string]struct{ file, content, want string }{
 		"a broken certificate": {svidFile, "garbage", "remove the file"},
@@ -62,7 +62,7 @@ func TestADamagedIdentityIsNamedAndKept(t *testing.T) {
 	}
 }
 
-func TestAFailedWriteKeepsTheOldFile(t *testing.T) {
+func TestWriteFileKeepsOldFileOnFailure(t *testing.T) {
 	dir := t.TempDir()
 	if err := WriteFile(filepath.Join(dir, "missing", "file"), nil, 0o600); err == nil {
 		t.Fatal("wrote into a folder that does not exist")

@@ -78,7 +78,7 @@ func (w *world) tls(s *Source) TLS {
 	return TLS{Source: s, Verifier: w.trust, Now: func() time.Time { return w.now }}
 }
 
-func TestAConnectionProvesBothSides(t *testing.T) {
+func TestTLSAuthenticatesBothSides(t *testing.T) {
 	w := newWorld(t, time.Now())
 	server, client := w.replica(w.west, "a", 0), w.replica(w.east, "b", 0)
 	var mu sync.Mutex
@@ -101,7 +101,7 @@ func TestAConnectionProvesBothSides(t *testing.T) {
 	}
 }
 
-func TestAConnectionIsRefusedToTheWrongPeer(t *testing.T) {
+func TestTLSRejectsWrongPeer(t *testing.T) {
 	w := newWorld(t, start.Add(-24*time.Hour))
 	w.now = start
 	server, client := w.replica(w.west, "a", 0), w.replica(w.east, "b", 0)
@@ -160,7 +160,7 @@ func TestEnrolmentNeedsAPinAndNoCertificate(t *testing.T) {
 	}
 }
 
-func TestAClientOfADroppedRootCannotResume(t *testing.T) {
+func TestClientOfADroppedRootCannotResume(t *testing.T) {
 	w := newWorld(t, time.Now())
 	next := must(NewRoot(td, w.now))(t)
 	nextWest := w.intermediate(next, "us-west", 1)
@@ -196,7 +196,7 @@ func TestRevocationClosesOnlyTheRevokedPeersConnections(t *testing.T) {
 	check(t, err)
 	goodConn, err := s.dial(t, w.tls(good).Client(mTLS, AllowReplica(td)))
 	check(t, err)
-	// The good peer's certificate runs out meanwhile; its connection stays.
+	// The good peer's certificate expires meanwhile; its connection stays.
 	w.now = w.now.Add(48 * time.Hour)
 	w.revise(func(l *List) { l.Revoked = []Revocation{{KeyID: CertKeyID(bad.Leaf()), Reason: "stolen", At: w.now}} })
 	if err := ping(badConn); err == nil {
@@ -205,7 +205,7 @@ func TestRevocationClosesOnlyTheRevokedPeersConnections(t *testing.T) {
 	check(t, ping(goodConn))
 }
 
-func TestAConnectionTrackedAfterItsRevocationIsClosed(t *testing.T) {
+func TestConnectionTrackedAfterItsRevocationIsClosed(t *testing.T) {
 	w := newWorld(t, start)
 	guard := NewGuard(w.trust)
 	defer guard.Close()

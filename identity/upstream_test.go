@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-func TestOnlyAWorkloadSendsAnUpstreamAndOnlyOneThatOutlastsIt(t *testing.T) {
+func TestUpstreamChainIsOnlyForWorkloadsAndMustOutlastTheLeaf(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -18,7 +18,7 @@ func TestOnlyAWorkloadSendsAnUpstreamAndOnlyOneThatOutlastsIt(t *testing.T) {
 	now := time.Now()
 	root, err := identity.NewRoot("acme.example", now)
 	check(err)
-	ca, err := root.TestCA(now) // which ends in a minute, and so do its leaves
+	ca, err := root.TestCA(now) // this CA and its leaves expire in a minute
 	check(err)
 	list, err := root.SignList(identity.List{
 		TrustDomain: "acme.example", Sequence: 1, Roots: [][]byte{root.Certificate.Raw}, Intermediates: []identity.ListedIntermediate{{Region: "test", Epoch: 1, KeyID: ca.KeyID()}},

@@ -33,14 +33,14 @@ var (
 type Verifier struct {
 	trustDomain string
 
-	mu       sync.RWMutex
-	roots    []*x509.Certificate
-	current  *verifiedList
-	lineage  verifiedLineage
-	listed   map[KeyID]ListedIntermediate
-	also     []Revocation // see [Verifier.AlsoRevoke]
-	watchers map[int]func()
-	nextID   int
+	mu               sync.RWMutex
+	roots            []*x509.Certificate
+	current          *verifiedList
+	lineage          verifiedLineage
+	listed           map[KeyID]ListedIntermediate
+	extraRevocations []Revocation // see [Verifier.AlsoRevoke]
+	watchers         map[int]func()
+	nextID           int
 }
 
 // NewVerifier returns a verifier that accepts a first list signed by one of the roots. The caller must have created the
@@ -143,8 +143,8 @@ func (v *Verifier) replace(o *verifiedList) (bool, error) {
 // watchers run before it returns.
 func (v *Verifier) AlsoRevoke(revocations []Revocation) {
 	v.mu.Lock()
-	changed := !slices.Equal(v.also, revocations)
-	v.also = revocations
+	changed := !slices.Equal(v.extraRevocations, revocations)
+	v.extraRevocations = revocations
 	v.mu.Unlock()
 	if changed {
 		v.notify()
@@ -255,7 +255,7 @@ func (v *Verifier) trust(c *chain) (window, error) {
 		return window{}, fmt.Errorf("certificate of %s: its intermediate says region %s epoch %d, the trust list says %s epoch %d",
 			c.id, c.region, c.epoch, in.Region, in.Epoch)
 	}
-	for _, revoked := range [...][]Revocation{v.current.list.Revoked, v.also} {
+	for _, revoked := range [...][]Revocation{v.current.list.Revoked, v.extraRevocations} {
 		for i := range revoked {
 			if r := &revoked[i]; r.matches(c) {
 				return window{}, fmt.Errorf("certificate of %s: %w on %s: %s", c.id, ErrRevoked, stamp(r.At), r.Reason)

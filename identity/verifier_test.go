@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestAVerifierAcceptsWhatTheListAllows(t *testing.T) {
+func TestVerifierAcceptsWhatTheListAllows(t *testing.T) {
 	w := newWorld(t, start)
 	key := must(NewKey())(t)
 	operator := must(w.east.SignOperator(OperatorRequest{Name: "jo.doe", PublicKey: key.Public()}, start))(t)
@@ -39,7 +39,7 @@ func withID(path string) func(*x509.Certificate) {
 	return func(c *x509.Certificate) { c.URIs = []*url.URL{{Scheme: "spiffe", Host: td, Path: path}} }
 }
 
-func TestAVerifierRefusesEachBadLeaf(t *testing.T) {
+func TestVerifierRefusesEachBadLeaf(t *testing.T) {
 	cases := map[string]struct {
 		change func(*x509.Certificate)
 		want   string
@@ -79,7 +79,7 @@ func TestAVerifierRefusesEachBadLeaf(t *testing.T) {
 	}
 }
 
-func TestAVerifierRefusesEachBadChain(t *testing.T) {
+func TestVerifierRefusesEachBadChain(t *testing.T) {
 	w := newWorld(t, start)
 	good := w.replica(w.west, "a", 0).Chain()
 	foreign := newWorld(t, start)
@@ -88,7 +88,7 @@ func TestAVerifierRefusesEachBadChain(t *testing.T) {
 	w.revise(func(l *List) {
 		l.Intermediates = append(l.Intermediates, ListedIntermediate{Region: "asia-east", Epoch: 9, KeyID: liar.KeyID()})
 	})
-	// Signed by the root itself, to slip past the list of intermediates.
+	// The root signs this leaf directly, which would bypass the list of intermediates.
 	direct := must(sign(leafTemplate(ReplicaID(td, "us-west", "a"), nil, nil, start, time.Hour), w.root.Certificate,
 		must(NewKey())(t).Public(), w.root.key))(t)
 	cases := map[string]struct {
@@ -118,7 +118,7 @@ func TestAVerifierRefusesEachBadChain(t *testing.T) {
 	}
 }
 
-func TestAListedKeyUnderAnUnknownRootIsRefused(t *testing.T) {
+func TestListedKeyUnderAnUnknownRootIsRefused(t *testing.T) {
 	w := newWorld(t, start)
 	// The same intermediate key, certified by another root of the same name.
 	other := must(NewRoot(td, start))(t)
@@ -130,13 +130,13 @@ func TestAListedKeyUnderAnUnknownRootIsRefused(t *testing.T) {
 	}
 }
 
-func TestEachFormOfRevocationCoversWhatItNames(t *testing.T) {
+func TestRevocationMatching(t *testing.T) {
 	base := newWorld(t, start)
 	a, b, c := base.replica(base.west, "a", 0), base.replica(base.west, "b", 0), base.replica(base.east, "a", 0)
 	aID := ReplicaID(td, "us-west", "a").String()
 	cases := map[string]struct {
 		r       Revocation
-		a, b, c bool // refused
+		a, b, c bool // whether each certificate is rejected
 	}{
 		"a leaf's key":            {Revocation{KeyID: CertKeyID(a.Leaf())}, true, false, false},
 		"an intermediate's key":   {Revocation{KeyID: base.west.KeyID()}, true, true, false},
@@ -166,7 +166,7 @@ func TestEachFormOfRevocationCoversWhatItNames(t *testing.T) {
 	}
 }
 
-func TestATimeErrorNamesBothClocks(t *testing.T) {
+func TestTimeErrorNamesBothClocks(t *testing.T) {
 	w := newWorld(t, start)
 	raw := w.replica(w.west, "a", time.Hour).Chain()
 	cases := map[string]struct {
@@ -191,13 +191,13 @@ func TestATimeErrorNamesBothClocks(t *testing.T) {
 	}
 }
 
-func TestNobodyIsJudgedBeforeAListIsKnown(t *testing.T) {
+func TestVerifierRejectsAllPeersWithoutList(t *testing.T) {
 	w := newWorld(t, start)
 	_, err := NewVerifier(td, w.root.Certificate).VerifyChain(w.replica(w.west, "a", 0).Chain(), start)
 	wantIs(t, err, ErrNoList)
 }
 
-func TestAListIsReplacedOnlyByANewerOneFromAKnownRoot(t *testing.T) {
+func TestListIsReplacedOnlyByANewerOneFromAKnownRoot(t *testing.T) {
 	w := newWorld(t, start)
 	first := w.trust.Signed()
 	changes := 0
@@ -227,7 +227,7 @@ func TestAListIsReplacedOnlyByANewerOneFromAKnownRoot(t *testing.T) {
 	}
 }
 
-func TestARootIsReplacedWithoutRefusingAnyone(t *testing.T) {
+func TestRootRotationRejectsNoPeer(t *testing.T) {
 	w := newWorld(t, start)
 	old := w.replica(w.west, "a", 0).Chain()
 	next := must(NewRoot(td, start))(t)
@@ -251,7 +251,7 @@ func TestARootIsReplacedWithoutRefusingAnyone(t *testing.T) {
 	}
 }
 
-func TestAListSurvivesARestart(t *testing.T) {
+func TestListSurvivesARestart(t *testing.T) {
 	w := newWorld(t, start)
 	path := filepath.Join(t.TempDir(), "trust.json")
 	check(t, w.trust.SaveList(path))
@@ -266,7 +266,7 @@ func TestAListSurvivesARestart(t *testing.T) {
 	}
 }
 
-func TestPinsProveAServerWhateverTheClock(t *testing.T) {
+func TestPinsVerifyServerRegardlessOfClock(t *testing.T) {
 	w := newWorld(t, start)
 	raw := w.replica(w.west, "a", time.Hour).Chain()
 	pins := Pins{TrustDomain: td, Roots: []KeyID{w.root.KeyID()}}

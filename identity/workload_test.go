@@ -16,7 +16,7 @@ import (
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 )
 
-func TestAWorkloadsCertificateNamesItsServiceAccountAndNothingElse(t *testing.T) {
+func TestWorkloadCertificateNamesOnlyItsServiceAccount(t *testing.T) {
 	w := newWorld(t, start)
 	key := must(NewKey())(t)
 	raw := must(w.west.SignWorkload(WorkloadRequest{Namespace: "shop", ServiceAccount: "web.front", PublicKey: key.Public()}, start))(t)
@@ -51,7 +51,7 @@ func TestGoSPIFFEAcceptsAWorkloadOfAnyRegion(t *testing.T) {
 	}
 }
 
-func TestAWorkloadIsNobodyOnOurPorts(t *testing.T) {
+func TestWorkloadIsNotAuthorisedOnPeerPorts(t *testing.T) {
 	web := WorkloadID(td, "federator-system", "federator")
 	for _, admits := range map[string]Authoriser{
 		"replicas": AllowReplica(td), "a region": AllowRegion(td, "us-west"), "operators": AllowOperator(td),
@@ -61,7 +61,7 @@ func TestAWorkloadIsNobodyOnOurPorts(t *testing.T) {
 	}
 }
 
-func TestAnIssuerRefusesBadWorkloads(t *testing.T) {
+func TestIssuerRefusesBadWorkloads(t *testing.T) {
 	w := newWorld(t, start)
 	p256 := must(NewKey())(t).Public()
 	for name, tt := range map[string]struct {
@@ -92,7 +92,7 @@ func TestAnIssuerRefusesBadWorkloads(t *testing.T) {
 	must(w.west.SignWorkload(WorkloadRequest{"shop", strings.Repeat("a", 253), p256, MinWorkloadTTL}, start))(t)
 }
 
-func TestARequestMayNameNoOtherIdentityThanItsWorkloads(t *testing.T) {
+func TestCheckWorkloadRejectsOtherIdentities(t *testing.T) {
 	web := WorkloadID(td, "shop", "web")
 	for name, tt := range map[string]struct {
 		of    ID
@@ -122,7 +122,7 @@ func TestARequestMayNameNoOtherIdentityThanItsWorkloads(t *testing.T) {
 	}
 }
 
-func TestTheCommonNameTellsWorkloadsApart(t *testing.T) {
+func TestCommonNameTellsWorkloadsApart(t *testing.T) {
 	long := strings.Repeat("a", 59)
 	for account, want := range map[string]string{
 		"web":       "web.shop",

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// absentUntil answers for federator's own kinds: unknown, until they are installed.
+// absentUntil is a transport that responds with 404 for federator's own kinds until they are installed.
 type absentUntil struct {
 	mu    sync.Mutex
-	there string // of which kinds: in the path
+	there string // a substring of the paths of the installed kinds
 	asked map[string][]time.Time
 }
 
@@ -43,7 +43,7 @@ func (a *absentUntil) count() (n int) {
 	return n
 }
 
-// findKind asks for a kind of federator's own until it is there.
+// findKind requests one of federator's own kinds until it exists.
 func findKind(t *testing.T, client *retryingTransport, kind string) {
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://server/apis/federator.dev/v1alpha1/"+kind, nil)
 	if err != nil {
@@ -55,8 +55,8 @@ func findKind(t *testing.T, client *retryingTransport, kind string) {
 	}
 }
 
-// CRDs are applied one after the other, and known by an API server one by one.
-func TestAKindThatIsInstalledSoonAfterAnotherIsNotWaitedForAMinute(t *testing.T) {
+// CRDs are applied one after another, so the API server starts to serve them at different times.
+func TestListWatchFindsNextCRDQuickly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &absentUntil{asked: map[string][]time.Time{}}
 		client := &retryingTransport{newRetryingListWatch(), server}
@@ -76,7 +76,7 @@ func TestAKindThatIsInstalledSoonAfterAnotherIsNotWaitedForAMinute(t *testing.T)
 	})
 }
 
-func TestAClusterWithoutFederatorsKindsIsSeldomAskedForThemAndTheyAreTakenUpWithinAMinute(t *testing.T) {
+func TestListWatchPollsMissingCRDsSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &absentUntil{asked: map[string][]time.Time{}}
 		client := &retryingTransport{newRetryingListWatch(), server}

@@ -23,23 +23,23 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// linked is a running cluster whose informers watch EndpointSlices and
+// monitorFixture is a running cluster whose informers watch EndpointSlices and
 // ServiceExports of a server.
-type linked struct {
+type monitorFixture struct {
 	*Cluster
 	t      *testing.T
 	slices cache.SharedIndexInformer
 	seen   atomic.Uint64 // the version that the last check found
 }
 
-func connect(t *testing.T, s *server, ask ...func(*Cluster)) *linked {
+func connect(t *testing.T, s *server, ask ...func(*Cluster)) *monitorFixture {
 	t.Helper()
 	c, err := New(s.config())
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.monitor.listWatch.pause = 20 * time.Millisecond
-	l := &linked{Cluster: c, t: t, slices: c.CoreInformers.Discovery().V1().EndpointSlices().Informer()}
+	l := &monitorFixture{Cluster: c, t: t, slices: c.CoreInformers.Discovery().V1().EndpointSlices().Informer()}
 	version := c.monitor.version
 	c.monitor.version = func(ctx context.Context) (uint64, error) {
 		v, err := version(ctx)
@@ -58,7 +58,7 @@ func connect(t *testing.T, s *server, ask ...func(*Cluster)) *linked {
 }
 
 // until waits until the informer holds exactly these slices, "NAME ADDRESS...".
-func (l *linked) until(want ...string) {
+func (l *monitorFixture) until(want ...string) {
 	l.t.Helper()
 	await.Until(l.t, 30*time.Second, "the informer", func() error {
 		var got []string
@@ -79,7 +79,7 @@ func (l *linked) until(want ...string) {
 }
 
 // untilState waits for a state of the link.
-func (l *linked) untilState(what string, is func(since time.Time, err error) bool) {
+func (l *monitorFixture) untilState(what string, is func(since time.Time, err error) bool) {
 	l.t.Helper()
 	deadline := time.After(30 * time.Second)
 	for {
@@ -96,18 +96,17 @@ func (l *linked) untilState(what string, is func(since time.Time, err error) boo
 	}
 }
 
-// judged waits until the link has drawn its conclusion from what is known now. It does
-// so alone, whenever it is told of something: by the time it takes the second of these,
-// it is done with the first, and the third has room.
-func (l *linked) judged() {
+// awaitProcessed waits until the monitor has processed the current state. It sends three signals on a channel with a capacity of
+// one. The third fits only after the monitor has received the second, and so has finished with the first.
+func (l *monitorFixture) awaitProcessed() {
 	for range 3 {
 		l.monitor.listWatch.changed <- struct{}{}
 	}
 }
 
-func well(_ time.Time, err error) bool { return err == nil }
+func healthy(_ time.Time, err error) bool { return err == nil }
 
-func TestAServerThatIsAwayIsSaidSinceWhenAndEmptiesNothing(t *testing.T) {
+func TestMonitorReportsOutageAndKeepsCaches(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	s := newServer(t)
@@ -122,8 +121,8 @@ func TestAServerThatIsAwayIsSaidSinceWhenAndEmptiesNothing(t *testing.T) {
 	l.until("a 10.0.0.1")
 	s.put("b", "10.0.0.2")
 	s.start()
-	l.untilState("that it is back", well)
-	l.until("a 10.0.0.1", "b 10.0.0.2") // held by the time that is said, or a moment later
+	l.untilState("that it is back", healthy)
+	l.until("a 10.0.0.1", "b 10.0.0.2") // the informer may apply the list a moment after the state has changed
 	reg := prometheus.NewRegistry()
 	if err := l.Register(reg); err != nil {
 		t.Fatal(err)
@@ -134,10 +133,9 @@ func TestAServerThatIsAwayIsSaidSinceWhenAndEmptiesNothing(t *testing.T) {
 	}
 }
 
-// The pauses of an informer itself double with every failure that it sees, up to a
-// minute: a server that fails a few times while it starts would not be read for so
+// An informer's own backoff doubles up to a minute. A server that fails a few times at its start must not go unread for that
 // long.
-func TestAServerThatFailsAFewTimesIsReadAsSoonAsItDoesNot(t *testing.T) {
+func TestInformersRecoverQuicklyAfterFailures(t *testing.T) {
 	s := newServer(t)
 	s.put("a", "10.0.0.1")
 	s.broken = 8
@@ -147,12 +145,11 @@ func TestAServerThatFailsAFewTimesIsReadAsSoonAsItDoesNot(t *testing.T) {
 	if took := time.Since(start); took > 10*time.Second {
 		t.Errorf("it was read after %v", took)
 	}
-	l.untilState("that it is there", well)
+	l.untilState("that it is there", healthy)
 }
 
-// A watch from a version that the server is still to reach says nothing, so that
-// only reading everything anew finds out.
-func TestAServerRestoredFromAnOlderSnapshotIsReadAnew(t *testing.T) {
+// A watch from a future resource version delivers nothing, so only a relist reveals the restored state.
+func TestInformersRelistAfterServerRestore(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	for name, stops := range map[string]bool{"after a stop": true, "between two checks": false} {
@@ -167,7 +164,7 @@ func TestAServerRestoredFromAnOlderSnapshotIsReadAnew(t *testing.T) {
 				s.put("b", fmt.Sprint("10.0.0.", i+2))
 			}
 			l.until("a 10.0.0.1", "b 10.0.0.6")
-			for l.seen.Load() < s.now() { // so that it is known to go back
+			for l.seen.Load() < s.now() { // the monitor must see the newer version first
 				time.Sleep(10 * time.Millisecond)
 			}
 			if stops {
@@ -180,7 +177,7 @@ func TestAServerRestoredFromAnOlderSnapshotIsReadAnew(t *testing.T) {
 			l.until("a 10.0.0.1")
 			s.put("c", "10.0.0.9")
 			l.until("a 10.0.0.1", "c 10.0.0.9")
-			l.untilState("that all is well", well)
+			l.untilState("that all is well", healthy)
 		})
 	}
 }
@@ -191,7 +188,7 @@ func (s *server) now() uint64 {
 	return s.version
 }
 
-func TestAKindThatIsInstalledLaterIsTakenUpByItself(t *testing.T) {
+func TestInformersPickUpKindInstalledLater(t *testing.T) {
 	s := newServer(t)
 	s.absent = true
 	s.put("a", "10.0.0.1")
@@ -205,13 +202,13 @@ func TestAKindThatIsInstalledLaterIsTakenUpByItself(t *testing.T) {
 			t.Fatal("expected the remedy to be said")
 		}
 	}
-	l.judged()
-	l.untilState("that Services can be read", well)
+	l.awaitProcessed()
+	l.untilState("that Services can be read", healthy)
 	lists := s.counted()
 	s.mu.Lock()
 	s.absent = false
 	s.mu.Unlock()
-	l.untilState("that all is well", well)
+	l.untilState("that all is well", healthy)
 	exports := l.MCSInformers.Multicluster().V1beta1().ServiceExports().Informer()
 	for !exports.HasSynced() {
 		time.Sleep(10 * time.Millisecond)
@@ -221,7 +218,7 @@ func TestAKindThatIsInstalledLaterIsTakenUpByItself(t *testing.T) {
 	}
 }
 
-func TestWhatExportsDoNotDependOnMayBeForbidden(t *testing.T) {
+func TestMonitorToleratesForbiddenOptionalKinds(t *testing.T) {
 	s := newServer(t)
 	s.forbidden = custom + "serviceimports"
 	l := connect(t, s)
@@ -233,8 +230,8 @@ func TestWhatExportsDoNotDependOnMayBeForbidden(t *testing.T) {
 		line := l.monitor.listWatch.resources[resourceKey{path: s.forbidden}]
 		return line != nil && line.fault != nil && line.fault.forbidden
 	})
-	l.judged()
-	l.untilState("that all is well", well)
+	l.awaitProcessed()
+	l.untilState("that all is well", healthy)
 	for kind, c := range map[string]struct {
 		fault   fault
 		read    bool
@@ -259,7 +256,7 @@ func TestWhatExportsDoNotDependOnMayBeForbidden(t *testing.T) {
 	}
 }
 
-func TestFederatorsOwnKindsMayBeMissingAndAreTakenUpByThemselves(t *testing.T) {
+func TestMonitorToleratesMissingFederatorCRDs(t *testing.T) {
 	s := newServer(t)
 	l := connect(t, s, func(c *Cluster) { c.FederatorInformers.ResolutionPolicies() })
 	lacking := func() error {
@@ -272,8 +269,8 @@ func TestFederatorsOwnKindsMayBeMissingAndAreTakenUpByThemselves(t *testing.T) {
 	}
 	s.put("a", "10.0.0.1")
 	l.until("a 10.0.0.1")
-	l.judged()
-	l.untilState("that all else is well", well)
+	l.awaitProcessed()
+	l.untilState("that all else is well", healthy)
 	s.mu.Lock()
 	s.own = true
 	s.mu.Unlock()
@@ -285,7 +282,7 @@ func TestFederatorsOwnKindsMayBeMissingAndAreTakenUpByThemselves(t *testing.T) {
 	}
 }
 
-func TestTheVerdictOnAServer(t *testing.T) {
+func TestOutageState(t *testing.T) {
 	at := func(seconds int) time.Time { return time.Unix(1000, 0).Add(time.Duration(seconds) * time.Second) }
 	away := errors.New("away")
 	transport := func(seconds int) *fault {
@@ -299,7 +296,7 @@ func TestTheVerdictOnAServer(t *testing.T) {
 		fault    *fault
 		relisted bool
 		relist   bool
-		says     string
+		message  string
 	}
 	for name, steps := range map[string][]step{
 		"all is well": {{at: 0, version: 5, relisted: true}, {at: 2, version: 6, relisted: true}},
@@ -307,21 +304,21 @@ func TestTheVerdictOnAServer(t *testing.T) {
 			{at: 0, version: 5, relisted: true}, {at: 1, fault: transport(1), relisted: true},
 			{at: 2, version: 6, relist: true}, {at: 3, version: 7, relisted: true}},
 		"an outage": {
-			{at: 0, version: 5, relisted: true}, {at: 2, check: away, relisted: true}, {at: 5, check: away, relisted: true, says: "1002 away"},
-			{at: 6, version: 9, relist: true, says: "1002 anew"}, {at: 7, version: 9, relisted: true}},
+			{at: 0, version: 5, relisted: true}, {at: 2, check: away, relisted: true}, {at: 5, check: away, relisted: true, message: "1002 away"},
+			{at: 6, version: 9, relist: true, message: "1002 anew"}, {at: 7, version: 9, relisted: true}},
 		"checks succeed and the informers find nobody": {
-			{at: 0, version: 5, fault: transport(0), relisted: true}, {at: 4, version: 5, fault: transport(0), relisted: true, says: "1000 refused"}},
+			{at: 0, version: 5, fault: transport(0), relisted: true}, {at: 4, version: 5, fault: transport(0), relisted: true, message: "1000 refused"}},
 		"a second outage while all is read anew": {
-			{at: 0, check: away}, {at: 4, check: away, says: "1000 away"}, {at: 5, version: 1, relist: true, says: "1000 anew"},
-			{at: 6, check: away, says: "1000 away"}, {at: 7, version: 1, relist: true, says: "1000 anew"}, {at: 8, version: 1, relisted: true}},
+			{at: 0, check: away}, {at: 4, check: away, message: "1000 away"}, {at: 5, version: 1, relist: true, message: "1000 anew"},
+			{at: 6, check: away, message: "1000 away"}, {at: 7, version: 1, relist: true, message: "1000 anew"}, {at: 8, version: 1, relisted: true}},
 		"one check that took too long": {{at: 0, version: 5, relisted: true}, {at: 2, check: away, relisted: true}, {at: 4, version: 6, relisted: true}},
 		"a store that went back": {
-			{at: 0, version: 9, relisted: true}, {at: 2, version: 3, relist: true}, {at: 6, version: 4, says: "1002 anew"}, {at: 7, version: 4, relisted: true},
+			{at: 0, version: 9, relisted: true}, {at: 2, version: 3, relist: true}, {at: 6, version: 4, message: "1002 anew"}, {at: 7, version: 4, relisted: true},
 			{at: 8, version: 5, relisted: true}},
-		"a kind that is absent": {{at: 0, version: 5, fault: absent, relisted: true, says: "1000 absent"}, {at: 2, version: 5, relisted: true}},
+		"a kind that is absent": {{at: 0, version: 5, fault: absent, relisted: true, message: "1000 absent"}, {at: 2, version: 5, relisted: true}},
 		"absent after an outage": {
-			{at: 0, check: away, fault: absent}, {at: 4, check: away, fault: absent, says: "1000 away"},
-			{at: 5, version: 3, fault: absent, relist: true, says: "1000 anew"}, {at: 6, version: 3, fault: absent, relisted: true, says: "1000 absent"}},
+			{at: 0, check: away, fault: absent}, {at: 4, check: away, fault: absent, message: "1000 away"},
+			{at: 5, version: 3, fault: absent, relist: true, message: "1000 anew"}, {at: 6, version: 3, fault: absent, relisted: true, message: "1000 absent"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var o outage
@@ -329,16 +326,16 @@ func TestTheVerdictOnAServer(t *testing.T) {
 				o.checked(at(s.at), s.version, s.check)
 				relist := o.shouldRelist(s.fault)
 				since, err := o.state(at(s.at), s.fault, s.relisted && !relist)
-				says := ""
+				message := ""
 				if err != nil {
 					text := err.Error()
 					if err == errRelisting {
 						text = "anew"
 					}
-					says = fmt.Sprint(since.Unix(), " ", text)
+					message = fmt.Sprint(since.Unix(), " ", text)
 				}
-				if relist != s.relist || says != s.says {
-					t.Fatalf("step %d: relist %v, says %q; expected %v, %q", i, relist, says, s.relist, s.says)
+				if relist != s.relist || message != s.message {
+					t.Fatalf("step %d: relist %v, says %q; expected %v, %q", i, relist, message, s.relist, s.message)
 				}
 			}
 		})

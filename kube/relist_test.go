@@ -44,7 +44,7 @@ func (s *routeServer) RoundTrip(req *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-func TestEachInformerOfAResourceListsAgainAfterARestore(t *testing.T) {
+func TestRelistCoversEachInformerOfAResource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &routeServer{failFirstWatch: make(chan struct{})}
 		cluster, err := New(&rest.Config{Host: "http://127.0.0.1:1", Transport: server})

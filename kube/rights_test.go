@@ -18,21 +18,21 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// stern is an API server that refuses everything but reviews, which say allowed.
-type stern struct {
-	says    atomic.Pointer[string]
+// denyingServer is a fake API server that denies every request except access reviews, whose result is the field allowed.
+type denyingServer struct {
+	message atomic.Pointer[string]
 	allowed atomic.Bool
 	silent  atomic.Bool
 	asked   atomic.Pointer[authorizationv1.ResourceAttributes]
 }
 
 // ServeHTTP implements [http.Handler].
-func (s *stern) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+func (s *denyingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if !strings.HasSuffix(req.URL.Path, "/selfsubjectaccessreviews") {
 		w.WriteHeader(http.StatusForbidden)
 		_ = json.NewEncoder(w).Encode(metav1.Status{
-			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: "Failure", Reason: metav1.StatusReasonForbidden, Code: http.StatusForbidden, Message: *s.says.Load(),
+			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: "Failure", Reason: metav1.StatusReasonForbidden, Code: http.StatusForbidden, Message: *s.message.Load(),
 		})
 		return
 	}
@@ -49,19 +49,19 @@ func (s *stern) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	_ = json.NewEncoder(w).Encode(review)
 }
 
-// court is such a server, what is remembered of it, and a client that is watched.
-type court struct {
+// rightsFixture combines that server with a Rights and a client that it watches.
+type rightsFixture struct {
 	*testing.T
-	*stern
+	*denyingServer
 	rights *Rights
 	client kubernetes.Interface
 	log    strings.Builder
 	now    time.Time
 }
 
-func newCourt(t *testing.T) *court {
-	c := &court{T: t, stern: &stern{}, now: time.Now()}
-	server := httptest.NewServer(c.stern)
+func newRightsFixture(t *testing.T) *rightsFixture {
+	c := &rightsFixture{T: t, denyingServer: &denyingServer{}, now: time.Now()}
+	server := httptest.NewServer(c.denyingServer)
 	t.Cleanup(server.Close)
 	c.rights = NewRights(slog.New(slog.NewTextHandler(&c.log, nil)))
 	c.rights.clock = func() time.Time { return c.now }
@@ -75,26 +75,26 @@ func newCourt(t *testing.T) *court {
 	return c
 }
 
-// refuse has the client be refused something in these words.
-func (c *court) refuse(says string) {
+// refuse makes a request that the server denies with the given message.
+func (c *rightsFixture) refuse(message string) {
 	c.Helper()
-	c.says.Store(&says)
+	c.message.Store(&message)
 	_, err := c.client.CoreV1().Events("shop").List(c.Context(), metav1.ListOptions{})
-	if !apierrors.IsForbidden(err) || err.Error() != says {
+	if !apierrors.IsForbidden(err) || err.Error() != message {
 		c.Fatalf("expected the client to see the refusal as it was, found %v", err)
 	}
 }
 
-// reviewed has all that was refused be reviewed after a while.
-func (c *court) reviewed(after time.Duration) []Denial {
+// reviewed advances the clock, and reviews all denials.
+func (c *rightsFixture) reviewed(after time.Duration) []Denial {
 	c.now = c.now.Add(after)
 	c.rights.reviewAll(c.Context())
 	return c.rights.Denied()
 }
 
-func TestWhatTheAPIServerRefusesIsRememberedUntilItIsAllowed(t *testing.T) {
-	c := newCourt(t)
-	for says, want := range map[string]Denial{
+func TestRightsRememberDenialUntilGranted(t *testing.T) {
+	c := newRightsFixture(t)
+	for message, want := range map[string]Denial{
 		`events is forbidden: User "system:serviceaccount:federator-system:federator" cannot create resource "events" in API group "" in the namespace "shop"`: {
 			Verb: "create", Resource: "events", Namespace: "shop",
 		},
@@ -108,7 +108,7 @@ func TestWhatTheAPIServerRefusesIsRememberedUntilItIsAllowed(t *testing.T) {
 	} {
 		c.allowed.Store(false)
 		c.log.Reset()
-		c.refuse(says)
+		c.refuse(message)
 		want.Since = c.now
 		if got := c.reviewed(0); len(got) != 0 {
 			t.Errorf("an API server that starts refuses everything: expected nothing to be said yet, found %v", got)
@@ -137,21 +137,21 @@ func TestWhatTheAPIServerRefusesIsRememberedUntilItIsAllowed(t *testing.T) {
 	}
 }
 
-func TestWhatIsRefusedForOtherReasonsIsNoMissingRight(t *testing.T) {
-	c := newCourt(t)
-	for _, says := range []string{
+func TestRightsIgnoreNonRBACRefusals(t *testing.T) {
+	c := newRightsFixture(t)
+	for _, message := range []string{
 		`services "a" is forbidden: unable to create new content in namespace shop because it is being terminated`,
 		`services "a" is forbidden: exceeded quota: q, requested: services=1, used: services=5, limited: services=5`,
 		`admission webhook "w" denied the request: cannot create resource here`,
 	} {
-		if c.refuse(says); len(c.rights.denied) != 0 {
-			t.Errorf("%s: expected no right to be missing, found %v", says, c.rights.denied)
+		if c.refuse(message); len(c.rights.denied) != 0 {
+			t.Errorf("%s: expected no right to be missing, found %v", message, c.rights.denied)
 		}
 	}
 }
 
-func TestARightThatNobodyAsksForAnyMoreIsForgottenWhereItCannotBeReviewed(t *testing.T) {
-	c := newCourt(t)
+func TestRightsForgetOldUnreviewableDenial(t *testing.T) {
+	c := newRightsFixture(t)
 	c.silent.Store(true)
 	c.refuse(`services is forbidden: User "u" cannot list resource "services" in API group "" at the cluster scope`)
 	if got := c.reviewed(outageGrace); len(got) != 1 {

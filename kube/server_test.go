@@ -18,9 +18,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// server answers lists and watches of EndpointSlices over HTTP as an API server
-// does, and can be stopped and set back to an older state as a real one cannot be
-// in a test of milliseconds.
+// server is a fake API server for lists and watches of EndpointSlices. Tests can stop it and restore an older state within
+// milliseconds.
 type server struct {
 	t    *testing.T
 	addr string
@@ -29,11 +28,11 @@ type server struct {
 	version uint64
 	slices  map[string]*discoveryv1.EndpointSlice
 	events  []event
-	absent  bool // the server knows no Multi-Cluster Services
-	own     bool // it knows federator's own kinds
-	// forbidden is the path of a kind that nobody may read.
+	absent  bool // the Multi-Cluster Services CRDs are missing
+	own     bool // federator's own CRDs are installed
+	// forbidden is the path of a kind that may not be read.
 	forbidden string
-	broken    int // so many more requests for all there is are answered 500
+	broken    int // the number of full lists that will fail with status 500
 	changed   chan struct{}
 	lists     int
 	http      *http.Server
@@ -61,7 +60,7 @@ func newServer(t *testing.T) *server {
 
 func (s *server) start() {
 	listener, err := net.Listen("tcp", s.addr)
-	// While it is away somebody's connection to elsewhere may have been given its port.
+	// While the server was stopped, an outgoing connection may have been given its port.
 	for deadline := time.Now().Add(30 * time.Second); errors.Is(err, syscall.EADDRINUSE) && time.Now().Before(deadline); {
 		time.Sleep(50 * time.Millisecond)
 		listener, err = net.Listen("tcp", s.addr)
@@ -152,7 +151,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) {
 		group := strings.TrimPrefix(r.URL.Path[:strings.LastIndex(r.URL.Path, "/")], "/apis/")
 		list.TypeMeta = metav1.TypeMeta{Kind: kinds[r.URL.Path], APIVersion: group}
 	} else {
-		if r.URL.Query().Get("limit") != "1" { // the check's
+		if r.URL.Query().Get("limit") != "1" { // the monitor's probes have the limit 1
 			s.lists++
 		}
 		for _, slice := range s.slices {
@@ -163,8 +162,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(list)
 }
 
-// watch sends what happened since a version, and as a real server silently nothing
-// where that version is still to come.
+// watch sends the events since a version. Like a real server, it sends nothing for a future version.
 func (s *server) watch(w http.ResponseWriter, r *http.Request) {
 	since, _ := strconv.ParseUint(r.URL.Query().Get("resourceVersion"), 10, 64)
 	w.Header().Set("Content-Type", "application/json")

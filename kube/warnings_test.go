@@ -9,15 +9,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// heard is what was logged.
-type heard []string
+// warningLog records the logged warnings.
+type warningLog []string
 
-func (h *heard) HandleWarningHeaderWithContext(_ context.Context, code int, _, text string) {
+func (h *warningLog) HandleWarningHeaderWithContext(_ context.Context, code int, _, text string) {
 	*h = append(*h, fmt.Sprint(code, " ", text))
 }
 
-func TestAWarningOfTheAPIServerIsLoggedOnceAnHour(t *testing.T) {
-	var log heard
+func TestWarningOfTheAPIServerIsLoggedOnceAnHour(t *testing.T) {
+	var log warningLog
 	now := time.Date(2026, 11, 26, 0, 0, 0, 0, time.UTC)
 	w := newWarnings()
 	w.log, w.now = &log, func() time.Time { return now }
@@ -26,7 +26,7 @@ func TestAWarningOfTheAPIServerIsLoggedOnceAnHour(t *testing.T) {
 		w.HandleWarningHeaderWithContext(t.Context(), 299, "-", `unknown field "a"`)
 	}
 	w.HandleWarningHeaderWithContext(t.Context(), 299, "-", `unknown field "b"`)
-	if diff := cmp.Diff(heard{`299 unknown field "a"`, `299 unknown field "a"`, `299 unknown field "b"`}, log); diff != "" {
+	if diff := cmp.Diff(warningLog{`299 unknown field "a"`, `299 unknown field "a"`, `299 unknown field "b"`}, log); diff != "" {
 		t.Error(diff)
 	}
 	for i := range 1000 {

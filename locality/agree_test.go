@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestResolveAgreesWithTheDumbReference(t *testing.T) {
+func TestResolveAgreesWithReference(t *testing.T) {
 	checkAgainstReference(t, drawInput)
 }
 

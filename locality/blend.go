@@ -19,12 +19,12 @@ import "slices"
 // The endpoints of the scope still exist, so they still count for panic mode. The second resolution
 // panics only if the first does, or if almost nothing is available outside the scope.
 
-// without returns a copy of the plan from which the drill's whole scope is removed.
-func (p *plan) without() *plan {
+// withoutDrilledScope returns a copy of the plan from which the drill's whole scope is removed.
+func (p *plan) withoutDrilledScope() *plan {
 	rest := *p
 	rest.places, rest.regions = slices.Clone(p.places), slices.Clone(p.regions)
 	rest.omitted, rest.ignored = nil, nil
-	rest.takeOut()
+	rest.removeDrilledScope()
 	return &rest
 }
 
@@ -64,7 +64,7 @@ func (p *plan) blend(rest *plan, levels []level) {
 			at.share.degraded += part
 		}
 	})
-	reload(levels, places)
+	recomputeLoads(levels, places)
 }
 
 // thresholdAfter is the panic threshold for the levels without the scope.
@@ -99,8 +99,8 @@ func (at *place) drilledShare() shares {
 	}
 }
 
-// reload sets the loads of the levels from the shares of their places, in percent.
-func reload(levels []level, places []place) {
+// recomputeLoads sets the loads of the levels from the shares of their places, in percent.
+func recomputeLoads(levels []level, places []place) {
 	sums := make([]shares, len(levels))
 	for i := range places {
 		at := &places[i]

@@ -86,20 +86,20 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 func (p *plan) excludeFailing() {
 	for _, scope := range p.failing {
 		covers := func(at *place) bool {
-			return p.isIn(at) && at.Region == scope.Region && (scope.Zone == "" || at.Zone == scope.Zone)
+			return p.isIncluded(at) && at.Region == scope.Region && (scope.Zone == "" || at.Zone == scope.Zone)
 		}
 		touched, left := false, false
 		for i := range p.places {
 			at := &p.places[i]
 			touched = touched || covers(at)
-			left = left || !covers(at) && p.isIn(at) && at.available() > 0
+			left = left || !covers(at) && p.isIncluded(at) && at.available() > 0
 		}
 		if !touched {
 			continue
 		}
 		o := Omission{Locality: scope, Cause: Failing}
 		if left {
-			o.Rule = p.broken(o, func(at *place) endpointCounts {
+			o.Rule = p.brokenRule(o, func(at *place) endpointCounts {
 				if covers(at) {
 					return endpointCounts{}
 				}

@@ -25,7 +25,7 @@ func (in Input) reporting() Input {
 	return in
 }
 
-func TestABreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
+func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 	const open, probing, halfOpen = catalog.BreakerOpen, catalog.BreakerProbing, catalog.BreakerHalfOpen
 	three := func() Input { return world("asia-east/a h", "eu-central/a h", "us-west/a h /b h") }
 	checkDestinations(t, []destinationCase{
@@ -43,7 +43,7 @@ func TestABreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 	})
 }
 
-func TestABreakerThatWouldLeaveTooLittleIsIgnored(t *testing.T) {
+func TestBreakerThatWouldLeaveTooLittleIsIgnored(t *testing.T) {
 	for want, in := range map[string]Input{
 		"us-west failing": world("eu-central/a u", "us-west/a h"),
 		"us-west failing: would leave 1 region serving, the policy asks for 2": twoRegions().policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}),

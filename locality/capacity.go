@@ -82,7 +82,7 @@ func (p *plan) follow(claims []claim, parts []uint64, levels []level) {
 		at := &places[i]
 		at.share = shares{mean[at.pool], mean[at.pool+1]}
 	}
-	reload(levels, places)
+	recomputeLoads(levels, places)
 }
 
 // pools returns the capacities of the ranked places, and sets their indexes. Each place has a pool of its healthy

@@ -224,7 +224,7 @@ func drawDemand(t *rapid.T, most int) rates {
 	return demand
 }
 
-// drawSteadyInput leaves out what makes an overload correct: panic mode, isolation, and a drill that is under way.
+// drawSteadyInput draws an input without panic mode, isolation or a partial drill, in which an overload would be correct.
 func drawSteadyInput(t *rapid.T) Input {
 	in := drawInput(t)
 	policy, _ := in.Conditions.Policy(checkout)

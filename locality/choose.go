@@ -76,7 +76,7 @@ func (p *plan) dropZeroWeights() {
 	keep := p.weightsCount(func(at *place) endpointCounts { return at.endpointCounts })
 	for i := range p.places {
 		at := &p.places[i]
-		if !p.isIn(at) || at.weight > 0 {
+		if !p.isIncluded(at) || at.weight > 0 {
 			continue
 		}
 		o := (Omission{Locality: at.Locality, Cause: ZeroWeight})

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestATableDrawsEachLocalityWithItsWeight(t *testing.T) {
+func TestTablePicksByWeight(t *testing.T) {
 	table := NewTable(Resolve(world("eu-central/a hh", "us-west/a hu /b hu")))
 	if got := fmt.Sprint(table.Localities); got != "[us-west/a us-west/b]" {
 		t.Fatalf("localities %s", got)
@@ -31,13 +31,13 @@ func TestATableDrawsEachLocalityWithItsWeight(t *testing.T) {
 	}
 }
 
-func TestAnEmptyTableDrawsNothing(t *testing.T) {
+func TestTableWithoutLocalitiesPicksNothing(t *testing.T) {
 	if got := NewTable(Resolve(world())).Pick(7); got != -1 {
 		t.Errorf("got %d, want -1", got)
 	}
 }
 
-func TestTablesAreEqualIfTheyDrawAlike(t *testing.T) {
+func TestTableEqual(t *testing.T) {
 	one := NewTable(Resolve(world("us-west/a hh")))
 	if !one.Equal(NewTable(Resolve(world("us-west/a h")))) || one.Equal(NewTable(Resolve(world("us-west/b h")))) {
 		t.Error("one locality with all traffic draws alike whoever serves in it, another one does not")
@@ -54,7 +54,7 @@ func TestApportionRepresentsTheWeights(t *testing.T) {
 		n    int
 		want string
 	}{
-		{"by largest remainder", weighted(90, 10, "eu-central/a "+mix(9, 0, 9), "us-west/a "+mix(9, 0, 9)), 8, "us-west/a 7, eu-central/a 1"},
+		{"by largest remainder", weighted(90, 10, "eu-central/a "+healthLetters(9, 0, 9), "us-west/a "+healthLetters(9, 0, 9)), 8, "us-west/a 7, eu-central/a 1"},
 		{"never more than there are", world("us-west/a hhh"), 8, "us-west/a 3"},
 		{"smaller rather than out of proportion", weighted(70, 30, "eu-central/a hhh", "us-west/a hhh"), 8, "us-west/a 3, eu-central/a 1"},
 		{"with one of each that deserves one", weighted(80, 20, "eu-central/a hhhhh", "us-west/a h"), 8, "us-west/a 1, eu-central/a 1"},
@@ -93,7 +93,7 @@ func tally(res Resolution, picked []Endpoint) string {
 	return strings.Join(out, ", ")
 }
 
-func TestApportionKeepsItsPromises(t *testing.T) {
+func TestApportionInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		res := Resolve(drawInput(t))
 		n := rapid.IntRange(1, 12).Draw(t, "n")
@@ -124,7 +124,7 @@ func TestApportionKeepsItsPromises(t *testing.T) {
 	})
 }
 
-func TestSeedsSpreadLoadByEndpointWeight(t *testing.T) {
+func TestApportionSpreadsLoadByEndpointWeight(t *testing.T) {
 	in := world("us-west/a hhh")
 	in.Service.Backends[0].Set.Endpoints[0].Weight = 2
 	res := Resolve(in)

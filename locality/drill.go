@@ -40,7 +40,7 @@ func (p *plan) admitDrill() {
 	}
 	var rest, scope endpointCounts
 	for i := range p.places {
-		if at := &p.places[i]; p.isIn(at) {
+		if at := &p.places[i]; p.isIncluded(at) {
 			rest.add(p.undrilled(at))
 			scope.add(at.drilled)
 		}
@@ -54,7 +54,7 @@ func (p *plan) admitDrill() {
 	case p.in.Pin != "":
 		rule = "does not apply to a name that asks for region " + p.in.Pin
 	case left && !p.drill.Forced:
-		rule = p.broken(drilled(p.drill, ""), p.undrilled)
+		rule = p.brokenRule(drilled(p.drill, ""), p.undrilled)
 	}
 	if !left || rule != "" {
 		p.ignored = append(p.ignored, drilled(p.drill, rule))
@@ -91,7 +91,7 @@ func (p *plan) touches(s *catalog.Scope) bool {
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
 			if inScope(s, b, ep) && slices.ContainsFunc(p.places, func(at place) bool {
-				return at.Region == b.Region && at.Zone == ep.Zone && p.isIn(&at)
+				return at.Region == b.Region && at.Zone == ep.Zone && p.isIncluded(&at)
 			}) {
 				return true
 			}
@@ -100,11 +100,11 @@ func (p *plan) touches(s *catalog.Scope) bool {
 	return false
 }
 
-// isIn reports whether a place has not been left out.
-func (p *plan) isIn(at *place) bool { return !p.regions[at.region].out && at.level != dropped }
+// isIncluded reports whether a place has not been left out.
+func (p *plan) isIncluded(at *place) bool { return !p.regions[at.region].out && at.level != dropped }
 
 // undrilled counts the endpoints of a place that are outside the drill's scope.
-func (p *plan) undrilled(at *place) endpointCounts { return at.endpointCounts.less(at.drilled) }
+func (p *plan) undrilled(at *place) endpointCounts { return at.endpointCounts.minus(at.drilled) }
 
 func (p *plan) ignoreDrill() {
 	p.drill = nil
@@ -113,12 +113,12 @@ func (p *plan) ignoreDrill() {
 	}
 }
 
-// takeOut removes the drill's whole scope from the plan.
-func (p *plan) takeOut() {
+// removeDrilledScope removes the drill's whole scope from the plan.
+func (p *plan) removeDrilledScope() {
 	for i := range p.places {
 		at := &p.places[i]
 		switch {
-		case at.drilled.total == 0 || !p.isIn(at):
+		case at.drilled.total == 0 || !p.isIncluded(at):
 		case at.drilled.total == at.total:
 			at.level = dropped
 		default:

@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestADrillTakesItsScopeOut(t *testing.T) {
+func TestDrillExcludesItsScope(t *testing.T) {
 	three := func() Input { return world("asia-east/a hh", "eu-central/a hh", "us-west/a hh /b h") }
 	clusters := func() Input {
 		return world("eu-central/a hh", "us-west/a hh", "us-west/a h /b h").clusterNamed("us-west-2")
@@ -64,7 +64,7 @@ func TestADrillTakesItsScopeOut(t *testing.T) {
 	}
 }
 
-func TestADrilledClusterLeavesThePlaceItSharesToTheOthers(t *testing.T) {
+func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
 	in := world("eu-central/a h", "us-west/a hu", "us-west/a hhh").clusterNamed("us-west-2").drill("d", "us-west cluster us-west-2", 100)
 	l := Resolve(in).Priorities[0].Localities[0]
 	if l.Total != 2 || l.Healthy != 1 || l.Drilled != 3 || len(l.Endpoints) != 5 || l.Serving != ServeHealthy|ServeUndrilled || l.Weight != 700_000 {
@@ -78,7 +78,7 @@ func TestADrilledClusterLeavesThePlaceItSharesToTheOthers(t *testing.T) {
 }
 
 // The overprovisioning of 140 % must not swallow the first 29 % of a drill.
-func TestTheScopeLosesExactlyTheShareOfTheDrill(t *testing.T) {
+func TestDrillMovesExactlyItsShare(t *testing.T) {
 	for _, tt := range []struct {
 		name, scope, want string
 		in                Input
@@ -108,7 +108,7 @@ func TestTheScopeLosesExactlyTheShareOfTheDrill(t *testing.T) {
 	}
 }
 
-func TestAsTheShareFallsTheTrafficOfTheScopeRises(t *testing.T) {
+func TestDrillTrafficIsMonotonicInShare(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)
 		in.Conditions.Drills = nil
@@ -132,10 +132,9 @@ func TestAsTheShareFallsTheTrafficOfTheScopeRises(t *testing.T) {
 	})
 }
 
-// Two regions may have heard of different evacuations and drills, and hear of them
-// in any order: neither ever sends its clients to nobody, and what one does not
-// force never breaks a rule that it can see.
-func TestTwoRegionsThatDecideApartNeverDrainAService(t *testing.T) {
+// Regions may learn of different evacuations and drills, in any order. Each must still leave its clients an endpoint, and
+// must keep the safety rules unless an exclusion is forced.
+func TestConcurrentExclusionsNeverDrainAService(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)
 		for i := range 3 {
@@ -174,7 +173,7 @@ func safely(t *rapid.T, in Input, plain Resolution) {
 	if acts && !force && j.Broken != "" {
 		t.Fatalf("%s, yet %s", j.Broken, list(res.Omitted))
 	}
-	// The order in which they were heard of does not matter.
+	// The order in which the exclusions arrived does not matter.
 	c := *in.Conditions
 	c.Drills = slices.Clone(c.Drills)
 	slices.Reverse(c.Drills)
@@ -187,7 +186,7 @@ func safely(t *rapid.T, in Input, plain Resolution) {
 	}
 }
 
-func TestOneDrillActsOnAServiceAndOneThatIsSetAsideChangesNothing(t *testing.T) {
+func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)
 		in.drill("e", drawScope(t), 50).drill("f", drawScope(t), 100)
@@ -223,13 +222,13 @@ func TestOneDrillActsOnAServiceAndOneThatIsSetAsideChangesNothing(t *testing.T) 
 	})
 }
 
-func TestADrillDoesNotRamp(t *testing.T) {
+func TestDrillDoesNotRamp(t *testing.T) {
 	in := world("eu-central/a hh", "us-west/a hh")
 	before := Availability(in)
 	if got := Availability(in.drill("d", "us-west", 100)); !maps.Equal(got, before) {
 		t.Errorf("available %v, before %v", got, before)
 	}
-	// Nor do two at once, of one service or of two, as namespaces begin them.
+	// The same holds for two concurrent drills from namespaces, of one service or of two.
 	for name, second := range map[string]string{"of one service": "us-west", "of two services": "us-west service shop/other"} {
 		in := world("eu-central/a hh", "us-west/a hh").drill("d", "us-west service shop/checkout", 100).drill("e", second, 100)
 		if got := Availability(in); !maps.Equal(got, before) {

@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestConditionsAreEquivalentIfOnlyDistancesDifferAndNotTheirOrder(t *testing.T) {
+func TestEquivalentComparesOnlyOrderOfDistances(t *testing.T) {
 	base := func() *catalog.Conditions {
 		return &catalog.Conditions{Region: "us-west", Reach: map[string]catalog.Reach{"us-west": catalog.Reachable},
 			RTT: map[string]time.Duration{"eu-central": 80 * time.Millisecond, "asia-east": 90 * time.Millisecond}}

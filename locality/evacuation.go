@@ -146,11 +146,11 @@ func (p *plan) evacuate() {
 	for _, e := range p.evacuations() {
 		remains := func(at *place) endpointCounts {
 			all, _ := p.countInScope(&e.scope, at)
-			return at.endpointCounts.less(all)
+			return at.endpointCounts.minus(all)
 		}
 		var before, after endpointCounts
 		for i := range p.places {
-			if at := &p.places[i]; p.isIn(at) {
+			if at := &p.places[i]; p.isIncluded(at) {
 				before.add(at.endpointCounts)
 				after.add(remains(at))
 			}
@@ -161,7 +161,7 @@ func (p *plan) evacuate() {
 		}
 		left := after.total > 0 && (after.alive() > 0 || before.alive() == 0)
 		if left && !e.forced {
-			o.Rule = p.broken(o, remains)
+			o.Rule = p.brokenRule(o, remains)
 		}
 		if !left || o.Rule != "" {
 			p.ignored = append(p.ignored, o)
@@ -213,7 +213,7 @@ func (p *plan) removeScope(s *catalog.Scope) {
 	regionRemains := false
 	for i := range p.places {
 		at := &p.places[i]
-		if at.Region != s.Region || !p.isIn(at) {
+		if at.Region != s.Region || !p.isIncluded(at) {
 			continue
 		}
 		all, drilled := p.countInScope(s, at)
@@ -221,8 +221,8 @@ func (p *plan) removeScope(s *catalog.Scope) {
 			at.level = dropped
 			continue
 		}
-		at.endpointCounts = at.endpointCounts.less(all)
-		at.drilled = at.drilled.less(drilled)
+		at.endpointCounts = at.endpointCounts.minus(all)
+		at.drilled = at.drilled.minus(drilled)
 		regionRemains = true
 	}
 	for i := range p.regions {

@@ -60,7 +60,7 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 	})
 }
 
-func TestScopedEvacuationIsJudgedAsIfItWereWhole(t *testing.T) {
+func TestScopedEvacuationIsCheckedAsIfComplete(t *testing.T) {
 	twoNeeded := catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}
 	const broken = ": would leave 1 region serving, the policy asks for 2"
 	force := func(e *catalog.ActiveEvacuation) { e.Forced = true }

@@ -45,14 +45,14 @@ func Explain(res Resolution) []Step {
 	e.trafficRules()
 	e.capacity()
 	for _, o := range res.Ignored {
-		e.say(StepIgnored, o.String(), "%s", e.ignored(o))
+		e.addStep(StepIgnored, o.String(), "%s", e.ignored(o))
 	}
 	for i := range res.Priorities {
 		e.priority(i)
 	}
 	e.lanelessEndpoints()
 	for _, o := range res.Omitted {
-		e.say(StepOmitted, o.String(), "%s omitted: %s", o, e.cause(o))
+		e.addStep(StepOmitted, o.String(), "%s omitted: %s", o, e.cause(o))
 	}
 	e.outcome()
 	return e.steps
@@ -64,18 +64,18 @@ func Explain(res Resolution) []Step {
 func Remarks(res Resolution) []string {
 	e := explainer{res: res}
 	if terms := e.policyTerms(); terms != "" {
-		e.say(StepContext, "", "policy %s%s%s", res.Policy, e.policyOrigin(), terms)
+		e.addStep(StepContext, "", "policy %s%s%s", res.Policy, e.policyOrigin(), terms)
 	}
 	e.pinAndIsolation()
 	e.trafficRules()
 	e.capacity()
 	for _, o := range res.Ignored {
-		e.say(StepIgnored, o.String(), "%s", e.ignored(o))
+		e.addStep(StepIgnored, o.String(), "%s", e.ignored(o))
 	}
 	for i := range res.Priorities {
 		for j := range res.Priorities[i].Localities {
 			if l := &res.Priorities[i].Localities[j]; l.Stale {
-				e.say(StepLocality, l.Region, "%s is stale: %s", l.Region, e.staleness(l))
+				e.addStep(StepLocality, l.Region, "%s is stale: %s", l.Region, e.staleness(l))
 			}
 		}
 	}
@@ -95,7 +95,7 @@ type explainer struct {
 	steps []Step
 }
 
-func (e *explainer) say(kind StepKind, at, format string, args ...any) {
+func (e *explainer) addStep(kind StepKind, at, format string, args ...any) {
 	e.steps = append(e.steps, Step{kind, at, fmt.Sprintf(format, args...)})
 }
 
@@ -111,25 +111,25 @@ func (e *explainer) policy() catalog.Policy { return e.conditions().Policies[e.r
 
 func (e *explainer) context() {
 	c := e.conditions()
-	e.say(StepContext, e.res.Client.String(), "the client is at %s; region %s answers", e.res.Client, c.Region)
+	e.addStep(StepContext, e.res.Client.String(), "the client is at %s; region %s answers", e.res.Client, c.Region)
 	if e.res.Policy == "" {
-		e.say(StepContext, "", "no policy applies, so the built-in defaults are used")
+		e.addStep(StepContext, "", "no policy applies, so the built-in defaults are used")
 	} else {
-		e.say(StepContext, "", "policy %s%s applies%s", e.res.Policy, e.policyOrigin(), e.policyTerms())
+		e.addStep(StepContext, "", "policy %s%s applies%s", e.res.Policy, e.policyOrigin(), e.policyTerms())
 	}
 	e.pinAndIsolation()
 	if d := e.res.Drill; d != nil {
-		e.say(StepContext, omissionOf(d).String(), "drill %s takes %s of the traffic of %s away", d.ID, percent(d.Share), omissionOf(d))
+		e.addStep(StepContext, omissionOf(d).String(), "drill %s takes %s of the traffic of %s away", d.ID, percent(d.Share), omissionOf(d))
 	}
 }
 
 // pinAndIsolation reports a pinned region and isolation.
 func (e *explainer) pinAndIsolation() {
 	if e.res.in.Pin != "" {
-		e.say(StepContext, e.res.in.Pin, "the name asks for region %s only", e.res.in.Pin)
+		e.addStep(StepContext, e.res.in.Pin, "the name asks for region %s only", e.res.in.Pin)
 	}
 	if c := e.conditions(); c.Isolated {
-		e.say(StepContext, c.Region, "this region is isolated: no other region answers, so the fault is probably here. %s is preferred, and the state of the other regions may be out of date", c.Region)
+		e.addStep(StepContext, c.Region, "this region is isolated: no other region answers, so the fault is probably here. %s is preferred, and the state of the other regions may be out of date", c.Region)
 	}
 }
 
@@ -225,7 +225,7 @@ func (e *explainer) priority(i int) {
 			text += ", except those that are not ready, because the service is headless"
 		}
 	}
-	e.say(StepPriority, "", "%s", text)
+	e.addStep(StepPriority, "", "%s", text)
 	for j := range p.Localities {
 		e.locality(p, &p.Localities[j])
 	}
@@ -254,7 +254,7 @@ func (e *explainer) locality(p *Priority, l *Locality) {
 	if l.Stale {
 		text += "; stale: " + e.staleness(l)
 	}
-	e.say(StepLocality, l.String(), "%s", text)
+	e.addStep(StepLocality, l.String(), "%s", text)
 	e.endpoints(l)
 }
 
@@ -319,18 +319,18 @@ func (e *explainer) endpoints(l *Locality) {
 			why = "drill " + e.res.Drill.ID
 		}
 		if idle++; idle <= maxNamed {
-			e.say(StepEndpoint, l.String(), "%s (%s, cluster %s) not used: %s", ep.ID, ep.AddressInOwnNetwork().Addr(), ep.Cluster, why)
+			e.addStep(StepEndpoint, l.String(), "%s (%s, cluster %s) not used: %s", ep.ID, ep.AddressInOwnNetwork().Addr(), ep.Cluster, why)
 		}
 	}
 	if idle > maxNamed {
-		e.say(StepEndpoint, l.String(), "and %d more in %s not used", idle-maxNamed, l)
+		e.addStep(StepEndpoint, l.String(), "and %d more in %s not used", idle-maxNamed, l)
 	}
 }
 
 func (e *explainer) outcome() {
 	e.noEndpoints()
 	if e.res.Stale {
-		e.say(StepOutcome, "", "the answer is marked stale")
+		e.addStep(StepOutcome, "", "the answer is marked stale")
 	}
 }
 
@@ -338,15 +338,15 @@ func (e *explainer) outcome() {
 func (e *explainer) noEndpoints() {
 	switch {
 	case len(e.res.Priorities) == 0 && len(e.res.Omitted) == 0:
-		e.say(StepOutcome, "", "no endpoint gets traffic: no cluster exports endpoints of %s", e.res.Service)
+		e.addStep(StepOutcome, "", "no endpoint gets traffic: no cluster exports endpoints of %s", e.res.Service)
 	case len(e.res.Priorities) == 0 && slices.ContainsFunc(e.res.Omitted, func(o Omission) bool { return o.Cause == NoPath || o.Cause == OtherNetwork }):
-		e.say(StepOutcome, "", "no endpoint gets traffic: this client cannot reach any allowed region that has endpoints")
+		e.addStep(StepOutcome, "", "no endpoint gets traffic: this client cannot reach any allowed region that has endpoints")
 	case len(e.res.Priorities) == 0:
-		e.say(StepOutcome, "", "no endpoint gets traffic: none of the allowed regions has endpoints")
+		e.addStep(StepOutcome, "", "no endpoint gets traffic: none of the allowed regions has endpoints")
 	case e.res.Empty() && e.res.Panic:
-		e.say(StepOutcome, "", "no endpoint gets traffic: the service is headless, and no endpoint is ready")
+		e.addStep(StepOutcome, "", "no endpoint gets traffic: the service is headless, and no endpoint is ready")
 	case e.res.Empty():
-		e.say(StepOutcome, "", "no endpoint gets traffic: none is available, and policy %s turns panic mode off", e.res.Policy)
+		e.addStep(StepOutcome, "", "no endpoint gets traffic: none is available, and policy %s turns panic mode off", e.res.Policy)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 
 // Each scenario is explained in testdata/explain/NAME.txt.
-func TestExplainSaysWhy(t *testing.T) {
+func TestExplain(t *testing.T) {
 	scenarios := map[string]Input{
 		"all-well": world("asia-east/a hhh", "eu-central/a hhh", "us-west/a hh /b h"),
 		"spill-over-and-ramp": func() Input {
@@ -61,7 +61,7 @@ func TestExplainSaysWhy(t *testing.T) {
 			in.Conditions.Isolated = true
 			return in
 		}(),
-		"panic":              world("eu-central/a uu", "us-west/a "+mix(0, 0, 14)),
+		"panic":              world("eu-central/a uu", "us-west/a "+healthLetters(0, 0, 14)),
 		"panic-off":          world("us-west/a uuuuuuuuuuuu").policy(catalog.Policy{PanicThresholdPercent: ptr(uint32(0))}),
 		"weights-ignored":    world("us-west/a h").policy(catalog.Policy{Weights: weights("us-west", 0, "eu-central", 1)}),
 		"client-elsewhere":   world("af-south/a h", "eu-central/a h", "us-west/a h").from("asia-east/a"),
@@ -88,7 +88,7 @@ func TestExplainSaysWhy(t *testing.T) {
 	}
 }
 
-func TestAResolutionReadsWellAsJSON(t *testing.T) {
+func TestResolutionJSON(t *testing.T) {
 	in := world("asia-east/a h", "eu-central/a dd", "us-west/a hu").evacuate("asia-east", 0)
 	got, err := json.MarshalIndent(Resolve(in), "", "  ")
 	if err != nil {

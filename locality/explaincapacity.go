@@ -17,7 +17,7 @@ func (e *explainer) capacity() {
 	}
 	demand := DemandOf(in.Service, in.Conditions)
 	if len(demand) == 0 {
-		e.say(StepContext, "", "no demand is known, so the capacity has no effect; sidecars, gateways and gRPC clients report "+
+		e.addStep(StepContext, "", "no demand is known, so the capacity has no effect; sidecars, gateways and gRPC clients report "+
 			"their demand, and for other clients set capacity.unreportedDemand")
 		return
 	}
@@ -31,14 +31,14 @@ func (e *explainer) capacity() {
 			own += float64(d.RequestsPerSecond)
 		}
 	}
-	e.say(StepContext, "", "demand is %.0f requests/s, of which %.0f come from %s; the available capacity is %.0f requests/s",
+	e.addStep(StepContext, "", "demand is %.0f requests/s, of which %.0f come from %s; the available capacity is %.0f requests/s",
 		requests, own, e.res.Client, capacity)
 	if e.res.Panic {
-		e.say(StepContext, "", "the capacity has no effect in panic mode")
+		e.addStep(StepContext, "", "the capacity has no effect in panic mode")
 		return
 	}
 	if requests > capacity+0.5 {
-		e.say(StepContext, "", "demand exceeds all capacity, so traffic is spread in proportion to capacity; add endpoints")
+		e.addStep(StepContext, "", "demand exceeds all capacity, so traffic is spread in proportion to capacity; add endpoints")
 		return
 	}
 	usual := Resolve(withoutCapacity(in, e.res.Policy))
@@ -46,7 +46,7 @@ func (e *explainer) capacity() {
 		for j := range usual.Priorities[i].Localities {
 			l := &usual.Priorities[i].Localities[j]
 			if now := e.res.weightOf(l); now+Unit/10_000 <= l.Weight {
-				e.say(StepContext, l.String(), "%s%s is full, so it gets %s of this client's traffic instead of %s; "+
+				e.addStep(StepContext, l.String(), "%s%s is full, so it gets %s of this client's traffic instead of %s; "+
 					"the rest goes to the nearest spare capacity", l, l.qualifier(), percent(now), percent(l.Weight))
 			}
 		}

@@ -79,7 +79,7 @@ func evacuatedUntil(until time.Time, reason string) string {
 func (e *explainer) partialEvacuations() {
 	for _, ev := range e.res.partialEvacuations() {
 		at := scoped(ev).omission().String()
-		e.say(StepContext, at, "%s loses %s of its traffic: it is partly %s", at, percent(ev.Share), evacuatedUntil(ev.Until(), ev.Reason))
+		e.addStep(StepContext, at, "%s loses %s of its traffic: it is partly %s", at, percent(ev.Share), evacuatedUntil(ev.Until(), ev.Reason))
 	}
 }
 

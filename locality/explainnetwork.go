@@ -49,10 +49,10 @@ func (e *explainer) lanelessEndpoints() {
 		}
 		if count++; count <= maxNamed {
 			at := catalog.Locality{Region: ep.region, Zone: ep.Zone}
-			e.say(StepEndpoint, at.String(), "%s (%s, cluster %s) not used: it is in another network, and no lane to it is open", ep.ID, ep.Address, ep.cluster)
+			e.addStep(StepEndpoint, at.String(), "%s (%s, cluster %s) not used: it is in another network, and no lane to it is open", ep.ID, ep.Address, ep.cluster)
 		}
 	}
 	if count > maxNamed {
-		e.say(StepEndpoint, "", "and %d more in other networks have no open lane", count-maxNamed)
+		e.addStep(StepEndpoint, "", "and %d more in other networks have no open lane", count-maxNamed)
 	}
 }

@@ -13,19 +13,19 @@ func (e *explainer) trafficRules() {
 		return
 	}
 	for _, b := range e.res.Breakers() {
-		e.say(StepContext, b.Locality.String(), "%s", e.breaker(&b))
+		e.addStep(StepContext, b.Locality.String(), "%s", e.breaker(&b))
 	}
 	e.partialEvacuations()
 	e.localCluster()
 	switch {
 	case e.res.Unsplit == "":
 	case len(e.res.Versions) == 0:
-		e.say(StepVersion, "", "address records in DNS do not follow the split: %s", e.res.Unsplit)
+		e.addStep(StepVersion, "", "address records in DNS do not follow the split: %s", e.res.Unsplit)
 	default:
-		e.say(StepVersion, "", "the service's own endpoints get the traffic: %s", e.res.Unsplit)
+		e.addStep(StepVersion, "", "the service's own endpoints get the traffic: %s", e.res.Unsplit)
 	}
 	for _, v := range e.res.Versions {
-		e.say(StepVersion, "", "%s", v)
+		e.addStep(StepVersion, "", "%s", v)
 	}
 }
 
@@ -50,9 +50,9 @@ func (e *explainer) localCluster() {
 	switch p := newPlan(e.res.in); {
 	case !PrefersLocalCluster(p.in.Service):
 	case p.hasWeights(p.client.Region):
-		e.say(StepContext, "", prefers+"the weights for %s in policy %s take precedence", p.client.Region, p.name)
+		e.addStep(StepContext, "", prefers+"the weights for %s in policy %s take precedence", p.client.Region, p.name)
 	case p.in.Cluster == "":
-		e.say(StepContext, "", prefers+"this client's cluster is not known")
+		e.addStep(StepContext, "", prefers+"this client's cluster is not known")
 	}
 }
 

@@ -12,9 +12,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Whatever arrives, in whatever order: at no moment does a client anywhere get an
-// endpoint of a set that the rules known at that moment refuse.
-func TestNoResolutionEverHasARefusedSet(t *testing.T) {
+// For any order of updates, no client ever gets an endpoint of a set that the current export rules refuse.
+func TestResolveNeverUsesRefusedExport(t *testing.T) {
 	regions := []string{"west", "east"}
 	clusters := map[string][]string{"west": {"w1", "w2"}, "east": {"e1", "e2"}}
 	patterns := []string{"*/*", "shop/*", "shop/checkout", "bank/*", "sh*/check*"}
@@ -43,7 +42,7 @@ func TestNoResolutionEverHasARefusedSet(t *testing.T) {
 						Services: rapid.SliceOfNDistinct(rapid.SampledFrom(patterns), 1, 2, rapid.ID[string]).Draw(t, "services"),
 						Clusters: rapid.SliceOfNDistinct(rapid.SampledFrom(selectors), 0, 2, rapid.ID[string]).Draw(t, "clusters"),
 					}
-					o.Spec, _ = json.Marshal(rules[name]) // strings always can be
+					o.Spec, _ = json.Marshal(rules[name]) // encoding strings cannot fail
 				}
 				d.Upserts = []catalog.Record{{Object: &o}}
 			}
@@ -61,7 +60,7 @@ func must(t *rapid.T, err error) {
 	}
 }
 
-// setChange has a cluster export shop/checkout, or no longer.
+// setChange adds or removes a cluster's export of shop/checkout.
 func setChange(t *rapid.T, region, cluster string) catalog.Delta {
 	key := catalog.SetKey{Cluster: cluster, Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}}
 	d := catalog.Delta{Region: region}
@@ -78,7 +77,7 @@ func setChange(t *rapid.T, region, cluster string) catalog.Delta {
 }
 
 func nothingRefused(t *rapid.T, c *catalog.Catalog, rules *catalog.ExportRules) {
-	exported := map[string]bool{} // and allowed
+	exported := map[string]bool{} // the exports that the rules allow
 	c.Exports(func(region string, k catalog.SetKey) bool {
 		exported[k.Cluster] = !rules.Verdict(region, k.Cluster, k.Service).Refused()
 		return true

@@ -8,10 +8,10 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// TestAHeadlessServiceDoesNotPanicOverItsSource looks at which endpoints serve, one
+// TestHeadlessPanicModeOmitsUnreadyEndpoints looks at which endpoints serve, one
 // letter for each as in [clusterOf]; "!" behind them is a check, whose word their
 // health is.
-func TestAHeadlessServiceDoesNotPanicOverItsSource(t *testing.T) {
+func TestHeadlessPanicModeOmitsUnreadyEndpoints(t *testing.T) {
 	for spec, want := range map[string]string{
 		"uu":    "",
 		"ux":    "",

@@ -22,13 +22,13 @@ func (p *plan) excludeHeld() {
 			}
 			return at.endpointCounts
 		}
-		touched := slices.ContainsFunc(p.places, func(at place) bool { return p.isIn(&at) && isWithin(at.Locality, scope) })
+		touched := slices.ContainsFunc(p.places, func(at place) bool { return p.isIncluded(&at) && isWithin(at.Locality, scope) })
 		o := Omission{Locality: scope, Cause: Held}
 		if !touched || p.ignoreAsDecided(o) {
 			continue
 		}
 		if othersServe {
-			o.Rule = p.broken(o, remains)
+			o.Rule = p.brokenRule(o, remains)
 		}
 		if !othersServe || o.Rule != "" {
 			p.ignored = append(p.ignored, o)
@@ -90,7 +90,7 @@ func (p *plan) hasRoomWithout(held []catalog.Locality) bool {
 }
 
 func (p *plan) remainsWithout(at *place, held []catalog.Locality) bool {
-	return p.isIn(at) && !slices.ContainsFunc(held, func(h catalog.Locality) bool { return isWithin(at.Locality, h) })
+	return p.isIncluded(at) && !slices.ContainsFunc(held, func(h catalog.Locality) bool { return isWithin(at.Locality, h) })
 }
 
 // isWithin reports whether a zone is in a locality, which may be a whole region.

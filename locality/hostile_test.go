@@ -10,9 +10,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// Who owns a region can write policies that nobody has validated. Whatever they say,
-// a reader resolves: it neither fails nor gives an endpoint more than all.
-func TestAPolicyThatNobodyValidatedIsResolvedAllTheSame(t *testing.T) {
+// Another region can publish a policy without validating it. Resolve must not panic, or give an endpoint more than all
+// traffic.
+func TestResolveToleratesInvalidPolicy(t *testing.T) {
 	numbers := rapid.SampledFrom([]uint32{0, 1, 99, 100, 140, 1000, 1_000_000, math.MaxInt32, math.MaxUint32 - 1, math.MaxUint32})
 	durations := rapid.SampledFrom([]catalog.Duration{math.MinInt64, -1, 0, 1, catalog.Duration(time.Hour), math.MaxInt64})
 	rapid.Check(t, func(t *rapid.T) {

@@ -38,11 +38,9 @@ func loadsOf(levels []level) string {
 	return strings.Join(out, " ")
 }
 
-// The tables of Envoy's documentation on priority levels, panic and degraded
-// endpoints. Where the documentation's own tables round and its source does not
-// (marked "source"), the numbers are those of the source, which is what an
-// Envoy that is given the same endpoints does.
-func TestLoadsAreThoseOfEnvoy(t *testing.T) {
+// The cases are the tables in Envoy's documentation of priority levels, panic mode and degraded endpoints. Where the
+// documentation rounds differently from Envoy's source, the case follows the source and is marked "source".
+func TestLoadsMatchEnvoy(t *testing.T) {
 	for _, tt := range []struct {
 		levels    string
 		threshold uint64
@@ -75,7 +73,7 @@ func TestLoadsAreThoseOfEnvoy(t *testing.T) {
 
 		{"0 0", 50, "50! 50!"},
 		{"0 0 0", 50, "34! 33! 33!"},
-		{"0 0", 0, "100 0"}, // panic turned off: nobody answers
+		{"0 0", 0, "100 0"}, // panic mode is off, so no endpoint serves
 		{"100", 50, "100"},
 		{"0", 50, "100!"},
 
@@ -97,7 +95,7 @@ func TestLoadsAreThoseOfEnvoy(t *testing.T) {
 	}
 }
 
-func TestWithPanicOffAndHealthRoundedAwayWhoIsThereAnswers(t *testing.T) {
+func TestLoadGoesToFirstAvailableLevelWhenHealthRoundsToZero(t *testing.T) {
 	levels := []level{{total: 200}, {total: 200, degraded: 1}, {total: 200, healthy: 1, admitted: Unit}}
 	spread(levels, DefaultOverprovisioning, 0)
 	if got, want := loadsOf(levels), "0 0+100 0"; got != want {
@@ -105,7 +103,7 @@ func TestWithPanicOffAndHealthRoundedAwayWhoIsThereAnswers(t *testing.T) {
 	}
 }
 
-func TestARampMovesLoadButNeverCausesPanic(t *testing.T) {
+func TestRampMovesLoadButNeverCausesPanic(t *testing.T) {
 	levels := []level{{total: 100, healthy: 100, admitted: 100 * Unit / 10}, {total: 100, healthy: 40, admitted: 40 * Unit}}
 	spread(levels, DefaultOverprovisioning, 50)
 	if got, want := loadsOf(levels), "20 80"; got != want { // 14 and 56 of 70

@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-func TestARuleOfOneClusterFailsOverToTheOtherClusters(t *testing.T) {
+func TestRuleOfOneClusterFailsOverToTheOtherClusters(t *testing.T) {
 	toCanary := func(in Input) Input {
 		in.Backends = []traffic.Backend{{Service: target("v2", "").Service, Cluster: "us-west-1", Port: 80, Weight: 1}}
 		return in

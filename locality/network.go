@@ -23,11 +23,11 @@ type Remote struct {
 	State catalog.PathState `json:"state"`
 
 	slot uint8
-	way  *way
+	way  *remotePath
 }
 
-// way is the path and the lanes to an endpoint set in another network. The set's endpoints share it.
-type way struct {
+// remotePath is the path and the lanes to an endpoint set in another network. The set's endpoints share it.
+type remotePath struct {
 	network string
 	path    catalog.Path
 	lanes   *catalog.SetLanes
@@ -193,7 +193,7 @@ func (p *plan) pathDown(r *region) bool {
 }
 
 // makeRemote moves the address of an endpoint in another network into [Endpoint.Remote].
-func (e *Endpoint) makeRemote(w *way, servicePort uint16) {
+func (e *Endpoint) makeRemote(w *remotePath, servicePort uint16) {
 	parts := &struct {
 		endpoint catalog.Endpoint
 		remote   Remote
@@ -202,10 +202,10 @@ func (e *Endpoint) makeRemote(w *way, servicePort uint16) {
 	e.Endpoint, e.Remote, e.Port = &parts.endpoint, &parts.remote, 0
 }
 
-// wayTo returns the way to a set, or nil if the client reaches it directly.
-func (p *plan) wayTo(b *catalog.Backend) *way {
+// remotePathTo returns the way to a set, or nil if the client reaches it directly.
+func (p *plan) remotePathTo(b *catalog.Backend) *remotePath {
 	if !p.view.remote(b.Region) {
 		return nil
 	}
-	return &way{network: p.view.topology.NetworkOf(b.Region), path: p.view.path(b.Region), lanes: b.Lanes}
+	return &remotePath{network: p.view.topology.NetworkOf(b.Region), path: p.view.path(b.Region), lanes: b.Lanes}
 }

@@ -131,7 +131,7 @@ func targetsOf(res Resolution) (targets []netip.AddrPort) {
 	return targets
 }
 
-func TestARemoteVersionIsReachedByTheLaneOfItsOwnPort(t *testing.T) {
+func TestRemoteVersionIsReachedByTheLaneOfItsOwnPort(t *testing.T) {
 	in := world("us-west/a h").separate().inNetwork("eu-central", "gcp", pathUp)
 	port, name := catalog.Port{Protocol: catalog.TCP, Number: 8080}, traffic.Name{Namespace: "shop", Name: "checkout-v2"}
 	canary := &catalog.Service{Name: catalog.ServiceName(name), Ports: []catalog.Port{port}, Backends: []catalog.Backend{withLanes(clusterOf("eu-central/a hh"), 30000, port)}}
@@ -146,7 +146,7 @@ func TestARemoteVersionIsReachedByTheLaneOfItsOwnPort(t *testing.T) {
 	}
 }
 
-func TestAReturningPathRampsUp(t *testing.T) {
+func TestReturningPathRampsUp(t *testing.T) {
 	at := func(path catalog.Path) Input {
 		return world("eu-central/a hh", "us-west/a hh").separate().inNetwork("eu-central", "gcp", path)
 	}

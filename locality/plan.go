@@ -31,7 +31,7 @@ type plan struct {
 	// laneless are the endpoints in other networks that are left out because no lane to them is open.
 	laneless []lanelessEndpoint
 	// flat is the same plan without network boundaries. It is set if there are safety rules and the client cannot use the
-	// service's other networks; see [plan.broken].
+	// service's other networks; see [plan.brokenRule].
 	flat *plan
 	// demandPart selects the demand that falls on these endpoints.
 	demandPart demandPart
@@ -290,8 +290,8 @@ func (t *endpointCounts) add(o endpointCounts) {
 	t.weightDegraded += o.weightDegraded
 }
 
-// less subtracts o, which must count a subset of the same endpoints.
-func (t endpointCounts) less(o endpointCounts) endpointCounts {
+// minus subtracts o, which must count a subset of the same endpoints.
+func (t endpointCounts) minus(o endpointCounts) endpointCounts {
 	return endpointCounts{
 		t.total - o.total, t.healthy - o.healthy, t.degraded - o.degraded, t.dead - o.dead,
 		t.weightAll - o.weightAll, t.weightHealthy - o.weightHealthy, t.weightDegraded - o.weightDegraded,

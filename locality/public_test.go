@@ -27,7 +27,7 @@ func (in Input) isolated() Input {
 	return in
 }
 
-func TestAPublicHostNameLeadsToWorkingGateways(t *testing.T) {
+func TestPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 	https := publiczone.Probe{Protocol: publiczone.HTTPS, Port: 443}
 	two := func() Input { return world("eu-central/a h", "us-west/a h").from("eu-central/a") }
 	for name, c := range map[string]struct {
@@ -58,7 +58,7 @@ func TestAPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 	}
 }
 
-func TestAFixedOrderComesBeforeTheClientsRegion(t *testing.T) {
+func TestFixedOrderComesBeforeTheClientsRegion(t *testing.T) {
 	policy := catalog.Policy{RegionOrder: []string{"eu-central", "us-west"}, FixedOrder: true}
 	for client, want := range map[string]string{
 		"us-west/b":   "100[eu-central/a 100] 0[us-west/b 0] 0[us-west/a 0] 0[asia-east/a 0]",

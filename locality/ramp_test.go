@@ -15,8 +15,8 @@ var (
 	east = catalog.Locality{Region: "asia-east", Zone: "a"}
 )
 
-// at one moment, the availability of a locality in percent, -1 for gone, and
-// what is admitted then.
+// moment is one step of a ramp: a locality's availability in percent, or -1 if it is gone, and the percentage that is
+// admitted.
 type moment struct {
 	second       float64
 	target, want int
@@ -71,7 +71,7 @@ func admitted(f Factors, target map[catalog.Locality]uint32) uint64 {
 	return (uint64(target[west])*uint64(factor) + Unit - 1) / Unit
 }
 
-func TestARampNeverExceedsItsTargetRisesSteadilyAndArrives(t *testing.T) {
+func TestRampNeverExceedsItsTargetRisesSteadilyAndArrives(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var r Ramp
 		over := time.Duration(rapid.Int64Range(0, int64(MaxRamp)).Draw(t, "over"))
@@ -107,7 +107,7 @@ func TestARampNeverExceedsItsTargetRisesSteadilyAndArrives(t *testing.T) {
 	})
 }
 
-func TestOnlySoManyLocalitiesRamp(t *testing.T) {
+func TestRampLimitsTrackedLocalities(t *testing.T) {
 	var r Ramp
 	target := map[catalog.Locality]uint32{}
 	r.Step(epoch, time.Second, target)

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTheEndpointsOfANewActiveBackendDoNotRamp(t *testing.T) {
+func TestEndpointsOfANewActiveBackendDoNotRamp(t *testing.T) {
 	for backend, ramping := range map[string]bool{"checkout": true, "checkout-v2": false} {
 		var ramps Ramps
 		now := time.Unix(0, 0)

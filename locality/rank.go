@@ -33,17 +33,17 @@ func (p *plan) rank() int {
 		switch {
 		case r.out:
 		case r.weighted && shared >= 0:
-			p.enter(r, shared)
+			p.assignLevel(r, shared)
 		case r.weighted:
-			if p.enter(r, levels) {
+			if p.assignLevel(r, levels) {
 				shared, levels = levels, levels+1
 			}
 		case r.why == SameRegion:
-			levels = p.enterOwn(r, levels)
+			levels = p.assignLocalLevels(r, levels)
 		default:
 			if level, ok := p.groupLevel(r, order[:rank]); ok {
-				p.enter(r, level)
-			} else if p.enter(r, levels) {
+				p.assignLevel(r, level)
+			} else if p.assignLevel(r, levels) {
 				r.level = levels
 				levels++
 			}
@@ -120,10 +120,10 @@ func compareRegions(a, b *region) int {
 	return strings.Compare(a.name, b.name)
 }
 
-// enterOwn gives the places of the client's region their levels, and returns the next free level.
+// assignLocalLevels gives the places of the client's region their levels, and returns the next free level.
 // The order is: the preferred cluster in the client's zone, that cluster in other zones, the
 // client's zone, and the rest.
-func (p *plan) enterOwn(r *region, level int) int {
+func (p *plan) assignLocalLevels(r *region, level int) int {
 	for _, tier := range [...]struct{ own, zone bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
 		if tier.own && p.preferred == "" {
 			continue
@@ -141,8 +141,8 @@ func (p *plan) enterOwn(r *region, level int) int {
 	return level
 }
 
-// enter assigns a level to the places of r that are not excluded, and reports whether there are any.
-func (p *plan) enter(r *region, level int) bool {
+// assignLevel assigns a level to the places of r that are not excluded, and reports whether there are any.
+func (p *plan) assignLevel(r *region, level int) bool {
 	any := false
 	for i := range p.places {
 		if at := &p.places[i]; &p.regions[at.region] == r && at.level != dropped {

@@ -8,16 +8,15 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// This file is the dumb reference for drills and safety rules: the scope's
-// endpoints are struck from the service, and everything is done again.
+// This file is the reference implementation of drills and safety rules. It removes the scope's endpoints from the service,
+// and resolves again.
 
 type refResult struct {
 	levels []*refLevel
 	scope  float64 // the share of the drill's scope
 }
 
-// refResolve resolves under the drill that acts, which it returns; nil if none
-// does. It reports false where refLoad does.
+// refResolve resolves a service, and returns the drill that applies, or nil. It reports false if refLoad does.
 func refResolve(in Input) (refResult, bool, *catalog.DrillInForce) {
 	policy, _ := in.Conditions.Policy(in.Service.Name)
 	places, _ := refChoose(in, &policy, refGather(in, catalog.Scope{}))
@@ -37,8 +36,7 @@ func refResolve(in Input) (refResult, bool, *catalog.DrillInForce) {
 	return refResult{levels: levels}, ok, drill
 }
 
-// refBlend gives each place what it has without the drill, times what is left, and
-// what it would have in the end, times what is gone.
+// refBlend interpolates each place's share between the resolutions without the drill and with its whole scope removed.
 func refBlend(in Input, policy catalog.Policy, levels []*refLevel, rest []*refPlace, threshold int64, drill *catalog.DrillInForce) (refResult, bool, *catalog.DrillInForce) {
 	panics := slices.ContainsFunc(levels, func(l *refLevel) bool { return l.panic })
 	if !panics {
@@ -111,7 +109,7 @@ func refDrill(in Input, policy catalog.Policy, places []*refPlace) (_ *catalog.D
 		safe = !flat.unsafeDrill
 	}
 	switch {
-	case sum(rest, total) == sum(places, total): // touches nothing
+	case sum(rest, total) == sum(places, total): // the scope has no endpoint
 		return nil, nil, false
 	case len(rest) == 0, sum(rest, available) == 0 && sum(places, available) > 0, sum(rest, alive) == 0 && sum(places, alive) > 0:
 		return nil, nil, false

@@ -80,7 +80,7 @@ func TestResolveAgreesWithTheReferenceAcrossNetworks(t *testing.T) {
 	checkAgainstReference(t, drawNetworks)
 }
 
-func TestEveryListedEndpointIsReachable(t *testing.T) {
+func TestResolveListsOnlyReachableEndpoints(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawNetworks(t)
 		for _, p := range Resolve(in).Priorities {

@@ -10,15 +10,15 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// This file resolves a second time (agree_test.go compares), slowly and in fractions, straight from the
-// words of the documentation, and checks Resolve against it.
+// This file is a reference implementation of Resolve. It follows the documentation literally and uses exact fractions.
+// agree_test.go compares the two.
 
 type refPlace struct {
 	at                              catalog.Locality
 	total, healthy, degraded, alive int64
-	sum, healthySum, degradedSum    int64 // of endpoint weights
+	sum, healthySum, degradedSum    int64 // sums of endpoint weights
 	factor, share                   *big.Rat
-	taken                           bool // is in a weighted level
+	taken                           bool // the place is in a weighted level
 }
 
 func rat(a, b int64) *big.Rat { return big.NewRat(a, b) }
@@ -38,7 +38,7 @@ func minRat(a, b *big.Rat) *big.Rat {
 	return b
 }
 
-// floor of a non-negative fraction.
+// floorRat rounds a non-negative fraction down.
 func floorRat(x *big.Rat) int64 { return new(big.Int).Quo(x.Num(), x.Denom()).Int64() }
 
 // refGather counts the endpoints that are not in the scope without.
@@ -77,8 +77,8 @@ func refGather(in Input, without catalog.Scope) []*refPlace {
 	return slices.SortedFunc(maps.Values(places), func(a, b *refPlace) int { return a.at.Compare(b.at) })
 }
 
-// without returns the places that do not match, and whether that leaves enough:
-// some that live, or if none of all lives, any.
+// without returns the places that do not match, and whether they suffice. They must include a live endpoint if the service
+// has one, and otherwise any endpoint.
 func without(places []*refPlace, match func(*refPlace) bool) (rest []*refPlace, enough bool) {
 	lost, alive := false, false
 	for _, p := range places {
@@ -172,7 +172,7 @@ func refRank(in Input, policy catalog.Policy, regions []string) []string {
 	return ranked
 }
 
-func refLadder(in Input, policy catalog.Policy, places []*refPlace) [][]*refPlace {
+func refPriorities(in Input, policy catalog.Policy, places []*refPlace) [][]*refPlace {
 	var regions []string
 	for _, p := range places {
 		regions = append(regions, p.at.Region)
@@ -265,26 +265,25 @@ func refConfigured(policy catalog.Policy, level []*refPlace, p *refPlace) *big.R
 	return rat(int64(w)*zone(p), all)
 }
 
-// refLevel is what the load of one level of the ladder is computed from.
+// refLevel holds the inputs for the load of one priority.
 type refLevel struct {
-	places                    []*refPlace
-	total, health, sick       int64 // endpoints, and percent available
-	real                      int64 // percent available, without ramp
-	panic                     bool
-	healthyLoad, degradedLoad int64
-	healthyHosts, sickHosts   int64
+	places                        []*refPlace
+	total, health, degradedHealth int64 // endpoints, and percent available
+	real                          int64 // percent available, without ramp
+	panic                         bool
+	healthyLoad, degradedLoad     int64
+	healthyHosts, sickHosts       int64
 }
 
-// refLoad returns the ladder with loads, and sets the share of every place. It
-// reports false for the corner that is tested by hand: panic turned off with next
-// to nothing available.
+// refLoad returns the priorities with their loads, and sets the share of every place. It reports false if panic mode is off
+// and almost nothing is available, which has its own test.
 func refLoad(in Input, policy catalog.Policy, places []*refPlace, threshold int64) ([]*refLevel, bool) {
 	op := int64(140)
 	if policy.OverprovisioningPercent > 0 {
 		op = int64(policy.OverprovisioningPercent)
 	}
 	var levels []*refLevel
-	for _, places := range refLadder(in, policy, places) {
+	for _, places := range refPriorities(in, policy, places) {
 		levels = append(levels, refHealth(places, op))
 	}
 	if !refLoads(levels, threshold) {
@@ -317,15 +316,15 @@ func refHealth(places []*refPlace, op int64) *refLevel {
 		admitted.Add(admitted, mulRat(rat(p.healthy, 1), p.factor))
 	}
 	l.health = min(100, floorRat(mulRat(rat(op, l.total), admitted)))
-	l.sick = min(100, op*l.sickHosts/l.total)
-	l.real = min(100, op*l.healthyHosts/l.total) + l.sick
+	l.degradedHealth = min(100, op*l.sickHosts/l.total)
+	l.real = min(100, op*l.healthyHosts/l.total) + l.degradedHealth
 	return l
 }
 
 func refLoads(levels []*refLevel, threshold int64) bool {
 	var real, ramped, hosts int64
 	for _, l := range levels {
-		real, ramped, hosts = real+l.real, ramped+l.health+l.sick, hosts+l.total
+		real, ramped, hosts = real+l.real, ramped+l.health+l.degradedHealth, hosts+l.total
 	}
 	all := true
 	for _, l := range levels {
@@ -355,7 +354,7 @@ func refLoads(levels []*refLevel, threshold int64) bool {
 			give(&l.healthyLoad, l.health*100/min(100, ramped), l.health > 0)
 		}
 		for _, l := range levels {
-			give(&l.degradedLoad, l.sick*100/min(100, ramped), l.sick > 0)
+			give(&l.degradedLoad, l.degradedHealth*100/min(100, ramped), l.degradedHealth > 0)
 		}
 	}
 	*first += left

@@ -24,9 +24,9 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	switch {
 	case p.drill == nil:
 	case p.drill.Share >= Unit:
-		p.takeOut()
+		p.removeDrilledScope()
 	default:
-		rest = p.without()
+		rest = p.withoutDrilledScope()
 	}
 	levels := p.levels(p.rank())
 	spread(levels, p.overprovisioning(), p.thresholdFor(levels))
@@ -207,7 +207,7 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 		for first < len(places) && places[first].Region != b.Region {
 			first++
 		}
-		at, own, way, needsLanes := -1, p.isPreferred(b), p.wayTo(b), p.view.needsLanes(b.Region)
+		at, own, way, needsLanes := -1, p.isPreferred(b), p.remotePathTo(b), p.view.needsLanes(b.Region)
 		var port catalog.Port
 		if p.in.Port != 0 {
 			port, _ = b.Set.Exposes(p.in.Service.TCPPort(p.in.Port))

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestTheLadder(t *testing.T) {
+func TestResolvePriorityOrder(t *testing.T) {
 	three := func() Input { return world("asia-east/a hhh", "eu-central/a hhh", "us-west/a hh /b h") }
 	order := func(r ...string) catalog.Policy { return catalog.Policy{RegionOrder: r} }
 	for _, tt := range []struct {
@@ -82,11 +82,11 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 	}
 }
 
-// Envoy's table for weights 1:2 with the second full. It is a rounded one; the
-// formula under it decides, so a percentage point is allowed.
-func TestLocalityWeightsScaleAsEnvoySays(t *testing.T) {
+// The cases are Envoy's table for the weights 1:2, with the second locality fully healthy. That table is rounded, so a
+// result may differ by one percentage point.
+func TestLocalityWeightsMatchEnvoy(t *testing.T) {
 	for healthy, want := range map[int]float64{100: 33, 70: 33, 69: 32, 50: 26, 25: 15, 0: 0} {
-		in := world("us-west/a " + mix(healthy, 0, 100) + " /b " + mix(100, 0, 100)).from("us-west").
+		in := world("us-west/a " + healthLetters(healthy, 0, 100) + " /b " + healthLetters(100, 0, 100)).from("us-west").
 			policy(catalog.Policy{Weights: weights("us-west/a", 1, "us-west/b", 2)})
 		res := Resolve(in)
 		got := float64(res.Priorities[0].Localities[0].Weight) / 10_000
@@ -97,7 +97,7 @@ func TestLocalityWeightsScaleAsEnvoySays(t *testing.T) {
 	}
 }
 
-func TestWhatMustNotServeIsLeftOut(t *testing.T) {
+func TestResolveExclusions(t *testing.T) {
 	three := func() Input { return world("asia-east/a hh", "eu-central/a hh", "us-west/a hh") }
 	two := func(eu, us string) Input { return world("eu-central/a "+eu, "us-west/a "+us) }
 	only := func(r ...string) catalog.Policy { return catalog.Policy{FailoverRegions: r} }
@@ -147,7 +147,7 @@ func TestWhatMustNotServeIsLeftOut(t *testing.T) {
 	}
 }
 
-func TestTheFlagsSayWhatTrafficMeets(t *testing.T) {
+func TestResolutionFlags(t *testing.T) {
 	for _, tt := range []struct {
 		name                   string
 		in                     Input
@@ -174,7 +174,7 @@ func TestTheFlagsSayWhatTrafficMeets(t *testing.T) {
 	}
 }
 
-func TestEndpointsOfAllClustersMeetInTheirLocality(t *testing.T) {
+func TestResolveMergesClustersByLocality(t *testing.T) {
 	in := world("us-west/a hu /b h", "us-west/a dh")
 	in.Service.Backends[1].Set.Cluster = "us-west-2"
 	in.Service.Backends[0].Set.Endpoints[0].Weight = 5
@@ -211,7 +211,7 @@ func TestHealthyAndDegradedEndpointsShareALocalityByTheirLoads(t *testing.T) {
 	}
 }
 
-func TestARampingLocalityGetsItsShareSlowly(t *testing.T) {
+func TestRampingLocalityGetsItsShareSlowly(t *testing.T) {
 	in := world("eu-central/a hh", "us-west/a hh")
 	in.Ramp = Factors{{Region: "us-west", Zone: "a"}: Unit / 4}
 	if got, want := ladder(Resolve(in)), "35[us-west/a 35] 65[eu-central/a 65]"; got != want {
@@ -223,7 +223,7 @@ func TestARampingLocalityGetsItsShareSlowly(t *testing.T) {
 	}
 }
 
-func TestNothingInNothingOut(t *testing.T) {
+func TestResolveEmptyInput(t *testing.T) {
 	for _, in := range []Input{
 		{}, {Service: &catalog.Service{}}, {Service: &catalog.Service{Backends: []catalog.Backend{{Region: "us-west"}}}}, world(),
 	} {

@@ -54,12 +54,12 @@ type Judgement struct {
 func Safety(in Input) Judgement {
 	versions := servingVersions(in)
 	if len(versions) == 0 {
-		return judge(in)
+		return evaluateSafety(in)
 	}
-	j := judge(versions[0].in)
+	j := evaluateSafety(versions[0].in)
 	skipsDrill := slices.ContainsFunc(j.Ignored, func(o Omission) bool { return o.Cause == Drilled }) && j.Drill == nil
 	for _, v := range versions[1:] {
-		other := judge(v.in)
+		other := evaluateSafety(v.in)
 		for _, o := range other.Ignored {
 			o.Version = v.name
 			if o.Rule != "" && !slices.ContainsFunc(j.Ignored, o.sameExclusion) {
@@ -122,8 +122,8 @@ func (o Omission) sameExclusion(other Omission) bool {
 	return o.Locality == other.Locality && o.Cause == other.Cause && o.Drill == other.Drill && o.Evacuation == other.Evacuation
 }
 
-// judge evaluates the safety rules for the endpoints in in.Service.Backends.
-func judge(in Input) Judgement {
+// evaluateSafety evaluates the safety rules for the endpoints in in.Service.Backends.
+func evaluateSafety(in Input) Judgement {
 	p := newPlan(in)
 	p.failing = failingAt(breakersOf(in), Unit, false)
 	p.gather()
@@ -180,7 +180,7 @@ func (p *plan) standing(remains func(*place) endpointCounts) Standing {
 	return s
 }
 
-// broken returns the safety rule that an exclusion would break, as an [Omission.Rule], or "". remains counts the endpoints
+// brokenRule returns the safety rule that an exclusion would break, as an [Omission.Rule], or "". remains counts the endpoints
 // of a place that the exclusion would leave.
 //
 // Regions start evacuations independently, so two that are each safe may together drain a service. Every replica therefore
@@ -188,7 +188,7 @@ func (p *plan) standing(remains func(*place) endpointCounts) Standing {
 //
 // The result must not depend on the kind of client either. A client that cannot use gateways sees fewer regions, and would
 // ignore an evacuation that other clients follow. Its plan copies the decision from p.flat, which counts all networks.
-func (p *plan) broken(exclusion Omission, remains func(*place) endpointCounts) string {
+func (p *plan) brokenRule(exclusion Omission, remains func(*place) endpointCounts) string {
 	if p.policy.Safety == nil {
 		return ""
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// safetyCase is what becomes of evacuations and drills under a policy's rule.
+// safetyCase holds the expected effect of evacuations and drills under a safety rule.
 type safetyCase struct {
 	name             string
 	in               Input
@@ -59,7 +59,7 @@ func safetyCases() []safetyCase {
 	}
 }
 
-func TestWhatWouldBreakARuleIsSetAside(t *testing.T) {
+func TestSafetyRulesOverrideExclusions(t *testing.T) {
 	for _, tt := range safetyCases() {
 		t.Run(tt.name, func(t *testing.T) {
 			res, j := Resolve(tt.in), Safety(tt.in)
@@ -79,7 +79,7 @@ func TestWhatWouldBreakARuleIsSetAside(t *testing.T) {
 	}
 }
 
-func TestAJudgementCountsWhatServes(t *testing.T) {
+func TestSafetyCountsServingEndpoints(t *testing.T) {
 	in := world("asia-east/a hh", "eu-central/a hdu", "us-west/a hhx?").policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 1, Gates: []string{"shop"}}})
 	in.reach("asia-east", catalog.Out).drill("d", "us-west/a", 5)
 	j := Safety(in)

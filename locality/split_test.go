@@ -132,7 +132,7 @@ func canaryIn(clusters ...string) Input {
 	return twoRegions().version("v2", clusters...).split("", "checkout", 90, "v2", 10)
 }
 
-func TestEachVersionFailsOverByThePolicyOfItsParent(t *testing.T) {
+func TestVersionsFailOverByParentPolicy(t *testing.T) {
 	both := func() Input { return canaryIn("eu-central/a h", "us-west/a h") }
 	checkDestinations(t, []destinationCase{
 		{"weights, not the numbers of endpoints, decide", both(), "checkout us-west-1/a 90, v2 us-west-1/a 10"},
@@ -149,7 +149,7 @@ func TestEachVersionFailsOverByThePolicyOfItsParent(t *testing.T) {
 	})
 }
 
-func TestAVersionThatCannotServeGivesItsShareAway(t *testing.T) {
+func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 	checkDestinations(t, []destinationCase{
 		{"unhealthy", canaryIn("us-west/a uu"), "checkout us-west-1/a 100"},
 		{"not checked yet", canaryIn("us-west/a ?"), "checkout us-west-1/a 100"},
@@ -165,7 +165,7 @@ func TestAVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 	})
 }
 
-func TestARolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
+func TestRolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
 	step := func(stable ...string) Input {
 		return world("us-west/a").version("v1x", stable...).version("v2", "eu-central/a h", "us-west/a h").
 			split("", "v1x", 1).split("", "v1x", 25, "v2", 75).rollout()
@@ -178,7 +178,7 @@ func TestARolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
 	})
 }
 
-func TestTheSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
+func TestSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
 	// The parent has the pods of the primary in us-west-1, as Flagger arranges it.
 	flagger := func(primary, canary string, weight int) Input {
 		return world("eu-central/a hh", "us-west/a "+primary, "us-west/a hhhh").clusterNamed("us-west-2").
@@ -230,7 +230,7 @@ func TestStandbyPrioritiesKeepTheSplit(t *testing.T) {
 	}
 }
 
-func TestTheBackendsOfARuleReplaceTheSplit(t *testing.T) {
+func TestBackendsOfARuleReplaceTheSplit(t *testing.T) {
 	in := canaryIn("us-west/a h").version("admin", "eu-central/a h")
 	admin := in.Service.Versions[target("admin", "")]
 	admin.Backends[0].Set.Endpoints[0].Ports = map[string]uint16{"http": 9000}
@@ -266,7 +266,7 @@ func TestAddressesFollowOnlyASplitThatIsRightForEveryPort(t *testing.T) {
 	}
 }
 
-func TestEachVersionRampsByItself(t *testing.T) {
+func TestVersionsRampSeparately(t *testing.T) {
 	var ramps Ramps
 	step := func(in Input, after time.Duration) string {
 		in.Ramp, _ = ramps.Step(epoch.Add(after), in)
@@ -315,7 +315,7 @@ func TestSafetySeesTheVersions(t *testing.T) {
 	}
 }
 
-func TestTheOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
+func TestOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
 	with := func(own string) Input {
 		return world("eu-central/a h", "us-west/a "+own, "us-west/a hh").clusterNamed("us-west-2")
 	}
@@ -337,7 +337,7 @@ func TestTheOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
 }
 
 func BenchmarkResolveWithASplit(b *testing.B) {
-	clusters := []string{"asia-east/a " + mix(10, 0, 10), "eu-central/a " + mix(10, 0, 10), "us-west/a " + mix(10, 0, 10)}
+	clusters := []string{"asia-east/a " + healthLetters(10, 0, 10), "eu-central/a " + healthLetters(10, 0, 10), "us-west/a " + healthLetters(10, 0, 10)}
 	for name, in := range map[string]Input{
 		"without": world(clusters...),
 		"with":    world(clusters...).version("v2", clusters...).split("", "checkout", 90, "v2", 10),

@@ -63,7 +63,7 @@ func TestASplitIsTheWeightedSumOfTheReferenceResolutions(t *testing.T) {
 	})
 }
 
-func TestTheSplitOfAClusterMovesNoTrafficBetweenClusters(t *testing.T) {
+func TestSplitOfAClusterMovesNoTrafficBetweenClusters(t *testing.T) {
 	byCluster := func(_ *Locality, e *Endpoint) string { return e.Cluster }
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)
@@ -86,7 +86,7 @@ func TestTheSplitOfAClusterMovesNoTrafficBetweenClusters(t *testing.T) {
 	})
 }
 
-func TestNoCombinationOfSplitsAndBreakersEmptiesAService(t *testing.T) {
+func TestSplitsAndBreakersNeverEmptyAService(t *testing.T) {
 	states := []catalog.BreakerState{catalog.BreakerOpen, catalog.BreakerProbing, catalog.BreakerHalfOpen}
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t).versionOf("v2", drawInput(t).Service.Backends).versionOf("v3", drawInput(t).Service.Backends)

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestAGoodPolicyIsValid(t *testing.T) {
+func TestValidatePolicyAcceptsValidPolicy(t *testing.T) {
 	for name, p := range map[string]catalog.Policy{
 		"default": {},
 		"shop/checkout": {
@@ -27,7 +27,7 @@ func TestAGoodPolicyIsValid(t *testing.T) {
 	}
 }
 
-func TestEverythingWrongWithAPolicyIsReportedAtOnce(t *testing.T) {
+func TestValidatePolicyReportsAllErrors(t *testing.T) {
 	errs := ValidatePolicy("checkout", catalog.Policy{
 		RegionOrder:             []string{"us-west", "US", "us-west"},
 		RegionOrderFrom:         map[string][]string{"": {"-"}},
@@ -61,7 +61,7 @@ func TestEverythingWrongWithAPolicyIsReportedAtOnce(t *testing.T) {
 	}
 }
 
-func TestAPolicyIsBounded(t *testing.T) {
+func TestValidatePolicyLimitsSize(t *testing.T) {
 	var long []string
 	zeros := make(map[string]uint32)
 	for i := range MaxNames + 1 {

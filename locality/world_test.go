@@ -92,9 +92,8 @@ func (in Input) evacuate(region string, after time.Duration) Input {
 	return in
 }
 
-// drill adds a drill on the scope that takes percent of its traffic; "us-west",
-// "us-west/a", "us-west cluster us-west-2" or any of them with "service shop/db"
-// behind are scopes.
+// drill adds a drill that removes a percentage of a scope's traffic. The scope is "us-west", "us-west/a" or "us-west cluster
+// us-west-2", optionally followed by "service shop/db".
 func (in Input) drill(id, scope string, percent int, change ...func(*catalog.DrillInForce)) Input {
 	d := catalog.DrillInForce{ID: id, Scope: scopeOf(scope), Share: uint32(percent * Unit / 100), Begun: epoch}
 	for _, c := range change {
@@ -154,8 +153,8 @@ func (in Input) from(client string) Input {
 
 var epoch = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// healthy returns letters for total endpoints of which n are healthy and d degraded.
-func mix(n, d, total int) string {
+// healthLetters returns the health letters for total endpoints of which n are healthy and d degraded.
+func healthLetters(n, d, total int) string {
 	return strings.Repeat("h", n) + strings.Repeat("d", d) + strings.Repeat("u", total-n-d)
 }
 

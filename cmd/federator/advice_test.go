@@ -7,7 +7,7 @@ import (
 )
 
 // The web page offers these commands to copy. The tests of package diagnose keep the file current.
-func TestEveryCommandOfAProblemParses(t *testing.T) {
+func TestProblemCommandsParse(t *testing.T) {
 	listed, err := os.ReadFile("../../federation/internal/diagnose/testdata/commands.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// drillAt is the drill of the fake agent after it was looked at some times.
+// drillAt returns the fake agent's drill as it is after a number of polls.
 func drillAt(looks int) *pb.DrillInfo {
 	d := &pb.DrillInfo{
 		Id: "us-west-20260102-0100-k3f9", Kind: "evacuate", Scope: "us-west", State: "pending", Phase: "pending", Reason: "practice",
@@ -60,12 +60,12 @@ func (f *fakeAgent) StartDrill(_ context.Context, r *pb.StartDrillRequest) (*pb.
 }
 
 func (f *fakeAgent) GetDrill(context.Context, *pb.GetDrillRequest) (*pb.DrillInfo, error) {
-	f.looks++
-	if f.looks == 2 && f.flaky {
+	f.polls++
+	if f.polls == 2 && f.flaky {
 		return nil, status.Error(codes.Unavailable, "restarting")
 	}
-	d := drillAt(f.looks)
-	if f.looks > 1 && f.aborts {
+	d := drillAt(f.polls)
+	if f.polls > 1 && f.aborts {
 		d.Outcome, d.Detail = "aborted", "alarm door: 503"
 	}
 	return d, nil

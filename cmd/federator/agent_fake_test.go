@@ -24,13 +24,13 @@ type fakeAgent struct {
 	applied []*pb.ApplyPolicyRequest
 	cut     bool     // backups are cut short
 	started []string // specs of drills
-	looks   int      // at the drill
+	polls   int      // how often the drill was polled
 	aborts  bool     // the drill is aborted
-	missed  bool     // it misses its objective
-	flaky   bool     // the agent is away once
-	slow    bool     // us-west tells late what it answered in the drill
-	unasked bool     // nobody asked in the drill
-	reports int      // so many were asked for
+	missed  bool     // the drill misses its objective
+	flaky   bool     // the agent is unavailable once
+	slow    bool     // the drill's samples from us-west arrive late
+	unasked bool     // no client sent a query during the drill
+	reports int      // how many reports were requested
 }
 
 // serve runs a fake agent on a socket and returns its path.

@@ -13,11 +13,10 @@ import (
 	"time"
 )
 
-// When journald restarts, nobody reads the log of a service any more. systemd does not start
-// one again that has ended by SIGPIPE.
-func TestAnAgentOutlivesTheReaderOfItsLog(t *testing.T) {
+// When journald restarts, a service's log loses its reader. systemd does not restart a service that SIGPIPE has ended.
+func TestAgentSurvivesClosedLogPipe(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	if _, errOut, code := runCLI(t, "", initArgs(dir, filepath.Join(t.TempDir(), "key"), "--peer-address", vacant(t), "--gossip-address", vacant(t))...); code != exitOK {
+	if _, errOut, code := runCLI(t, "", initArgs(dir, filepath.Join(t.TempDir(), "key"), "--peer-address", unusedAddress(t), "--gossip-address", unusedAddress(t))...); code != exitOK {
 		t.Fatal(errOut)
 	}
 	program, err := os.Executable()
@@ -42,7 +41,7 @@ func TestAnAgentOutlivesTheReaderOfItsLog(t *testing.T) {
 	for lines.Scan() && !strings.Contains(lines.Text(), "replica starts") {
 	}
 	_ = log.Close()
-	if err := agent.Process.Signal(syscall.SIGTERM); err != nil { // it says that it stops
+	if err := agent.Process.Signal(syscall.SIGTERM); err != nil { // the agent logs its shutdown
 		t.Error(err)
 	}
 	if err := agent.Wait(); err != nil {
@@ -50,8 +49,8 @@ func TestAnAgentOutlivesTheReaderOfItsLog(t *testing.T) {
 	}
 }
 
-// vacant is an address of this machine at which nobody listens.
-func vacant(t *testing.T) string {
+// unusedAddress returns a local address on which nothing listens.
+func unusedAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

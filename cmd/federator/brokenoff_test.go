@@ -12,27 +12,27 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// stopping is an agent that is stopped while it does what it was told.
-type stopping struct {
+// stoppingAgent is an agent that shuts down in the middle of a call.
+type stoppingAgent struct {
 	fakeAgent
 	stop func()
 }
 
-func (s *stopping) Evacuate(ctx context.Context, _ *pb.EvacuateRequest) (*pb.EvacuationInfo, error) {
+func (s *stoppingAgent) Evacuate(ctx context.Context, _ *pb.EvacuateRequest) (*pb.EvacuationInfo, error) {
 	go s.stop()
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
 
-// "No agent answers" would say that nothing has happened.
-func TestACallThatBreaksOffLeavesOpenWhatWasDone(t *testing.T) {
+// The usual message "No agent answers" would wrongly imply that nothing was changed.
+func TestInterruptedCallReportsUnknownOutcome(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := grpc.NewServer()
-	pb.RegisterOperatorServer(server, &stopping{stop: server.Stop})
+	pb.RegisterOperatorServer(server, &stoppingAgent{stop: server.Stop})
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(l) }()
 	_, errOut, code := runCLI(t, "", "evacuate", "us-west", "--for", "10m", "--socket", socket)

@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/strictyaml"
 )
 
-func TestAFileIsCheckedWithoutAnAgent(t *testing.T) {
+func TestCheckFileNeedsNoAgent(t *testing.T) {
 	const policy = "kind: Policy\nname: default\nspec: {safety: {minRegions: \"1\"}}\n"
 	for _, tt := range []struct{ command, file, want string }{
 		{"services check", "services:\n- name: shop/a\n  ports: [{port: 80, protocol: tcp}]\n  endpoints: [{address: 10.0.0.1}]\n", "valid: 1 services, 1 endpoints"},
@@ -39,7 +39,7 @@ func TestAFileIsCheckedWithoutAnAgent(t *testing.T) {
 	}
 }
 
-func TestEveryMistakeOfALongFileIsPrinted(t *testing.T) {
+func TestCheckFilePrintsEveryError(t *testing.T) {
 	n := 2 * strictyaml.MaxErrors
 	out, _, code := runCLI(t, "services:\n"+strings.Repeat("- x\n", n), "services", "check", "-f", "-", "-o", "json")
 	var v cli.FileReport
@@ -51,7 +51,7 @@ func TestEveryMistakeOfALongFileIsPrinted(t *testing.T) {
 	}
 }
 
-func TestAFileOfConsulIsConverted(t *testing.T) {
+func TestConvertConsulFile(t *testing.T) {
 	const definition = "service {\n  name = \"web\"\n  port = 80\n  tags = [\"v1\"]\n}\n"
 	_, errOut, code := runCLI(t, definition, "services", "check", "-f", "-")
 	if code != exitUsage || !strings.Contains(errOut, "federator services convert --from consul") {

@@ -13,16 +13,16 @@ var (
 	citedCommand = regexp.MustCompile(`\bfederator ((?:[a-z][a-z-]* ?){1,3})`)
 )
 
-func TestEveryCommandThatAPageNamesExists(t *testing.T) {
+func TestDocumentedCommandsExist(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatal("no pages", err)
 	}
 	const changelog = "../../CHANGELOG.md"
 	for _, path := range append(pages, "../../README.md", "../../ARCHITECTURE.md", changelog) {
-		for _, said := range quotedCode.FindAllString(readPage(t, path), -1) {
-			said = strings.ReplaceAll(said, "-u federator ", "") // sudo: the user
-			for _, m := range citedCommand.FindAllStringSubmatch(said, -1) {
+		for _, snippet := range quotedCode.FindAllString(readPage(t, path), -1) {
+			snippet = strings.ReplaceAll(snippet, "-u federator ", "") // this is the user name in a sudo command
+			for _, m := range citedCommand.FindAllStringSubmatch(snippet, -1) {
 				cmd, rest, _ := lookupTree().Find(strings.Fields(m[1]))
 				switch {
 				case strings.HasPrefix(m[1], "help"):

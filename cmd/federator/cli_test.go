@@ -35,7 +35,7 @@ func runCLI(t *testing.T, stdin string, args ...string) (out, errOut string, cod
 	return o.String(), e.String(), code
 }
 
-func TestCommandsPrintWhatTheAgentSays(t *testing.T) {
+func TestCommandTextOutput(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	tests := []struct{ golden, command string }{
 		{"status", "status"},
@@ -94,7 +94,7 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-func TestEveryAnswerIsAlsoJSON(t *testing.T) {
+func TestCommandJSONOutput(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	for _, command := range []string{
 		"status", "check", "members", "services", "endpoints shop/checkout", "resolve a/b", "audit", "evacuate",
@@ -108,9 +108,9 @@ func TestEveryAnswerIsAlsoJSON(t *testing.T) {
 	}
 }
 
-func TestExitCodesSayWhatHappened(t *testing.T) {
+func TestExitCodes(t *testing.T) {
 	sick, well := serve(t, &fakeAgent{}), serve(t, &fakeAgent{healthy: true})
-	nobody := filepath.Join(t.TempDir(), "s")
+	missingSocket := filepath.Join(t.TempDir(), "s")
 	tests := []struct {
 		command, socket string
 		code            int
@@ -140,7 +140,7 @@ func TestExitCodesSayWhatHappened(t *testing.T) {
 		{"init", well, exitUsage, "--trust-domain is missing"},
 		{"agent --data-dir x --zone-name A_B --log-level loud", well, exitUsage, "log.level"},
 		{"check", sick, exitProblems, ""},
-		{"status", nobody, exitUnreachable, "no agent answers on socket"},
+		{"status", missingSocket, exitUnreachable, "no agent answers on socket"},
 	}
 	for _, tc := range tests {
 		t.Run(tc.command, func(t *testing.T) {
@@ -175,7 +175,7 @@ func TestPolicyApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
 	}
 }
 
-func TestABadPolicyFileChangesNothing(t *testing.T) {
+func TestPolicyApplyWithInvalidFileChangesNothing(t *testing.T) {
 	agent := &fakeAgent{}
 	_, errOut, code := runCLI(t, policies+"---\nkind: Policy\nname: x/y\nspec: {bogus: 1}\n", "policy", "apply", "-f", "-", "--socket", serve(t, agent))
 	if code != exitFailed || !strings.Contains(errOut, "bogus") || len(agent.applied) != 0 {
@@ -183,7 +183,7 @@ func TestABadPolicyFileChangesNothing(t *testing.T) {
 	}
 }
 
-func TestWhatTheAgentFindsWrongInAFileIsNoMistakeInTheCommandLine(t *testing.T) {
+func TestFileErrorFromAgentIsNotAUsageError(t *testing.T) {
 	document := "kind: Policy\nname: shop/invalid\nspec: {regionOrder: [us-west]}\n"
 	_, errOut, code := runCLI(t, document, "policy", "apply", "-f", "-", "--socket", serve(t, &fakeAgent{}))
 	if code != exitFailed || !strings.Contains(errOut, "shop/invalid: the agent knows better") {
@@ -191,7 +191,7 @@ func TestWhatTheAgentFindsWrongInAFileIsNoMistakeInTheCommandLine(t *testing.T) 
 	}
 }
 
-func TestABackupIsKeptOnlyIfItIsComplete(t *testing.T) {
+func TestBackupIsKeptOnlyIfItIsComplete(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "backup")
 	if _, errOut, code := runCLI(t, "", "backup", path, "--socket", serve(t, &fakeAgent{cut: true})); code != exitFailed || !strings.Contains(errOut, "cut short") {
 		t.Errorf("exit code %d, stderr %q", code, errOut)
@@ -227,7 +227,7 @@ func TestFlagsOverrideTheConfigFile(t *testing.T) {
 	}
 }
 
-func TestTheSocketIsFoundByEnvironment(t *testing.T) {
+func TestSocketIsFoundByEnvironment(t *testing.T) {
 	for _, tc := range []struct {
 		env  map[string]string
 		want string

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/replica"
 )
 
-// kubeconfig is a file with two contexts, of API servers that nobody listens at.
+// kubeconfig writes a kubeconfig with two contexts whose API servers are unreachable.
 func kubeconfig(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "kubeconfig")
@@ -25,7 +25,7 @@ clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}], contexts: [{nam
 	return path
 }
 
-func TestFlagsOfClustersAndOfMachinesAreToldApart(t *testing.T) {
+func TestClusterAndMachineFlagValidation(t *testing.T) {
 	config := kubeconfig(t)
 	for _, test := range []struct {
 		command string
@@ -88,20 +88,20 @@ func TestFlagsOfClustersAndOfMachinesAreToldApart(t *testing.T) {
 	}
 }
 
-func TestTheFarEndOfATunnelSaysThatNoAgentAnswers(t *testing.T) {
+func TestDialStdioReportsMissingAgent(t *testing.T) {
 	_, errOut, code := runCLI(t, "", "dial-stdio", "--socket", filepath.Join(t.TempDir(), "s"))
 	if code != exitUnreachable || !strings.Contains(errOut, "no agent answers on socket") {
 		t.Errorf("found %d, %q", code, errOut)
 	}
 }
 
-// nowhere is an environment without variables.
-func nowhere(string) string { return "" }
+// emptyEnv is an environment without variables.
+func emptyEnv(string) string { return "" }
 
-func TestAProblemSaysOfWhichClusterItIs(t *testing.T) {
+func TestProblemNamesItsCluster(t *testing.T) {
 	inside := &pb.Problem{Subject: "region us-west", Action: "kubectl -n fed scale statefulset federator --replicas=3"}
 	around := &pb.Problem{Subject: "context west", Action: "kubectl --context west -n fed describe pod federator-0"}
-	a := newApp(nowhere, cli.Stdio{})
+	a := newApp(emptyEnv, cli.Stdio{})
 	root := a.root()
 	replica.AddContext(root, "west", a.Connection.Namespace, inside)
 	replica.AddContext(root, "west", a.Connection.Namespace, around)
@@ -113,9 +113,9 @@ func TestAProblemSaysOfWhichClusterItIs(t *testing.T) {
 	}
 }
 
-// What a replica says to type would else be done to whatever agent is near.
-func TestWhatAReplicaSaysToTypeNamesItsCluster(t *testing.T) {
-	for said, want := range map[string]string{
+// Without --context, a suggested command would run against the local agent.
+func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
+	for remedy, want := range map[string]string{
 		"if it is gone for good: federator region remove eu-central":                                                    "if it is gone for good: federator region remove @ eu-central",
 		"look at it: federator endpoints shop/checkout --region west":                                                   "look at it: federator endpoints @ shop/checkout --region west",
 		"to end it now: federator evacuate us-west --stop":                                                              "to end it now: federator evacuate @ us-west --stop",
@@ -126,7 +126,7 @@ func TestWhatAReplicaSaysToTypeNamesItsCluster(t *testing.T) {
 		"federator unlink --from CLUSTER --uninstall, then federator join --to CLUSTER --install":                       "federator unlink @ --from CLUSTER --uninstall, then federator join @ --to CLUSTER --install",
 		"kubectl -n fed scale statefulset federator --replicas=3; behind load balancers federator install --replicas 3": "kubectl --context west -n fed scale statefulset federator --replicas=3; behind load balancers federator install @ --replicas 3",
 		"see who with kubectl get --show-managed-fields":                                                                "see who with kubectl --context west get --show-managed-fields",
-		// They work on one machine, are no commands, or name their cluster already.
+		// These are unchanged: they are local commands, are not commands, or already have a context.
 		"run federator region recover on the one with the newest state":                                      "run federator region recover on the one with the newest state",
 		"apply them (federator install --context CLUSTER), then federator join --context CLUSTER --to OTHER": "apply them (federator install @), then federator join @ --to OTHER",
 		"apply the manifests of this release (federator manifests)":                                          "apply the manifests of this release (federator manifests)",
@@ -135,7 +135,7 @@ func TestWhatAReplicaSaysToTypeNamesItsCluster(t *testing.T) {
 		"federator dns install --context west; kubectl --context west -n fed get":                            "federator dns install --context west; kubectl --context west -n fed get",
 	} {
 		for namespace, flags := range map[string]string{laptop.DefaultNamespace: "--context west", "fed": "--context west --federator-namespace fed"} {
-			a, p := newApp(nowhere, cli.Stdio{}), &pb.Problem{Action: said}
+			a, p := newApp(emptyEnv, cli.Stdio{}), &pb.Problem{Action: remedy}
 			root := a.root()
 			a.Connection.Namespace = namespace
 			replica.AddContext(root, "west", a.Connection.Namespace, p)

@@ -9,16 +9,16 @@ import (
 	"github.com/federator/federator/internal/version"
 )
 
-func TestEveryTopLevelCommandIsInASectionOfTheHelp(t *testing.T) {
-	for _, c := range newApp(nowhere, cli.Stdio{}).root().Commands() {
+func TestHelpSectionsCoverEveryCommand(t *testing.T) {
+	for _, c := range newApp(emptyEnv, cli.Stdio{}).root().Commands() {
 		if !c.Hidden && c.GroupID == "" {
 			t.Errorf("add %s to helpSections", c.Name())
 		}
 	}
 }
 
-func TestDeleteIsTheVerbForUndoingAndOldSpellingsStillWork(t *testing.T) {
-	root := newApp(nowhere, cli.Stdio{}).root()
+func TestDeleteVerbAndItsAliases(t *testing.T) {
+	root := newApp(emptyEnv, cli.Stdio{}).root()
 	for typed, want := range map[string]string{
 		"token revoke": "token delete", "svid token revoke": "svid token delete", "dns remove": "dns delete",
 		"region remove": "region delete", "policy rm": "policy delete", "operator remove": "operator delete",

@@ -13,15 +13,15 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// during is what the agent must do while a fault lasts.
-type during int
+// expectedBehavior is what the agent must do while a fault lasts.
+type expectedBehavior int
 
 const (
-	serves      during = iota // DNS answers, and follows the health checks
-	checksOnly                // the health checks run, but DNS has nowhere to listen
-	keepsHealth               // DNS answers, and the endpoints keep their last state
-	waits                     // the agent cannot start yet
-	exits                     // the agent exits and names the cause, so that it is restarted
+	serves      expectedBehavior = iota // DNS answers, and follows the health checks
+	checksOnly                          // the health checks run, but DNS has nowhere to listen
+	keepsHealth                         // DNS answers, and the endpoints keep their last state
+	waits                               // the agent cannot start yet
+	exits                               // the agent exits and names the cause, so that it is restarted
 )
 
 const (
@@ -33,7 +33,7 @@ const (
 type dependencyFault struct {
 	dependency, fault, when string
 	inject                  func(*sandbox) (repair func())
-	expect                  during
+	expect                  expectedBehavior
 	logs                    string // what the log must contain while the fault lasts
 }
 
@@ -110,7 +110,7 @@ var quickRows = []string{
 }
 
 // Each row runs a real agent in namespaces of its own, which have no route to anything else.
-func TestTheAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
+func TestAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
 	if *faultRow != "" {
 		for _, f := range dependencyFaults() {
 			if f.name() == *faultRow {
@@ -145,8 +145,8 @@ func (f dependencyFault) run(s *sandbox) {
 	s.start()
 	s.awaitReady()
 	s.awaitAnswer(endpointA, endpointB)
-	if f.expect == keepsHealth { // there must be a health to keep
-		await.True(s, sandboxPatience, "both endpoints have passed checks", func() bool {
+	if f.expect == keepsHealth { // the endpoints need a known health before the fault
+		await.True(s, sandboxTimeout, "both endpoints have passed checks", func() bool {
 			return s.metric("federator_probe_results_total", `"ok"`) >= 8
 		})
 	}
@@ -158,7 +158,7 @@ func (f dependencyFault) run(s *sandbox) {
 		s.start()
 	}
 	f.checkDuring(s)
-	await.True(s, sandboxPatience, "the log contains "+f.logs, func() bool { return strings.Contains(s.stderr.text(), f.logs) })
+	await.True(s, sandboxTimeout, "the log contains "+f.logs, func() bool { return strings.Contains(s.stderr.text(), f.logs) })
 	repair()
 	if f.expect == exits {
 		s.start()
@@ -166,7 +166,7 @@ func (f dependencyFault) run(s *sandbox) {
 	s.checkRecovery()
 	s.stop()
 	if !s.stderr.closed {
-		await.True(s, sandboxPatience, "the last line of the log", func() bool {
+		await.True(s, sandboxTimeout, "the last line of the log", func() bool {
 			return strings.Count(s.stderr.text(), "replica stops") == strings.Count(s.stderr.text(), "replica starts")
 		})
 	}
@@ -182,11 +182,11 @@ func (f dependencyFault) checkDuring(s *sandbox) {
 		s.awaitAnswer(endpointA, endpointB)
 	case checksOnly:
 		s.failing.Store(true)
-		await.True(s, sandboxPatience, "a health check finds the failing endpoint", func() bool {
+		await.True(s, sandboxTimeout, "a health check finds the failing endpoint", func() bool {
 			return strings.Contains(s.stderr.text(), "health=unhealthy")
 		})
 	case keepsHealth:
-		await.True(s, sandboxPatience, "many checks have failed", func() bool {
+		await.True(s, sandboxTimeout, "many checks have failed", func() bool {
 			return s.metric("federator_probe_results_total", `"local_error"`, `"failed"`) >= 20
 		})
 		if strings.Contains(s.stderr.text(), "health=unhealthy") {
@@ -196,7 +196,7 @@ func (f dependencyFault) checkDuring(s *sandbox) {
 			s.awaitAnswer(endpointA, endpointB)
 		}
 	case waits:
-		await.True(s, sandboxPatience, "the agent waits for the disk", func() bool { return s.disk.held.Load() > 0 })
+		await.True(s, sandboxTimeout, "the agent waits for the disk", func() bool { return s.disk.held.Load() > 0 })
 	case exits:
 		if err := s.wait(); err == nil {
 			s.Fatal("the agent exited with status 0")

@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-func TestDrillCommandsPrintWhatTheAgentSays(t *testing.T) {
+func TestDrillCommandOutput(t *testing.T) {
 	for _, tc := range []struct {
 		golden, command string
 		code            int
@@ -45,7 +45,7 @@ func TestDrillCommandsPrintWhatTheAgentSays(t *testing.T) {
 	}
 }
 
-func TestADrillIsFollowedToItsEnd(t *testing.T) {
+func TestDrillWaitFollowsToTheEnd(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -74,7 +74,7 @@ func TestADrillIsFollowedToItsEnd(t *testing.T) {
 	}
 }
 
-func TestADrillThatIsFollowedAsJSONIsOneValue(t *testing.T) {
+func TestDrillWaitPrintsOneJSONValue(t *testing.T) {
 	out, _, code := runCLI(t, "", "drill", "start", "--evacuate", "us-west", "--wait", "-o", "json", "--socket", serve(t, &fakeAgent{}))
 	var d map[string]any
 	if err := json.Unmarshal([]byte(out), &d); err != nil || code != exitOK || d["outcome"] != "succeeded" {
@@ -82,7 +82,7 @@ func TestADrillThatIsFollowedAsJSONIsOneValue(t *testing.T) {
 	}
 }
 
-func TestTheFlagsOfADrillMakeADrill(t *testing.T) {
+func TestDrillFlagsBuildTheSpec(t *testing.T) {
 	agent := &fakeAgent{}
 	_, errOut, code := runCLI(t, "", "drill", "start", "--evacuate", "us-west/a", "--service", "shop/checkout", "--id", "d1", "--ramp", "10s", "--hold", "30s", "--return", "5s",
 		"--objective", "2s", "--alarm-url", "door=https://x/y?a=b", "--alarm-query", "errors=rate(e[1m]) == 1", "--alarm-prometheus", "http://p:9090",
@@ -115,7 +115,7 @@ func TestTheFlagsOfADrillMakeADrill(t *testing.T) {
 	}
 }
 
-func TestMistakenDrillsAreUsageErrors(t *testing.T) {
+func TestDrillUsageErrors(t *testing.T) {
 	for command, want := range map[string]string{
 		"drill start": "needs exactly one scope",
 		"drill plan --evacuate us-west --isolate us-west":                               "needs exactly one scope",
@@ -146,14 +146,14 @@ func TestMistakenDrillsAreUsageErrors(t *testing.T) {
 	}
 }
 
-func TestASafePlanIsNoProblem(t *testing.T) {
+func TestDrillPlanSucceedsWhenSafe(t *testing.T) {
 	out, errOut, code := runCLI(t, "", "drill", "plan", "--evacuate", "us-west", "--socket", serve(t, &fakeAgent{healthy: true}))
 	if code != exitOK || !strings.Contains(out, "SAFE: nothing blocks the drill") {
 		t.Errorf("exit code %d, %s%s", code, out, errOut)
 	}
 }
 
-func TestAReportIsWrittenToAFile(t *testing.T) {
+func TestDrillReportIsWrittenToAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "report.html")
 	out, errOut, code := runCLI(t, "", "drill", "report", "d1", "-o", "html", "--file", path, "--socket", serve(t, &fakeAgent{}))
 	if b, err := os.ReadFile(path); err != nil || string(b) != "the report as html\n" || code != exitOK || out != "" || !strings.Contains(errOut, "(passed) is in "+path) {

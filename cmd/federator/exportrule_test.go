@@ -78,7 +78,7 @@ func TestExportRulesAreShownAndChanged(t *testing.T) {
 	}
 }
 
-func TestExportRulesThatAreRefusedOrMistakenEndInAnError(t *testing.T) {
+func TestExportRuleErrors(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	for _, tc := range []struct {
 		command, stdin string

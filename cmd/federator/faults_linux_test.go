@@ -42,7 +42,7 @@ func blockOpen(name string) injector {
 	return func(s *sandbox) func() {
 		f, err := os.OpenFile(name, os.O_RDWR, 0)
 		s.must(err)
-		await.True(s, sandboxPatience, "the lease is granted", func() bool {
+		await.True(s, sandboxTimeout, "the lease is granted", func() bool {
 			_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
 			if err != nil && err != unix.EAGAIN {
 				s.Skip("this file system has no leases:", err)
@@ -66,7 +66,7 @@ func withoutNotifySocket(s *sandbox) func() {
 	s.must(s.notify.Close())
 	s.must(os.Remove("notify"))
 	return func() {
-		await.True(s, sandboxPatience, "the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == 200 })
+		await.True(s, sandboxTimeout, "the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == 200 })
 		s.listenForNotifications()
 		s.readNotifications()
 	}
@@ -94,7 +94,7 @@ func withoutDescriptors(s *sandbox) func() {
 	s.must(unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: before.Max}, nil))
 	s.writeServices(endpointA, endpointC)
 	return func() {
-		await.True(s, sandboxPatience, "the services file cannot be read", func() bool {
+		await.True(s, sandboxTimeout, "the services file cannot be read", func() bool {
 			return strings.Contains(s.stderr.text(), "open services.yaml")
 		})
 		s.must(unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, &before, nil))
@@ -109,7 +109,7 @@ func withoutSourcePorts(s *sandbox) func() {
 		s.Skip("the range of source ports cannot be set:", err)
 	}
 	return func() {
-		await.True(s, sandboxPatience, "check reports the local errors", func() bool {
+		await.True(s, sandboxTimeout, "check reports the local errors", func() bool {
 			out, _, _ := runCLI(s.T, "", "check", "--socket", "run/s")
 			return strings.Contains(out, "health-checks-blocked")
 		})
@@ -133,7 +133,7 @@ const outage = 10 * time.Second
 func withoutAddress(s *sandbox) func() {
 	s.ip("address del " + ownAddress + "/24 dev eth0")
 	return func() {
-		await.True(s, sandboxPatience, "the agent says that its address is gone", func() bool {
+		await.True(s, sandboxTimeout, "the agent says that its address is gone", func() bool {
 			_, text := s.get("/readyz")
 			return strings.Contains(text, ownAddress)
 		})
@@ -151,7 +151,7 @@ func withAnotherAddress(s *sandbox) func() {
 	const temporary = "192.168.7.7"
 	s.ip("address del "+ownAddress+"/24 dev eth0", "address add "+temporary+"/24 dev eth0")
 	return func() {
-		await.True(s, sandboxPatience, "the replica has moved", func() bool {
+		await.True(s, sandboxTimeout, "the replica has moved", func() bool {
 			card, _ := os.ReadFile("data/replica.json")
 			return answer(temporary) != nil && strings.Contains(string(card), temporary)
 		})
@@ -229,11 +229,11 @@ func withPeer(signal syscall.Signal) injector {
 		peer.Stderr = peerLog.writer
 		silent := func() float64 { return s.metric("federator_gossip_region_silent", "eu-central") }
 		s.must(peer.Start())
-		await.True(s, sandboxPatience, "the other region answers", func() bool {
+		await.True(s, sandboxTimeout, "the other region answers", func() bool {
 			return s.metric("federator_gossip_rtt_seconds", "eu-central") > 0 && silent() == 0
 		})
 		s.must(peer.Process.Signal(signal))
-		await.True(s, sandboxPatience, "the other region is silent", func() bool { return silent() == 1 })
+		await.True(s, sandboxTimeout, "the other region is silent", func() bool { return silent() == 1 })
 		return func() {
 			if signal == syscall.SIGKILL {
 				_ = peer.Wait()
@@ -242,7 +242,7 @@ func withPeer(signal syscall.Signal) injector {
 				s.must(peer.Start())
 			}
 			s.must(peer.Process.Signal(syscall.SIGCONT))
-			await.True(s, sandboxPatience, "the other region is back", func() bool { return silent() == 0 })
+			await.True(s, sandboxTimeout, "the other region is back", func() bool { return silent() == 0 })
 		}
 	}
 }
@@ -262,7 +262,7 @@ func apiServer(accepts bool) injector {
 			l, err := net.ListenTCP("tcp4", &net.TCPAddr{Port: 6443})
 			s.must(err)
 			defer l.Close()
-			s.must(l.SetDeadline(time.Now().Add(sandboxPatience)))
+			s.must(l.SetDeadline(time.Now().Add(sandboxTimeout)))
 			conn, err := l.Accept()
 			s.must(err)
 			s.must(conn.Close())
@@ -290,7 +290,7 @@ func syncs(mode int32) injector {
 		}
 		s.disk.mode.Store(mode)
 		return func() {
-			await.True(s, sandboxPatience, "the agent has used the disk", func() bool { return s.disk.held.Load() > 0 })
+			await.True(s, sandboxTimeout, "the agent has used the disk", func() bool { return s.disk.held.Load() > 0 })
 			s.disk.mode.Store(normalSyncs)
 		}
 	}
@@ -301,7 +301,7 @@ func syncs(mode int32) injector {
 type syncFilter struct {
 	mode atomic.Int32
 	held atomic.Int32 // the calls that were not passed on at once
-	err  error        // why it is not installed
+	err  error        // why the filter could not be installed
 }
 
 // install applies the filter to the calling thread, and so to the process that it starts next.

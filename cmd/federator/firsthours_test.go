@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/connect"
 )
 
-// write puts a text into a file.
+// write creates a file with the given text.
 func write(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -25,7 +25,7 @@ func write(t *testing.T, name, text string) string {
 	return path
 }
 
-func TestAFileIsTakenAsTheArgument(t *testing.T) {
+func TestFileArgumentReplacesFileFlag(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	policy := write(t, "policy.yaml", "kind: Policy\nname: shop/checkout\nspec: {regionOrder: [us-west]}\n")
 	schedule := write(t, "schedule.yaml", "kind: DrillSchedule\nname: tuesdays\nspec: {days: [Tue], at: [9:30], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}\n")
@@ -52,7 +52,7 @@ func TestAFileIsTakenAsTheArgument(t *testing.T) {
 	}
 }
 
-func TestVersionIsAFlagToo(t *testing.T) {
+func TestVersionFlag(t *testing.T) {
 	for _, format := range []string{"text", "json"} {
 		want, _, _ := runCLI(t, "", "version", "-o", format)
 		if out, errOut, code := runCLI(t, "", "--version", "-o", format); code != exitOK || format == "text" && out != want {
@@ -61,7 +61,7 @@ func TestVersionIsAFlagToo(t *testing.T) {
 	}
 }
 
-func TestAMisspeltCommandIsAnsweredWithTheNearest(t *testing.T) {
+func TestMisspelledCommandGetsASuggestion(t *testing.T) {
 	for command, want := range map[string]string{
 		"regon list -o json": `unknown command "regon" for "federator"; did you mean region?`,
 		"policy aply x":      `unknown command "aply" for "federator policy"; did you mean apply?`,
@@ -85,7 +85,7 @@ func TestAMisspeltCommandIsAnsweredWithTheNearest(t *testing.T) {
 	}
 }
 
-func TestServicesAreListedAsOtherThingsAre(t *testing.T) {
+func TestServicesListCommand(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	want, _, _ := runCLI(t, "", "services", "--socket", socket)
 	if out, errOut, code := runCLI(t, "", "services", "list", "--socket", socket); code != exitOK || out != want || out == "" {
@@ -96,7 +96,7 @@ func TestServicesAreListedAsOtherThingsAre(t *testing.T) {
 	}
 }
 
-func TestAFileTooBigToApplyIsToldHowToComeIn(t *testing.T) {
+func TestOversizedFileErrorSuggestsAnAlternative(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	path := filepath.Join(t.TempDir(), "services.yaml")
 	if err := os.WriteFile(path, bytes.Repeat([]byte("#"), cli.MaxFile+1), 0o600); err != nil {
@@ -125,7 +125,7 @@ func TestNumbersOutOfBoundsAreRefusedClearly(t *testing.T) {
 	}
 }
 
-func TestAScheduleCanBeRead(t *testing.T) {
+func TestScheduleGet(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	out, errOut, code := runCLI(t, "", "drill", "schedule", "get", "tuesdays", "--socket", socket)
 	if code != exitOK {
@@ -154,7 +154,7 @@ func TestAScheduleCanBeRead(t *testing.T) {
 
 // An agent writes its process id into the lock of its data directory, and listens a moment
 // later.
-func TestACommandWaitsForAnAgentThatIsStarting(t *testing.T) {
+func TestCommandWaitsForAnAgentThatIsStarting(t *testing.T) {
 	agent := exec.Command("sleep", "60")
 	if err := agent.Start(); err != nil {
 		t.Fatal(err)

@@ -16,15 +16,15 @@ import (
 
 // inertProgram has the real flags of every command, but its commands do nothing.
 type inertProgram struct {
-	t    *testing.T
-	app  *app
-	root *cobra.Command
-	said bytes.Buffer
+	t      *testing.T
+	app    *app
+	root   *cobra.Command
+	output bytes.Buffer
 }
 
 func newInertProgram(t *testing.T) *inertProgram {
 	p := &inertProgram{t: t}
-	p.app = newApp(nowhere, cli.Stdio{Out: &p.said, Err: &p.said})
+	p.app = newApp(emptyEnv, cli.Stdio{Out: &p.output, Err: &p.output})
 	p.root = p.app.root()
 	for all := []*cobra.Command{p.root}; len(all) > 0; all = append(all[1:], all[0].Commands()...) {
 		cmd := all[0]
@@ -36,10 +36,10 @@ func newInertProgram(t *testing.T) *inertProgram {
 }
 
 // run returns what a command line printed, and whether it was refused.
-func (p *inertProgram) run(args ...string) (said string, refused bool) {
-	p.said.Reset()
+func (p *inertProgram) run(args ...string) (output string, refused bool) {
+	p.output.Reset()
 	code := p.app.executeWith(p.t.Context(), p.root, args)
-	return p.said.String(), code == exitUsage
+	return p.output.String(), code == exitUsage
 }
 
 // eachFlag calls test for every flag of every command, including the global flags.
@@ -89,73 +89,73 @@ func twoValues(f *pflag.Flag) (first, second string) {
 	return "7", "8"
 }
 
-func TestARepeatedFlagCountsEachTimeOrIsRefused(t *testing.T) {
+func TestRepeatedFlagCountsEachTimeOrIsRefused(t *testing.T) {
 	eachFlag(t, func(p *inertProgram, path []string, f *pflag.Flag) {
 		first, second := twoValues(f)
-		said, refused := p.run(append(path, "--"+f.Name+"="+first, "--"+f.Name+"="+second)...)
-		if refused && strings.Contains(said, "--"+f.Name+" can be given only once") {
+		output, refused := p.run(append(path, "--"+f.Name+"="+first, "--"+f.Name+"="+second)...)
+		if refused && strings.Contains(output, "--"+f.Name+" can be given only once") {
 			if strings.Contains(f.Usage, "repeat") {
-				t.Errorf("%s --%s: the help calls the flag repeatable: %s", path, f.Name, said)
+				t.Errorf("%s --%s: the help calls the flag repeatable: %s", path, f.Name, output)
 			}
 			return
 		}
 		if value := f.Value.String(); !strings.Contains(value, first) || !strings.Contains(value, second) {
-			t.Errorf("%s --%s: of %s and %s, the flag kept %s %s", path, f.Name, first, second, value, said)
+			t.Errorf("%s --%s: of %s and %s, the flag kept %s %s", path, f.Name, first, second, value, output)
 		}
 	})
 }
 
-func TestAnEmptyValueIsRefusedOrDocumented(t *testing.T) {
+func TestEmptyValueIsRefusedOrDocumented(t *testing.T) {
 	manual, err := os.ReadFile("../../docs/commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, exceptions, _ := strings.Cut(string(manual), "| an empty value means | flags |")
 	exceptions, _, _ = strings.Cut(exceptions, "\n\n")
-	documented := func(path []string, flag, said string) bool {
+	documented := func(path []string, flag, output string) bool {
 		for row := range strings.Lines(exceptions) {
 			forCommand := !strings.Contains(row, " of `") || strings.Contains(row, "`"+strings.Join(path, " ")+"`")
 			if forCommand && strings.Contains(row, "`--"+flag+"`") {
-				return strings.Contains(row, "warning") == strings.Contains(said, "warning: --"+flag+" is empty")
+				return strings.Contains(row, "warning") == strings.Contains(output, "warning: --"+flag+" is empty")
 			}
 		}
 		return false
 	}
 	eachFlag(t, func(p *inertProgram, path []string, f *pflag.Flag) {
 		for _, value := range []string{"", " "} {
-			said, _ := p.run(append(path, "--"+f.Name+"="+value)...)
-			refused := strings.Contains(said, "federator: --"+f.Name+" is empty") ||
-				strings.Contains(said, "--"+f.Name+` "`+value+`": expected`) || strings.Contains(said, `invalid argument "`+value+`"`)
-			if !refused && !documented(path, f.Name, said) {
-				t.Errorf("%s --%s accepts %q %s", path, f.Name, value, said)
+			output, _ := p.run(append(path, "--"+f.Name+"="+value)...)
+			refused := strings.Contains(output, "federator: --"+f.Name+" is empty") ||
+				strings.Contains(output, "--"+f.Name+` "`+value+`": expected`) || strings.Contains(output, `invalid argument "`+value+`"`)
+			if !refused && !documented(path, f.Name, output) {
+				t.Errorf("%s --%s accepts %q %s", path, f.Name, value, output)
 			}
 		}
 	})
 }
 
-func TestAFlagDoesNotTakeTheNextFlagAsItsValue(t *testing.T) {
+func TestFlagDoesNotTakeTheNextFlagAsItsValue(t *testing.T) {
 	eachFlag(t, func(p *inertProgram, path []string, f *pflag.Flag) {
 		if f.NoOptDefVal != "" {
 			return
 		}
 		const next = "--timeout=1s"
-		if said, refused := p.run(append(path, "--"+f.Name, next)...); !refused || !strings.Contains(said, "--"+f.Name) || !strings.Contains(said, next) {
-			t.Errorf("%s --%s takes %s as its value %s", path, f.Name, next, said)
+		if output, refused := p.run(append(path, "--"+f.Name, next)...); !refused || !strings.Contains(output, "--"+f.Name) || !strings.Contains(output, next) {
+			t.Errorf("%s --%s takes %s as its value %s", path, f.Name, next, output)
 		}
 	})
 }
 
-func TestNoCommandAcceptsAnEmptyArgument(t *testing.T) {
+func TestEmptyArgumentsAreRefused(t *testing.T) {
 	p := newInertProgram(t)
 	for _, cmd := range allCommands() {
 		path := strings.Fields(cmd.CommandPath())[1:]
-		if said, refused := p.run(append(path, "")...); !refused || !strings.Contains(said, "argument 1 is empty") {
-			t.Errorf("%s accepts an empty argument %s", path, said)
+		if output, refused := p.run(append(path, "")...); !refused || !strings.Contains(output, "argument 1 is empty") {
+			t.Errorf("%s accepts an empty argument %s", path, output)
 		}
 	}
 }
 
-func TestOnlyCommandLinesThatLoseSomethingAreRefused(t *testing.T) {
+func TestCommandLineIsRefusedOnlyIfInputWouldBeLost(t *testing.T) {
 	for line, refusal := range map[string]string{
 		"services|apply|-f|a|-f|b":                                "--file can be given only once",
 		"policy|apply|--file|a|-fb":                               "--file can be given only once",
@@ -176,9 +176,9 @@ func TestOnlyCommandLinesThatLoseSomethingAreRefused(t *testing.T) {
 		"resolve|shop/web|--header|x-empty=|--header|x-empty=too": "",
 		"__complete|status|":                                      "",
 	} {
-		said, refused := newInertProgram(t).run(strings.Split(line, "|")...)
-		if refused != (refusal != "") || !strings.Contains(said, refusal) {
-			t.Errorf("%q: expected %q, found %q", line, refusal, said)
+		output, refused := newInertProgram(t).run(strings.Split(line, "|")...)
+		if refused != (refusal != "") || !strings.Contains(output, refusal) {
+			t.Errorf("%q: expected %q, found %q", line, refusal, output)
 		}
 	}
 }

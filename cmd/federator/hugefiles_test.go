@@ -16,7 +16,7 @@ func allocated(run func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-func TestEveryReaderRefusesMillionsOfValuesInLittleMemory(t *testing.T) {
+func TestFileReadersRefuseHugeInputInLittleMemory(t *testing.T) {
 	fill := func(size int, before, item, after string) string {
 		return before + strings.Repeat(item, (size-len(before)-len(after))/len(item)) + after
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// fullDisk takes nothing.
+// fullDisk is a writer that always fails.
 type fullDisk struct{}
 
 func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
 
-// initArgs found a trust domain in dir, with its recovery key in the file key. The flags in more
+// initArgs returns the arguments that create a trust domain in dir, with its recovery key in the file key. The flags in more
 // replace those of the same name.
 func initArgs(dir, key string, more ...string) []string {
 	return append([]string{"init"}, withDefaults(more,
@@ -27,8 +27,7 @@ func initArgs(dir, key string, more ...string) []string {
 		"--peer-address", "127.0.0.1:7443", "--gossip-address", "127.0.0.1:7946", "--data-dir", dir, "--recovery-key-file", key)...)
 }
 
-// opensRoot checks that the key in a file opens the root of the trust domain that was
-// founded in dir.
+// opensRoot checks that the key in a file opens the root of the trust domain that was created in dir.
 func opensRoot(t *testing.T, dir, keyFile string) {
 	t.Helper()
 	text, err := os.ReadFile(keyFile)
@@ -57,34 +56,34 @@ func opensRoot(t *testing.T, dir, keyFile string) {
 	t.Errorf("the key opens none of the %d secrets, and so not the root", len(founding.Secrets.Secrets))
 }
 
-func TestAFoundedTrustDomainHasItsRecoveryKeyAlsoIfNothingCanBePrinted(t *testing.T) {
+func TestInitKeepsRecoveryKeyWhenOutputFails(t *testing.T) {
 	for _, output := range []string{"json", "text"} {
 		t.Run(output, func(t *testing.T) {
 			dir, key := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "recovery.key")
-			var said strings.Builder
-			code := run(t.Context(), initArgs(dir, key, "-o", output), func(string) string { return "" }, cli.Stdio{In: strings.NewReader(""), Out: fullDisk{}, Err: &said})
-			if code != exitFailed || !strings.Contains(said.String(), "no space left") || strings.Contains(said.String(), "AGE-SECRET-KEY") {
-				t.Errorf("expected to hear that nothing was printed, found %d, %q", code, said.String())
+			var printed strings.Builder
+			code := run(t.Context(), initArgs(dir, key, "-o", output), func(string) string { return "" }, cli.Stdio{In: strings.NewReader(""), Out: fullDisk{}, Err: &printed})
+			if code != exitFailed || !strings.Contains(printed.String(), "no space left") || strings.Contains(printed.String(), "AGE-SECRET-KEY") {
+				t.Errorf("expected to hear that nothing was printed, found %d, %q", code, printed.String())
 			}
 			opensRoot(t, dir, key)
 		})
 	}
 }
 
-func TestARecoveryKeyThatIsInNoFileAndCannotBePrintedIsSaidWithTheError(t *testing.T) {
+func TestInitErrorIncludesUnsavedRecoveryKey(t *testing.T) {
 	for _, output := range []string{"json", "text"} {
 		t.Run(output, func(t *testing.T) {
 			args := initArgs(filepath.Join(t.TempDir(), "data"), "")
-			var said strings.Builder
-			code := run(t.Context(), append(args[:len(args)-2], "-o", output), func(string) string { return "" }, cli.Stdio{In: strings.NewReader(""), Out: fullDisk{}, Err: &said})
-			if code != exitFailed || !strings.Contains(said.String(), "no space left") || !strings.Contains(said.String(), "AGE-SECRET-KEY") {
-				t.Errorf("expected the error and the key, found %d, %q", code, said.String())
+			var printed strings.Builder
+			code := run(t.Context(), append(args[:len(args)-2], "-o", output), func(string) string { return "" }, cli.Stdio{In: strings.NewReader(""), Out: fullDisk{}, Err: &printed})
+			if code != exitFailed || !strings.Contains(printed.String(), "no space left") || !strings.Contains(printed.String(), "AGE-SECRET-KEY") {
+				t.Errorf("expected the error and the key, found %d, %q", code, printed.String())
 			}
 		})
 	}
 }
 
-func TestAnInitThatFailsLeavesNoRecoveryKey(t *testing.T) {
+func TestInitFailureLeavesNoRecoveryKey(t *testing.T) {
 	dir, first, second := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "first.key"), filepath.Join(t.TempDir(), "second.key")
 	if _, errOut, code := runCLI(t, "", initArgs(dir, first, "--region", "US_West")...); code != exitFailed || !strings.Contains(errOut, "region") {
 		t.Fatalf("expected the region to be refused, found %d, %q", code, errOut)
@@ -105,8 +104,8 @@ func TestAnInitThatFailsLeavesNoRecoveryKey(t *testing.T) {
 	}
 }
 
-// What an init that was cut short leaves is a key, and perhaps a trust domain of it.
-func TestAnInitThatWasCutShortIsDoneAgainWithItsKey(t *testing.T) {
+// An interrupted init leaves a recovery key behind, and possibly a trust domain that uses it.
+func TestInitRetryReusesRecoveryKey(t *testing.T) {
 	dir, key := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "recovery.key")
 	made, err := replica.SaveRecoveryKey(key)
 	if err != nil {

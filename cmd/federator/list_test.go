@@ -16,10 +16,10 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// pagingAgent answers with one entry a page, as an agent may.
+// pagingAgent returns one entry per page.
 type pagingAgent struct{ fakeAgent }
 
-// entry returns which one is asked for, and where the next begins.
+// entry returns the index of the requested entry, and the token of the next page.
 func entry(page *pb.Page, of int) (at int, next string, err error) {
 	if page == nil {
 		return 0, "", status.Error(codes.ResourceExhausted, "the list is longer than a message")
@@ -37,7 +37,7 @@ func (a *pagingAgent) Services(ctx context.Context, r *pb.ServicesRequest) (*pb.
 	return &pb.ServicesResponse{Services: out.GetServices()[at : at+1], NextPage: next}, err
 }
 
-// policyList has two of operators and two of clusters, the longer ones first.
+// policyList has two policies from operators and two from clusters, the longer names first.
 func policyList() *pb.ListPoliciesResponse {
 	return &pb.ListPoliciesResponse{
 		Policies:        []*pb.PolicyInfo{{Name: "shop/checkout", Spec: []byte("{}")}, {Name: "shop/a"}},
@@ -61,7 +61,7 @@ func (f *fakeAgent) ListPolicies(context.Context, *pb.ListPoliciesRequest) (*pb.
 	return policyList(), nil
 }
 
-// pager is a reader that takes its time over what it was shown first.
+// pager is an output that blocks for a while at the first write, like a pager.
 type pager struct {
 	bytes.Buffer
 	time time.Duration
@@ -73,7 +73,7 @@ func (p *pager) Write(b []byte) (int, error) {
 	return p.Buffer.Write(b)
 }
 
-func TestAListWaitsForWhoeverReadsIt(t *testing.T) {
+func TestListDoesNotTimeOutBehindSlowPager(t *testing.T) {
 	out, errOut := &pager{time: 2500 * time.Millisecond}, &bytes.Buffer{}
 	args := []string{"services", "--timeout", "2s", "--socket", serve(t, &pagingAgent{})}
 	if code := run(t.Context(), args, func(string) string { return "" }, cli.Stdio{In: strings.NewReader(""), Out: out, Err: errOut}); code != exitOK || !strings.Contains(out.String(), "shop/ledger") {
@@ -86,8 +86,8 @@ func column(text string, line int, word string) int {
 	return strings.Index(strings.Split(text, "\n")[line], word)
 }
 
-// An agent of the released build knows no pages, and answers with all at once.
-func TestAListInPartsReadsAsItDoesAtOnce(t *testing.T) {
+// Older agents do not support pages, and return the whole list at once.
+func TestPagedListMatchesUnpagedList(t *testing.T) {
 	atOnce, inParts := serve(t, &fakeAgent{}), serve(t, &pagingAgent{})
 	for _, args := range [][]string{{"services"}, {"services", "-o", "json"}, {"policy", "list"}, {"policy", "list", "-o", "json"}} {
 		want, errOut, code := runCLI(t, "", append(args, "--socket", atOnce)...)
@@ -98,7 +98,7 @@ func TestAListInPartsReadsAsItDoesAtOnce(t *testing.T) {
 		if args[0] == "services" && len(args) == 1 && column(got, 0, "KIND") != column(got, 2, "headless") {
 			t.Errorf("the parts are not aligned:\n%s", got)
 		}
-		// A later part may be wider than what was printed.
+		// A later page may need wider columns than the earlier ones.
 		wide := regexp.MustCompile(`(?m)  +(\S)`)
 		if len(args) < 3 {
 			got, want = wide.ReplaceAllString(got, "  $1"), wide.ReplaceAllString(want, "  $1")

@@ -13,7 +13,7 @@ import (
 
 func TestDroppedLogLinesAreCountedAndReportedInTheLogsFormat(t *testing.T) {
 	reader, writer := io.Pipe()
-	a := newApp(nowhere, cli.Stdio{Err: writer})
+	a := newApp(emptyEnv, cli.Stdio{Err: writer})
 	log := a.Logger(cli.Log{Level: "info", Format: "json"})
 	for range 40 {
 		log.Info(strings.Repeat("x", 64<<10))

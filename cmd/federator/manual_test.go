@@ -21,7 +21,7 @@ import (
 const commandsPage = "../../docs/commands.md"
 
 func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
-	root := newApp(nowhere, cli.Stdio{}).root()
+	root := newApp(emptyEnv, cli.Stdio{}).root()
 	index := manual.Header("task", "commands")
 	var reference strings.Builder
 	flagsOf := map[string]string{}
@@ -132,7 +132,7 @@ func asMarkdown(text string) string {
 	})
 }
 
-func TestTheFirstHelpFitsOneScreen(t *testing.T) {
+func TestShortHelpFitsOneScreen(t *testing.T) {
 	help, _, _ := runCLI(t, "", "--help")
 	lines := strings.Split(strings.TrimSpace(help), "\n")
 	if len(lines) > 23 {
@@ -145,7 +145,7 @@ func TestTheFirstHelpFitsOneScreen(t *testing.T) {
 	}
 }
 
-func TestASupersededCommandIsHiddenAndNamesItsReplacement(t *testing.T) {
+func TestSupersededCommandIsHiddenAndNamesItsReplacement(t *testing.T) {
 	for _, s := range superseded {
 		words := strings.Fields(s.command)
 		cmd, _, _ := lookupTree().Find(words)

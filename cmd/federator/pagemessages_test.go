@@ -72,7 +72,7 @@ func scriptMessages(path, script string) (all []message, err error) {
 	return all, nil
 }
 
-func TestWrongSuggestionsOfThePageAreNoticed(t *testing.T) {
+func TestPageSuggestionCheckFindsInvalidCommands(t *testing.T) {
 	for script, wrong := range map[string]bool{
 		"command('federator export NAMESPACE/NAME --context CLUSTER')":             true,
 		"command('federator export SERVICE -n NAMESPACE --context CLUSTER')":       false,

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 )
 
-// terminal opens a pseudo-terminal: what is written to its end is read from the master.
+// terminal opens a pseudo-terminal. Output that is written to end can be read from the master.
 func terminal(t *testing.T) (master, end *os.File) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)

@@ -22,7 +22,7 @@ import (
 // The agent is stopped between its keepalive pings and their acknowledgements, for longer than their timeout. When it
 // resumes, each connection's timer races with its reader, so the test uses many connections. The socket is served by
 // the same gRPC server as the peer port.
-func TestAPausedAgentKeepsConnectionsWhosePingsWereAcknowledged(t *testing.T) {
+func TestPausedAgentKeepsConnectionsWhosePingsWereAcknowledged(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	const connections, pause = 20, 11 * time.Second
@@ -76,7 +76,7 @@ func startAgentProcess(t *testing.T) (agent *exec.Cmd, socket string) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(short) })
 	dir := filepath.Join(t.TempDir(), "data")
-	args := initArgs(dir, filepath.Join(t.TempDir(), "key"), "--peer-address", vacant(t), "--gossip-address", vacant(t))
+	args := initArgs(dir, filepath.Join(t.TempDir(), "key"), "--peer-address", unusedAddress(t), "--gossip-address", unusedAddress(t))
 	if _, errOut, code := runCLI(t, "", args...); code != exitOK {
 		t.Fatal(errOut)
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestARecoveryKeyIsMadeInAFileOfItsOwn(t *testing.T) {
+func TestRecoveryKeyIsWrittenToANewFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "recovery.key")
 	out, errOut, code := runCLI(t, "", "recovery-key", path)
 	if code != exitOK || errOut != "" || !strings.HasPrefix(out, "age1") || strings.Count(out, "\n") != 1 {
@@ -57,7 +57,7 @@ func TestManifestsArePrintedForTheValues(t *testing.T) {
 	}
 }
 
-func TestAPodSaysWhatItLacks(t *testing.T) {
+func TestPodCommandReportsMissingSettings(t *testing.T) {
 	for want, args := range map[string][]string{
 		"FEDERATOR_REGION": {"pod"},
 		"POD_NAME":         {"pod", "--region", "us-west", "--cluster", "west-1"},

@@ -13,19 +13,19 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 )
 
-func TestCommandsAndFlagsStay(t *testing.T) {
+func TestReleasedCommandsAndFlagsStillExist(t *testing.T) {
 	promises.List{
 		Path:   "../../test/promises/released/commands.txt",
 		Remedy: "keep it beside the new one: a command as one of its Aliases, a flag with MarkDeprecated",
-	}.Keep(t, typed(newApp(nowhere, cli.Stdio{}).root(), "federator"))
+	}.Keep(t, typed(newApp(emptyEnv, cli.Stdio{}).root(), "federator"))
 }
 
-// typed returns what people type to run a command and those below it, and their flags.
+// typed lists a command, its subcommands and their flags, as users type them.
 func typed(c *cobra.Command, as string) []string {
 	lines := []string{as}
 	c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
 		lines = append(lines, as+" --"+f.Name+": "+f.Value.Type())
-		for _, many := range []string{"Slice", "Array"} { // it may be given once, too
+		for _, many := range []string{"Slice", "Array"} { // a repeatable flag also accepts a single value
 			if one, is := strings.CutSuffix(f.Value.Type(), many); is {
 				lines = append(lines, as+" --"+f.Name+": "+one)
 			}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestARenderedChartIsValid(t *testing.T) {
+func TestRenderedChartIsValid(t *testing.T) {
 	const chart = `---
 # Source: shop/templates/deployment.yaml
 apiVersion: apps/v1
@@ -43,7 +43,7 @@ func TestGetShowsServices(t *testing.T) {
 	}
 }
 
-func TestTheCommandOfAKindWarnsOfEmptyFields(t *testing.T) {
+func TestKindCommandsWarnOfEmptyFields(t *testing.T) {
 	const policy = "kind: Policy\nname: shop/checkout\nspec: {failoverRegions: []}\n"
 	for _, command := range []string{"policy check -", "policy apply - --socket " + serve(t, &fakeAgent{})} {
 		if out, errOut, _ := runCLI(t, policy, strings.Fields(command)...); !strings.Contains(out+errOut, "spec.failoverRegions is empty") {

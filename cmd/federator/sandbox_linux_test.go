@@ -35,7 +35,7 @@ const (
 	endpointC    = "10.9.0.13" // is added to the services file after the fault
 )
 
-const sandboxPatience = 90 * time.Second
+const sandboxTimeout = 90 * time.Second
 
 // runIsolated runs one row in new user, network, mount and PID namespaces. When the row ends, the
 // kernel ends every process that it has started.
@@ -45,7 +45,7 @@ func runIsolated(t *testing.T, name string) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	row := exec.CommandContext(t.Context(), program, "-test.run=^TestTheAgentSurvivesFaultsOfItsDependencies$",
+	row := exec.CommandContext(t.Context(), program, "-test.run=^TestAgentSurvivesFaultsOfItsDependencies$",
 		"-test.v", "-test.timeout=8m", "-fault="+name, "-agent="+*agentProgram)
 	row.Dir = t.TempDir()
 	row.Stdout, row.Stderr = &out, &out
@@ -81,7 +81,7 @@ type sandbox struct {
 }
 
 func newSandbox(t *testing.T) *sandbox {
-	s := &sandbox{T: t, record: ownAddress, client: &http.Client{Timeout: sandboxPatience, Transport: &http.Transport{}}}
+	s := &sandbox{T: t, record: ownAddress, client: &http.Client{Timeout: sandboxTimeout, Transport: &http.Transport{}}}
 	s.stdout, s.stderr = newOutputPipe(s), newOutputPipe(s)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -185,7 +185,7 @@ func (s *sandbox) wait() (err error) {
 	s.Helper()
 	select {
 	case err = <-s.exited:
-	case <-time.After(sandboxPatience):
+	case <-time.After(sandboxTimeout):
 		s.Fatal("the agent did not exit")
 	}
 	return err
@@ -221,8 +221,8 @@ func (s *sandbox) metric(name string, values ...string) (sum float64) {
 
 func (s *sandbox) awaitReady() {
 	s.Helper()
-	await.True(s, sandboxPatience, "the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == http.StatusOK })
-	await.True(s, sandboxPatience, "systemd is told READY=1", s.notified.Load)
+	await.True(s, sandboxTimeout, "the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == http.StatusOK })
+	await.True(s, sandboxTimeout, "systemd is told READY=1", s.notified.Load)
 }
 
 // answer returns the addresses of the service at a DNS server; none if it does not answer.
@@ -243,7 +243,7 @@ func answer(server string) (addresses []string) {
 
 func (s *sandbox) awaitAnswer(want ...string) {
 	s.Helper()
-	await.True(s, sandboxPatience, fmt.Sprint("DNS answers ", want), func() bool { return slices.Equal(answer(ownAddress), want) })
+	await.True(s, sandboxTimeout, fmt.Sprint("DNS answers ", want), func() bool { return slices.Equal(answer(ownAddress), want) })
 }
 
 // checkRecovery proves that health checks, the services file, Raft, the socket and renewal work.
@@ -253,7 +253,7 @@ func (s *sandbox) checkRecovery() {
 	s.writeServices(endpointA, endpointB, endpointC)
 	s.awaitAnswer(endpointA, endpointB, endpointC)
 	s.awaitReady()
-	await.True(s, sandboxPatience, "the region has "+s.record+" on record", func() bool {
+	await.True(s, sandboxTimeout, "the region has "+s.record+" on record", func() bool {
 		out, _, _ := runCLI(s.T, "", "members", "--socket", "run/s")
 		return strings.Contains(out, s.record+":7443")
 	})
@@ -262,7 +262,7 @@ func (s *sandbox) checkRecovery() {
 		validFor = time.Minute // only a certificate that is issued from now on lasts so long
 	}
 	until := time.Now().Add(validFor).Unix()
-	await.True(s, sandboxPatience, "the certificate is renewed", func() bool {
+	await.True(s, sandboxTimeout, "the certificate is renewed", func() bool {
 		return s.metric("federator_identity_svid_not_after_seconds", "") > float64(until)
 	})
 }
@@ -350,7 +350,7 @@ func (p *outputPipe) fill(s *sandbox) (repair func()) {
 	fd, err := unix.Open(fmt.Sprint("/proc/self/fd/", p.writer.Fd()), unix.O_WRONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	s.must(err)
 	defer unix.Close(fd)
-	await.True(s, sandboxPatience, "the pipe is full", func() bool {
+	await.True(s, sandboxTimeout, "the pipe is full", func() bool {
 		parked := p.parked.Load()
 		for err = nil; err == nil; {
 			_, err = unix.Write(fd, []byte{0})

@@ -41,7 +41,7 @@ func serveStale(t *testing.T) string {
 	return socket
 }
 
-func TestEveryListingWarnsOnStderrWhenTheReplicaIsNotUpToDate(t *testing.T) {
+func TestListingsWarnOfStaleReplica(t *testing.T) {
 	socket := serveStale(t)
 	commands := []string{"status", "members", "services", "endpoints a/b", "resolve a/b", "audit", "evacuate", "xds clients", "ca status", "keyring status"}
 	for _, cmd := range allCommands() {
@@ -64,7 +64,7 @@ func TestEveryListingWarnsOnStderrWhenTheReplicaIsNotUpToDate(t *testing.T) {
 
 // allCommands returns every command of a new command line.
 func allCommands() []*cobra.Command {
-	all := []*cobra.Command{newApp(nowhere, cli.Stdio{}).root()}
+	all := []*cobra.Command{newApp(emptyEnv, cli.Stdio{}).root()}
 	for i := 0; i < len(all); i++ {
 		all = append(all, all[i].Commands()...)
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestADashMeansStandardInputOrOutput(t *testing.T) {
+func TestDashMeansStandardInputOrOutput(t *testing.T) {
 	socket := " --socket " + serve(t, &fakeAgent{})
 	config, err := os.ReadFile(kubeconfig(t))
 	if err != nil {

@@ -70,7 +70,7 @@ func fileMessages(files *token.FileSet, file *ast.File) (all []message) {
 type stringReader struct {
 	files     *token.FileSet
 	kinds     map[ast.Node]messageKind
-	variables map[string]string // those that were declared with a command
+	variables map[string]string // the variables whose value contains a command
 	messages  []message
 }
 

@@ -46,7 +46,7 @@ func TestEverySuggestedCommandParses(t *testing.T) {
 	}
 }
 
-func TestWrongSuggestionsAreNoticed(t *testing.T) {
+func TestSuggestionCheckFindsInvalidCommands(t *testing.T) {
 	for expression, want := range map[string]string{
 		`"run federator recover now"`:                                   "unknown command",
 		`"run federator tokens"`:                                        "unknown command",

@@ -10,7 +10,7 @@ import (
 
 const somePin = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 
-func TestWhomToTrustIsPrintedAsAConfigMap(t *testing.T) {
+func TestSVIDTrustIsPrintedAsConfigMap(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	out, errOut, code := runCLI(t, "", "svid", "trust", "--socket", socket)
 	if code != 0 {
@@ -23,7 +23,7 @@ func TestWhomToTrustIsPrintedAsAConfigMap(t *testing.T) {
 	}
 }
 
-func TestAPodThatDoesNotKnowWhomToTrustSendsNothing(t *testing.T) {
+func TestSVIDFetchSendsNothingWithoutTrustSettings(t *testing.T) {
 	for name, args := range map[string]string{
 		"nothing":        "",
 		"no pin":         "--trust-domain acme.example --region us-west --cluster west-1",
@@ -44,9 +44,9 @@ func TestAPodThatDoesNotKnowWhomToTrustSendsNothing(t *testing.T) {
 	}
 }
 
-func TestATokenThatIsNotForFederatorIsNotSent(t *testing.T) {
+func TestSVIDFetchDoesNotSendForeignToken(t *testing.T) {
 	hour := time.Now().Add(time.Hour)
-	for name, tt := range map[string]struct{ token, says string }{
+	for name, tt := range map[string]struct{ token, wantError string }{
 		"for the API server": {podToken("https://kubernetes.default.svc", hour), "not sent to anybody"},
 		"expired":            {podToken("federator.acme.example", time.Now().Add(-time.Hour)), "it expired"},
 		"nothing":            {"", "three parts"},
@@ -58,8 +58,8 @@ func TestATokenThatIsNotForFederatorIsNotSent(t *testing.T) {
 		}
 		_, errOut, code := runCLI(t, "", "svid", "fetch", "--out", t.TempDir(), "--token-file", file, "--agent", "127.0.0.1:1",
 			"--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--pin", somePin)
-		if code != exitFailed || !strings.Contains(errOut, tt.says) || len(tt.token) > 8 && strings.Contains(errOut, strings.Split(tt.token, ".")[1]) {
-			t.Errorf("%s: expected to be told %q, found %d, %s", name, tt.says, code, errOut)
+		if code != exitFailed || !strings.Contains(errOut, tt.wantError) || len(tt.token) > 8 && strings.Contains(errOut, strings.Split(tt.token, ".")[1]) {
+			t.Errorf("%s: expected to be told %q, found %d, %s", name, tt.wantError, code, errOut)
 		}
 	}
 	_, errOut, code := runCLI(t, "", "svid", "fetch", "--out", t.TempDir(), "--token-file", "/nowhere", "--agent", "127.0.0.1:1",
@@ -69,7 +69,7 @@ func TestATokenThatIsNotForFederatorIsNotSent(t *testing.T) {
 	}
 }
 
-func TestWrongFlagsOfSVIDsAreRefusedBeforeAnybodyIsAsked(t *testing.T) {
+func TestSVIDFlagsAreValidatedBeforeAnyRequest(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for args, want := range map[string]string{
 		"serve": "expected --file",

@@ -80,7 +80,7 @@ func needs() []need {
 }
 
 // The cases spend their time waiting for retries and renewals, so they all run at once.
-func TestLongRunningSVIDCommandsRecoverFromEveryDisturbance(t *testing.T) {
+func TestSVIDCommandsRecoverFromEveryFault(t *testing.T) {
 	suite.Long.Require(t)
 	region := startSVIDRegion(t)
 	var cases sync.WaitGroup

@@ -34,7 +34,7 @@ import (
 // commandResolver makes TestAsCommand run as federator.
 var commandResolver = flag.String("resolver", "", "the `address` of the DNS server of a child process; the test sets it")
 
-const svidPatience = 3 * time.Minute
+const svidTimeout = 3 * time.Minute
 
 // TestAsCommand is the entry point of the processes that svidCase starts.
 func TestAsCommand(t *testing.T) {
@@ -56,11 +56,11 @@ type svidRegion struct {
 }
 
 func startSVIDRegion(t *testing.T) *svidRegion {
-	r := &svidRegion{peer: vacant(t), dns: startDNS(t)}
+	r := &svidRegion{peer: unusedAddress(t), dns: startDNS(t)}
 	c := r.newDir(t)
 	c.resolver = &valve{address: r.dns}
 	r.socket, r.workloadAPI = c.path("data/federator.sock"), c.path("api.sock")
-	if _, errOut, code := runCLI(t, "", initArgs(c.path("data"), c.path("key"), "--peer-address", r.peer, "--gossip-address", vacant(t))...); code != exitOK {
+	if _, errOut, code := runCLI(t, "", initArgs(c.path("data"), c.path("key"), "--peer-address", r.peer, "--gossip-address", unusedAddress(t))...); code != exitOK {
 		t.Fatal(errOut)
 	}
 	agent := c.start("agent", "--data-dir", c.path("data"), "--http", "off")
@@ -167,7 +167,7 @@ func (c *svidCase) succeeds(args ...string) bool {
 // ask repeats a command until it succeeds: on a busy machine the region may lose its leader.
 func (c *svidCase) ask(args ...string) string {
 	var answer string
-	await.Until(c, svidPatience, "federator "+args[0], func() error {
+	await.Until(c, svidTimeout, "federator "+args[0], func() error {
 		out, errOut, code := runCLI(c.T, "", append(args, "--socket", c.region.socket)...)
 		if code != exitOK {
 			return errors.New(errOut)
@@ -334,7 +334,7 @@ func (p *svidProcess) ends(within time.Duration) bool {
 // until waits for a condition, and fails if the process exits first.
 func (p *svidProcess) until(what string, done func() bool) {
 	p.Helper()
-	await.True(p, svidPatience, what, func() bool {
+	await.True(p, svidTimeout, what, func() bool {
 		if done() {
 			return true
 		}
@@ -347,7 +347,7 @@ func (p *svidProcess) until(what string, done func() bool) {
 
 func (p *svidProcess) stop() {
 	p.ok(p.cmd.Process.Signal(syscall.SIGTERM))
-	if !p.ends(svidPatience) {
+	if !p.ends(svidTimeout) {
 		p.Fatal("the command ignores SIGTERM")
 	} else if !p.cmd.ProcessState.Success() {
 		p.Errorf("expected a clean exit after SIGTERM, found %v", p.cmd.ProcessState)
@@ -366,7 +366,7 @@ func (r *svidRegion) refusalsEndTheCommand(t *testing.T) {
 		"is not an identity of":               {"svid", "jwt", "--renew", "--audience", "a", "--out", c.path("jwt"), "--workload-api", r.workloadAPI, "--id", "spiffe://acme.example/ns/a/sa/b"},
 		"does not belong to the trust domain": {"svid", "issue", "spiffe://other.example/ns/a/sa/b", "--renew", "--out", c.path("out"), "--socket", r.socket},
 	} {
-		if p := c.start(args...); !p.ends(svidPatience) || p.cmd.ProcessState.Success() || !strings.Contains(c.log(), want) {
+		if p := c.start(args...); !p.ends(svidTimeout) || p.cmd.ProcessState.Success() || !strings.Contains(c.log(), want) {
 			t.Errorf("expected %v to fail with %q", args[:2], want)
 		}
 	}
@@ -397,7 +397,7 @@ func (r *svidRegion) foreignBundleIsRetried(t *testing.T) {
 	c.ask("trust-domain", "add", "partner.example", "--url", endpoint.URL, "--web-ca", c.write("ca.pem", string(identity.PEM(endpoint.Certificate().Raw))))
 	select {
 	case <-recovered:
-	case <-time.After(svidPatience):
+	case <-time.After(svidTimeout):
 		t.Fatal("the failed fetch was not repeated")
 	}
 }

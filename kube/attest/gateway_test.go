@@ -5,13 +5,13 @@ import (
 	"testing"
 )
 
-func TestOnlyGatewaysMayUseTheirAudience(t *testing.T) {
+func TestGatewayAudienceIsOnlyForGateways(t *testing.T) {
 	for _, test := range []struct{ account, has, want string }{
 		{"federator-gateway", GatewayAudience, GatewayAudience},
 		{"federator-gateway", audience, audience},
 		{"web", GatewayAudience, audience},
 	} {
-		claims, err := Read(forged(strings.NewReplacer("shop:web", "shop:"+test.account, audience, test.has).Replace(whole)))
+		claims, err := Read(unsignedToken(strings.NewReplacer("shop:web", "shop:"+test.account, audience, test.has).Replace(whole)))
 		if got := New(nil, "a", "acme.example").audienceFor(claims); err != nil || got != test.want {
 			t.Errorf("%s with the audience %s is reviewed for %s (%v), want %s", test.account, test.has, got, err, test.want)
 		}

@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// server is an API server that answers reviews as it is told.
+// server starts a fake API server that answers TokenReviews with a handler.
 func server(t *testing.T, answer func(w http.ResponseWriter, review *authentication.TokenReview)) *Reviewer {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -50,19 +50,19 @@ func server(t *testing.T, answer func(w http.ResponseWriter, review *authenticat
 
 func send(w http.ResponseWriter, v any) { _ = json.NewEncoder(w).Encode(v) }
 
-func TestTheAPIServerIsAskedForOurAudienceEveryTime(t *testing.T) {
+func TestReviewAlwaysRequestsOurAudience(t *testing.T) {
 	asked := 0
 	r := server(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
 		asked++
-		if len(review.Spec.Audiences) != 1 || review.Spec.Audiences[0] != audience || review.Spec.Token != forged(whole) {
+		if len(review.Spec.Audiences) != 1 || review.Spec.Audiences[0] != audience || review.Spec.Token != unsignedToken(whole) {
 			t.Errorf("asked for %+v", review.Spec.Audiences)
 		}
 		review.TypeMeta.Kind, review.TypeMeta.APIVersion = "TokenReview", "authentication.k8s.io/v1"
-		review.Status = *good()
+		review.Status = *validReview()
 		send(w, review)
 	})
 	for range 2 {
-		if p, err := r.Review(t.Context(), forged(whole)); err != nil || p.Name != "web-0" {
+		if p, err := r.Review(t.Context(), unsignedToken(whole)); err != nil || p.Name != "web-0" {
 			t.Fatalf("found %+v, %v", p, err)
 		}
 	}
@@ -74,7 +74,7 @@ func TestTheAPIServerIsAskedForOurAudienceEveryTime(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeATokenIsNotReviewed(t *testing.T) {
+func TestReviewSkipsMalformedTokens(t *testing.T) {
 	r := server(t, func(http.ResponseWriter, *authentication.TokenReview) { t.Error("the API server was asked") })
 	for _, token := range []string{"", "x", strings.Repeat("a", MaxToken+1), "a.b.c.d"} {
 		if _, err := r.Review(t.Context(), token); !errors.Is(err, ErrRefused) {
@@ -83,11 +83,11 @@ func TestWhatCannotBeATokenIsNotReviewed(t *testing.T) {
 	}
 }
 
-func TestAnAPIServerThatDoesNotDecideIsNoRefusal(t *testing.T) {
-	token := forged(whole)
+func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
+	token := unsignedToken(whole)
 	for name, tt := range map[string]struct {
-		code int
-		says string
+		code      int
+		wantError string
 	}{
 		"it does not let us":   {403, "create tokenreviews.authentication.k8s.io"},
 		"it does not know us":  {401, "west-1"},
@@ -100,8 +100,8 @@ func TestAnAPIServerThatDoesNotDecideIsNoRefusal(t *testing.T) {
 			send(w, map[string]any{"kind": "Status", "apiVersion": "v1", "code": tt.code, "reason": http.StatusText(tt.code), "message": "no: " + token})
 		})
 		_, err := r.Review(t.Context(), token)
-		if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), tt.says) {
-			t.Errorf("%s: expected to be told %q and to try again, found %v", name, tt.says, err)
+		if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), tt.wantError) {
+			t.Errorf("%s: expected to be told %q and to try again, found %v", name, tt.wantError, err)
 		}
 		if strings.Contains(err.Error(), strings.Split(token, ".")[1]) {
 			t.Errorf("%s: the token is in the error", name)
@@ -121,8 +121,8 @@ func TestAnAPIServerThatDoesNotDecideIsNoRefusal(t *testing.T) {
 	}
 }
 
-func TestATokenIsNotQuotedByTheAPIServersWords(t *testing.T) {
-	token := forged(whole)
+func TestReviewScrubsTokenFromServerErrors(t *testing.T) {
+	token := unsignedToken(whole)
 	r := server(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
 		review.Status = authentication.TokenReviewStatus{Error: "bad " + token + " and " + strings.Split(token, ".")[1]}
 		send(w, review)
@@ -133,16 +133,16 @@ func TestATokenIsNotQuotedByTheAPIServersWords(t *testing.T) {
 	}
 }
 
-func TestReviewsBeyondTheBoundWaitForTheirTurn(t *testing.T) {
+func TestReviewLimitsConcurrency(t *testing.T) {
 	release := make(chan struct{})
 	r := server(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
 		<-release
-		review.Status = *good()
+		review.Status = *validReview()
 		send(w, review)
 	})
 	done := make(chan error, reviews)
 	for range reviews {
-		go func() { _, err := r.Review(t.Context(), forged(whole)); done <- err }()
+		go func() { _, err := r.Review(t.Context(), unsignedToken(whole)); done <- err }()
 	}
 	deadline := time.After(10 * time.Second)
 	for len(r.slots) < reviews {
@@ -154,7 +154,7 @@ func TestReviewsBeyondTheBoundWaitForTheirTurn(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if _, err := r.Review(ctx, forged(whole)); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "already in progress") {
+	if _, err := r.Review(ctx, unsignedToken(whole)); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "already in progress") {
 		t.Errorf("one too many: %v", err)
 	}
 	close(release)
@@ -165,11 +165,11 @@ func TestReviewsBeyondTheBoundWaitForTheirTurn(t *testing.T) {
 	}
 }
 
-func TestAFloodOfTokensIsNotAFloodForTheAPIServer(t *testing.T) {
+func TestReviewLimitsRate(t *testing.T) {
 	var asked atomic.Int64
 	r := server(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
 		asked.Add(1)
-		send(w, review) // of a token that proves nothing
+		send(w, review) // the token is not authenticated
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	begun := time.Now()
@@ -177,7 +177,7 @@ func TestAFloodOfTokensIsNotAFloodForTheAPIServer(t *testing.T) {
 	for range 4 * reviews {
 		pods.Go(func() {
 			for ctx.Err() == nil {
-				if _, err := r.Review(ctx, forged(whole)); !errors.Is(err, ErrRefused) && ctx.Err() == nil {
+				if _, err := r.Review(ctx, unsignedToken(whole)); !errors.Is(err, ErrRefused) && ctx.Err() == nil {
 					t.Errorf("expected a refusal, found %v", err)
 				}
 			}

@@ -11,8 +11,8 @@ import (
 
 const audience = "federator.acme.example"
 
-// good is what an API server says of a token that proves its pod.
-func good() *authentication.TokenReviewStatus {
+// validReview returns the review of a valid pod token.
+func validReview() *authentication.TokenReviewStatus {
 	return &authentication.TokenReviewStatus{
 		Authenticated: true, Audiences: []string{audience},
 		User: authentication.UserInfo{
@@ -25,22 +25,22 @@ func good() *authentication.TokenReviewStatus {
 	}
 }
 
-func TestAPodIsWhoTheAPIServerSaysItIs(t *testing.T) {
-	got, err := verifyReview(good(), audience)
+func TestVerifyReviewReturnsThePod(t *testing.T) {
+	got, err := verifyReview(validReview(), audience)
 	want := Pod{Namespace: "shop", ServiceAccount: "web", Name: "web-0", UID: "pod-uid", Node: "node-1", Credential: "JTI=1"}
 	if err != nil || got != want {
 		t.Fatalf("expected %+v, found %+v, %v", want, got, err)
 	}
 }
 
-func TestWhatIsNotTheTokenOfALivingPodIsRefused(t *testing.T) {
+func TestVerifyReviewRequiresTokenOfExistingPod(t *testing.T) {
 	type status = authentication.TokenReviewStatus
 	extra := func(key string, values ...string) func(*status) {
 		return func(s *status) { s.User.Extra[key] = values }
 	}
 	for name, tt := range map[string]struct {
-		change func(*status)
-		says   string
+		change    func(*status)
+		wantError string
 	}{
 		"not authenticated":           {func(s *status) { s.Authenticated = false }, "read the token file again"},
 		"an error beside a yes":       {func(s *status) { s.Error = "who knows" }, "who knows"},
@@ -67,17 +67,17 @@ func TestWhatIsNotTheTokenOfALivingPodIsRefused(t *testing.T) {
 		"a UID that is far too long":  {extra(podUIDKey, strings.Repeat("a", 257)), "bound to no pod"},
 		"a pod's name that is no one": {extra(podNameKey, "Web_0"), "bound to no pod"},
 	} {
-		s := good()
+		s := validReview()
 		tt.change(s)
 		got, err := verifyReview(s, audience)
-		if !errors.Is(err, ErrRefused) || got != (Pod{}) || !strings.Contains(err.Error(), tt.says) {
-			t.Errorf("%s: expected a refusal that says %q, found %+v, %v", name, tt.says, got, err)
+		if !errors.Is(err, ErrRefused) || got != (Pod{}) || !strings.Contains(err.Error(), tt.wantError) {
+			t.Errorf("%s: expected a refusal that says %q, found %+v, %v", name, tt.wantError, got, err)
 		}
 	}
 }
 
-func TestAnAPIServerThatTellsNoMoreThanThePodIsEnough(t *testing.T) {
-	s := good()
+func TestVerifyReviewAcceptsMinimalResponse(t *testing.T) {
+	s := validReview()
 	delete(s.User.Extra, nodeNameKey)
 	delete(s.User.Extra, credentialKey)
 	s.User.Username, s.User.Groups = "system:serviceaccount:shop:web.front", []string{"system:serviceaccounts:shop"}
@@ -86,12 +86,11 @@ func TestAnAPIServerThatTellsNoMoreThanThePodIsEnough(t *testing.T) {
 	}
 }
 
-// Whatever an API server says, a pod is accepted only as the account that the answer
-// names, for our audience and with one pod.
-func TestAnAcceptedPodIsAlwaysTheOneOfTheAnswer(t *testing.T) {
+// For any response, an accepted pod must have the response's service account, federator's audience and exactly one pod name.
+func TestVerifyReviewAcceptsOnlyTheReviewedPod(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		part := rapid.SampledFrom([]string{"shop", "web", "a.b", "", "A", "x:y", "../..", "a/b"})
-		s := good()
+		s := validReview()
 		s.Authenticated = rapid.Bool().Draw(t, "authenticated")
 		ns, sa := part.Draw(t, "namespace"), part.Draw(t, "account")
 		s.User.Username = userPrefix + ns + ":" + sa

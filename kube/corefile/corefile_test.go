@@ -30,7 +30,7 @@ const kubeadm = `.:53 {
 }
 `
 
-// aks has its plugins extended by files of a ConfigMap of another name.
+// aks is a Corefile that imports plugins from a second ConfigMap.
 const aks = `.:53 {
     errors
     ready
@@ -53,7 +53,7 @@ func stub(to ...string) Stub {
 	return s
 }
 
-func TestAStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
+func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 	for name, text := range map[string]string{
 		"kubeadm": kubeadm, "aks": aks, "nothing": "", "no end of the last line": strings.TrimSuffix(kubeadm, "\n"),
 		"two blank lines": kubeadm + "\n\n", "carriage returns": strings.ReplaceAll(kubeadm, "\n", "\r\n"),
@@ -83,7 +83,7 @@ func TestAStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 	}
 }
 
-func TestWhatSomebodyElseHasIsNotTouched(t *testing.T) {
+func TestEditRefusesZoneThatIsAlreadyServed(t *testing.T) {
 	for name, text := range map[string]string{
 		"a block":                 "clusterset.local:53 {\n forward . 1.1.1.1\n}\n",
 		"a block with others":     kubeadm + "example.org, dns://ClusterSet.local. {\n errors\n}\n",
@@ -104,7 +104,7 @@ func TestWhatSomebodyElseHasIsNotTouched(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotUnderstoodIsNotTouched(t *testing.T) {
+func TestEditRefusesMalformedFile(t *testing.T) {
 	ours, err := Add(kubeadm, stub("10.96.0.23"))
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +135,7 @@ func TestWhatIsNotUnderstoodIsNotTouched(t *testing.T) {
 	}
 }
 
-func TestWhatAFileSaysIsRead(t *testing.T) {
+func TestParse(t *testing.T) {
 	f, err := Parse(aks)
 	if err != nil {
 		t.Fatal(err)
@@ -154,7 +154,7 @@ func TestWhatAFileSaysIsRead(t *testing.T) {
 	}
 }
 
-func TestTheZoneIsServedWhereClientsAreLed(t *testing.T) {
+func TestStubUsesThePortOfTheRootZone(t *testing.T) {
 	for text, want := range map[string]string{
 		kubeadm: "53", aks: "53", "": "53", ". {\n errors\n}\n": "53", "dns://.:1053 {\n errors\n}\n": "1053",
 		"example.org:99 {\n errors\n}\nexample.com, .:5353 {\n errors\n}\n": "5353", ".:{$PORT} {\n errors\n}\n": "{$PORT}",
@@ -181,7 +181,7 @@ func TestTheZoneIsServedWhereClientsAreLed(t *testing.T) {
 	}
 }
 
-func TestADiffShowsTheBlockAndWhatIsAroundIt(t *testing.T) {
+func TestDiffShowsBlockWithContext(t *testing.T) {
 	added, err := Add(kubeadm+"example.org {\n    errors\n}\n", stub("10.96.0.23"))
 	if err != nil {
 		t.Fatal(err)

@@ -7,20 +7,20 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestABackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
-	s := bare()
+func TestBackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
+	s := sourceWithoutInformers()
 	for _, name := range []string{"a", "b"} {
-		_ = s.objects.services.Add(aService(name))
-		_ = s.objects.slices.Add(aSlice(name+"-1", name, aPod("p1", "10.0.0.1")))
+		_ = s.objects.services.Add(testService(name))
+		_ = s.objects.slices.Add(testSlice(name+"-1", name, podEndpoint("p1", "10.0.0.1")))
 	}
-	w, said := begun(s)
+	w, updates := startedWorker(s)
 	defer w.batchTimer.Stop()
 	expect := func(when, want string) {
 		t.Helper()
 		w.work()
 		w.publish()
 		var got []string
-		for _, set := range said.Sets {
+		for _, set := range updates.Sets {
 			mark := map[bool]string{true: "unexported", false: "exported"}[set.Unexported]
 			got = append(got, set.Service.Name+" "+mark+" "+set.Endpoints[0].Health.String())
 		}
@@ -35,14 +35,14 @@ func TestABackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
 	if !s.Publishable(a) || s.Publishable(missing) || len(s.Exports()) != 0 {
 		t.Errorf("got publishable %v and %v, and verdicts %v", s.Publishable(a), s.Publishable(missing), s.Exports())
 	}
-	put(s.objects.slices, s.dirty.sliceHandler(), aSlice("a-1", "a", aPod("p1", "10.0.0.1", being(false, false, false))))
+	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1", withConditions(false, false, false))))
 	expect("after a health change", "a unexported unhealthy")
-	put(s.objects.exports, s.dirty.serviceHandler(), anExport("a"))
+	put(s.objects.exports, s.dirty.serviceHandler(), testExport("a"))
 	expect("with an export", "a exported unhealthy")
-	take(s.objects.exports, s.dirty.serviceHandler(), anExport("a"), false)
+	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("a"), false)
 	expect("after the export is deleted", "a unexported unhealthy")
 
-	published := said.Sets[0]
+	published := updates.Sets[0]
 	s.published = func(catalog.ServiceName) *catalog.EndpointSet { return published }
 	s.objects.exportsListed = func() bool { return false }
 	s.dirty.service(a)
@@ -55,10 +55,10 @@ func TestABackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
 	expect("as a Service of federator itself", "b exported healthy")
 }
 
-func TestAMisspelledOptInIsReported(t *testing.T) {
-	export := anExport("a")
+func TestMisspelledOptInIsReported(t *testing.T) {
+	export := testExport("a")
 	export.Annotations = map[string]string{RoutesAnnotation: "yes"}
-	if _, v := derive(serviceObjects{export: export, service: aService("a")}); !v.Valid || !strings.Contains(v.Message, `is "yes", expected "true" or "false"`) {
+	if _, v := derive(serviceObjects{export: export, service: testService("a")}); !v.Valid || !strings.Contains(v.Message, `is "yes", expected "true" or "false"`) {
 		t.Errorf("got %+v", v)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAnExportNamesIdentitiesOfItsOwnNamespace(t *testing.T) {
+func TestExportNamesIdentitiesOfItsOwnNamespace(t *testing.T) {
 	for _, tt := range []struct{ annotation, want, message string }{
 		{"", "", ""},
 		{"web", "NS/web", ""},
@@ -15,10 +15,10 @@ func TestAnExportNamesIdentitiesOfItsOwnNamespace(t *testing.T) {
 		{"*,Web,spiffe://", "", "of this namespace"},
 		{"a b c d e f g h i j k l m n o p q", "NS/" + strings.Join(strings.Split("abcdefghijklmnop", ""), " NS/"), "more than 16"},
 	} {
-		export := anExport("web")
+		export := testExport("web")
 		here := strings.NewReplacer("NS", export.Namespace).Replace
 		export.Annotations = map[string]string{IdentitiesAnnotation: here(tt.annotation)}
-		set, v := derive(serviceObjects{cluster: "west", export: export, service: aService("web"), zone: zones})
+		set, v := derive(serviceObjects{cluster: "west", export: export, service: testService("web"), zone: zones})
 		if found := strings.Join(set.Identities, " "); found != here(tt.want) || !strings.Contains(v.Message, tt.message) || (tt.message == "") != (v.Message == Whole) {
 			t.Errorf("%q: expected %q and %q, found %q and %q", tt.annotation, tt.want, tt.message, found, v.Message)
 		}

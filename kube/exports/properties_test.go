@@ -15,10 +15,10 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// told derives an export of those labels and annotations, which must be valid.
-func told(t testing.TB, labels, annotations map[string]string, edits ...func(*corev1.Service)) (*catalog.Properties, string) {
+// deriveWithMetadata derives an export with the given labels and annotations, and requires it to be valid.
+func deriveWithMetadata(t testing.TB, labels, annotations map[string]string, edits ...func(*corev1.Service)) (*catalog.Properties, string) {
 	t.Helper()
-	export, service := anExport("web"), aService("web")
+	export, service := testExport("web"), testService("web")
 	export.Labels, export.Annotations = map[string]string{"of": "the-export"}, map[string]string{"of": "the-export"}
 	service.Labels, service.Annotations = map[string]string{"of": "the-service"}, map[string]string{"of": "the-service"}
 	export.Spec.ExportedLabels, export.Spec.ExportedAnnotations = labels, annotations
@@ -36,24 +36,24 @@ func told(t testing.TB, labels, annotations map[string]string, edits ...func(*co
 }
 
 func TestKEP1645OnlyExportedLabelsAndAnnotationsAreExported(t *testing.T) {
-	p, message := told(t, map[string]string{"team": "checkout"}, map[string]string{"acme.example/notes": "a\nb"})
+	p, message := deriveWithMetadata(t, map[string]string{"team": "checkout"}, map[string]string{"acme.example/notes": "a\nb"})
 	want := &catalog.Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"acme.example/notes": "a\nb"}}
 	if diff := cmp.Diff(want, p); diff != "" || message != "the Service is exported" {
 		t.Errorf("%q: %s", message, diff)
 	}
-	if p, _ := told(t, nil, nil); p != nil {
+	if p, _ := deriveWithMetadata(t, nil, nil); p != nil {
 		t.Errorf("expected nothing of the objects' own labels and annotations, found %+v", p)
 	}
 }
 
-func TestKEP1645TrafficPoliciesAndIPFamiliesAreTheServices(t *testing.T) {
+func TestKEP1645TrafficPoliciesAndIPFamiliesComeFromTheService(t *testing.T) {
 	policy := func(p corev1.ServiceInternalTrafficPolicy) func(*corev1.Service) {
 		return func(s *corev1.Service) { s.Spec.InternalTrafficPolicy = &p }
 	}
 	for name, c := range map[string]struct {
-		edit func(*corev1.Service)
-		want *catalog.Properties
-		says string
+		edit        func(*corev1.Service)
+		want        *catalog.Properties
+		wantMessage string
 	}{
 		"not said":     {func(*corev1.Service) {}, nil, "the Service is exported"},
 		"Cluster":      {policy(corev1.ServiceInternalTrafficPolicyCluster), nil, "the Service is exported"},
@@ -71,14 +71,14 @@ func TestKEP1645TrafficPoliciesAndIPFamiliesAreTheServices(t *testing.T) {
 		}, &catalog.Properties{IPv4: true, IPv6: true}, "the Service is exported"},
 		"no word": {func(s *corev1.Service) { s.Spec.TrafficDistribution = to("\x1b[2J") }, nil, "the Service is exported"},
 	} {
-		p, message := told(t, nil, nil, c.edit)
-		if diff := cmp.Diff(c.want, p); diff != "" || !strings.Contains(message, c.says) {
+		p, message := deriveWithMetadata(t, nil, nil, c.edit)
+		if diff := cmp.Diff(c.want, p); diff != "" || !strings.Contains(message, c.wantMessage) {
 			t.Errorf("%s: %q, %s", name, message, diff)
 		}
 	}
 }
 
-// pairs are n of that many bytes each.
+// pairs returns n key-value pairs of the given size.
 func pairs(n, bytes int) map[string]string {
 	out := map[string]string{}
 	for i := range n {
@@ -88,12 +88,12 @@ func pairs(n, bytes int) map[string]string {
 	return out
 }
 
-func TestWhatOtherClustersWouldNotTakeOverIsLeftOutAndSaid(t *testing.T) {
+func TestInvalidPropertiesAreOmittedAndReported(t *testing.T) {
 	one := func(key, value string) map[string]string { return map[string]string{key: value, "team": "checkout"} }
 	for name, c := range map[string]struct {
 		labels, annotations map[string]string
 		kept                [2]int
-		says                string
+		wantMessage         string
 	}{
 		"of Kubernetes":     {one("app.kubernetes.io/name", "web"), nil, [2]int{1, 0}, `not exported: label "app.kubernetes.io/name" (its domain is reserved)`},
 		"of kubectl":        {nil, one("kubectl.kubernetes.io/last-applied-configuration", "{}"), [2]int{0, 1}, `annotation "kubectl.kubernetes.io/last-applied-configuration" (its domain is reserved)`},
@@ -107,19 +107,19 @@ func TestWhatOtherClustersWouldNotTakeOverIsLeftOutAndSaid(t *testing.T) {
 		"too many":          {pairs(40, 5), pairs(33, 5), [2]int{32, 32}, `label "k32" (there are more than 32), label "k33" (there are more than 32), label "k34" (there are more than 32), label "k35" (there are more than 32), label "k36" (there are more than 32) and 4 more`},
 		"too large":         {nil, pairs(6, 2000), [2]int{0, 4}, `annotation "k04" (the total size exceeds 8192 bytes)`},
 	} {
-		p, message := told(t, c.labels, c.annotations)
-		if kept := [2]int{len(p.Labels), len(p.Annotations)}; kept != c.kept || !strings.Contains(message, c.says) {
-			t.Errorf("%s: expected %v carried over and %q, found %v and %q", name, c.kept, c.says, kept, message)
+		p, message := deriveWithMetadata(t, c.labels, c.annotations)
+		if kept := [2]int{len(p.Labels), len(p.Annotations)}; kept != c.kept || !strings.Contains(message, c.wantMessage) {
+			t.Errorf("%s: expected %v carried over and %q, found %v and %q", name, c.kept, c.wantMessage, kept, message)
 		}
 	}
 }
 
-func TestKubernetesAcceptsAllThatIsCarriedOver(t *testing.T) {
+func TestExportedPropertiesAreValidInKubernetes(t *testing.T) {
 	text := rapid.StringMatching(`[-a-zA-Z0-9_./ é<]{0,70}`)
 	rapid.Check(t, func(rt *rapid.T) {
 		all := rapid.MapOfN(text, text, 0, 8)
 		labels, annotations := all.Draw(rt, "labels"), all.Draw(rt, "annotations")
-		p, _ := told(t, labels, annotations)
+		p, _ := deriveWithMetadata(t, labels, annotations)
 		if p == nil {
 			return
 		}

@@ -20,7 +20,7 @@ func (p publishedSet) PublishedOf(catalog.ServiceName) *catalog.EndpointSet { re
 
 func TestEndpointsAreMarkedWithTheSidecarsOfTheirPods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, start := plumb(t, func(o *Options) {
+		p, start := newSourceFixture(t, func(o *Options) {
 			o.Published = publishedSet{&catalog.EndpointSet{Endpoints: []catalog.Endpoint{{ID: "unknown", Sidecar: "before"}}}}
 			o.Sidecars = sidecarsBy(func(pod *corev1.Pod) (bool, []uint16) {
 				excluded := map[string][]uint16{"excluding": {8080}, "late": {9090}}
@@ -59,11 +59,11 @@ func TestEndpointsAreMarkedWithTheSidecarsOfTheirPods(t *testing.T) {
 		createPod("shop", "excluding", "10.0.0.2")
 		createPod("other", "foreign", "10.0.0.3")
 		createPod("shop", "manual", "10.0.0.4")
-		slice := aSlice("web-1", "web", aPod("plain", "10.0.0.1"), aPod("excluding", "10.0.0.2"), aPod("foreign", "10.0.0.3"),
-			aPod("", "10.0.0.4"), aPod("unknown", "10.0.0.5"), aPod("late", "10.0.0.6"))
+		slice := testSlice("web-1", "web", podEndpoint("plain", "10.0.0.1"), podEndpoint("excluding", "10.0.0.2"), podEndpoint("foreign", "10.0.0.3"),
+			podEndpoint("", "10.0.0.4"), podEndpoint("unknown", "10.0.0.5"), podEndpoint("late", "10.0.0.6"))
 		must(p.cluster.Core.DiscoveryV1().EndpointSlices("shop").Create(t.Context(), slice, metav1.CreateOptions{}))
-		must(p.cluster.Core.CoreV1().Services("shop").Create(t.Context(), aService("web"), metav1.CreateOptions{}))
-		must(p.custom.MulticlusterV1beta1().ServiceExports("shop").Create(t.Context(), anExport("web"), metav1.CreateOptions{}))
+		must(p.cluster.Core.CoreV1().Services("shop").Create(t.Context(), testService("web"), metav1.CreateOptions{}))
+		must(p.custom.MulticlusterV1beta1().ServiceExports("shop").Create(t.Context(), testExport("web"), metav1.CreateOptions{}))
 		start()
 		expect(`["" "" "" "manual" "before" ""]`)
 		createPod("shop", "late", "10.0.0.6")

@@ -26,9 +26,8 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// plumbed is a source over real informers of a client that keeps its objects in
-// memory: what happens on the way to a real API server is tested in package kube.
-type plumbed struct {
+// sourceFixture is a source with real informers and a fake client. Package kube tests the connection to an API server.
+type sourceFixture struct {
 	*Source
 	cluster *kube.Cluster
 	custom  *mcsfake.Clientset
@@ -37,11 +36,11 @@ type plumbed struct {
 	updates chan source.Update
 }
 
-// plumb starts a source; its informers start with the returned function.
-func plumb(t *testing.T, change ...func(*Options)) (*plumbed, func()) {
+// newSourceFixture starts a source; its informers start with the returned function.
+func newSourceFixture(t *testing.T, change ...func(*Options)) (*sourceFixture, func()) {
 	t.Helper()
 	core, custom := corefake.NewSimpleClientset(), mcsfake.NewSimpleClientset()
-	p := &plumbed{
+	p := &sourceFixture{
 		cluster: &kube.Cluster{Core: core, MCS: custom}, custom: custom,
 		link: newFakeLink(), metrics: prometheus.NewRegistry(), updates: make(chan source.Update, 64),
 	}
@@ -66,8 +65,8 @@ func plumb(t *testing.T, change ...func(*Options)) (*plumbed, func()) {
 	return p, func() { wg.Go(func() { p.cluster.Run(ctx.Done()) }) }
 }
 
-// until waits for an update that is as expected.
-func (p *plumbed) until(t *testing.T, what string, is func(source.Update) bool) source.Update {
+// until waits for an update that satisfies a condition.
+func (p *sourceFixture) until(t *testing.T, what string, is func(source.Update) bool) source.Update {
 	t.Helper()
 	deadline := time.After(time.Minute)
 	for {
@@ -82,9 +81,9 @@ func (p *plumbed) until(t *testing.T, what string, is func(source.Update) bool) 
 	}
 }
 
-// watched waits until the exports are watched. Their client loses what is made between
-// a list and the watch after it, as no API server does.
-func (p *plumbed) watched(t *testing.T) {
+// watched waits until the exports are watched. Unlike an API server, the fake client loses objects that are created between
+// a list and the next watch.
+func (p *sourceFixture) watched(t *testing.T) {
 	t.Helper()
 	await.True(t, time.Minute, "a watch of the exports", func() bool {
 		return slices.ContainsFunc(p.custom.Actions(), func(a clienttesting.Action) bool { return a.Matches("watch", "serviceexports") })
@@ -108,8 +107,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func TestNothingIsHandedOverBeforeAllInformersAreInSync(t *testing.T) {
-	p, start := plumb(t)
+func TestSourceWaitsForInformerSync(t *testing.T) {
+	p, start := newSourceFixture(t)
 	away := errors.New("the API server knows no serviceexports")
 	p.link.set(t0, away)
 	p.until(t, "the error is said", func(u source.Update) bool { return u.Err == away && u.StaleSince.Equal(t0) })
@@ -121,18 +120,18 @@ func TestNothingIsHandedOverBeforeAllInformersAreInSync(t *testing.T) {
 	}
 }
 
-func TestNodesThatCannotBeReadDoNotKeepServicesBack(t *testing.T) {
+func TestSourcePublishesDespiteUnreadableNodes(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p, start := plumb(t)
+	p, start := newSourceFixture(t)
 	var granted atomic.Bool
 	p.cluster.Core.(*corefake.Clientset).PrependReactor("list", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return !granted.Load(), nil, apierrors.NewForbidden(corev1.Resource("nodes"), "", errors.New("a right is missing"))
 	})
 	ctx := t.Context()
-	_, err := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, anExport("web"), metav1.CreateOptions{})
+	_, err := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, testExport("web"), metav1.CreateOptions{})
 	must(t, err)
-	_, err = p.cluster.Core.CoreV1().Services("shop").Create(ctx, aService("web"), metav1.CreateOptions{})
+	_, err = p.cluster.Core.CoreV1().Services("shop").Create(ctx, testService("web"), metav1.CreateOptions{})
 	must(t, err)
 	start()
 	u := p.until(t, "the service is exported", func(u source.Update) bool { return len(u.Sets) == 1 })
@@ -143,8 +142,8 @@ func TestNodesThatCannotBeReadDoNotKeepServicesBack(t *testing.T) {
 	p.until(t, "the networks are known", func(u source.Update) bool { return len(u.Sets) == 1 && !u.Unplaced })
 }
 
-func TestAServiceIsExportedFlippedAndWithdrawn(t *testing.T) {
-	p, start := plumb(t)
+func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
+	p, start := newSourceFixture(t)
 	start()
 	p.until(t, "there is nothing", func(u source.Update) bool { return true })
 	p.watched(t)
@@ -154,7 +153,7 @@ func TestAServiceIsExportedFlippedAndWithdrawn(t *testing.T) {
 	endpoints := p.cluster.Core.DiscoveryV1().EndpointSlices("shop")
 
 	changed := p.Changed()
-	_, err := exports.Create(ctx, anExport("web"), metav1.CreateOptions{})
+	_, err := exports.Create(ctx, testExport("web"), metav1.CreateOptions{})
 	must(t, err)
 	receive(t, changed)
 	if v := p.Exports(); len(v) != 1 || v[0].Valid || v[0].Reason != "NoService" {
@@ -163,21 +162,21 @@ func TestAServiceIsExportedFlippedAndWithdrawn(t *testing.T) {
 	if v, ok := p.Verdict(catalog.ServiceName{Namespace: "shop", Name: "web"}); !ok || v.Reason != "NoService" {
 		t.Fatalf("verdict %+v", v)
 	}
-	_, err = services.Create(ctx, aService("web"), metav1.CreateOptions{})
+	_, err = services.Create(ctx, testService("web"), metav1.CreateOptions{})
 	must(t, err)
-	_, err = endpoints.Create(ctx, aSlice("web-1", "web", aPod("p1", "10.0.0.1")), metav1.CreateOptions{})
+	_, err = endpoints.Create(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1")), metav1.CreateOptions{})
 	must(t, err)
 	p.until(t, "the service has an endpoint", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 1 })
 	if families, err := p.metrics.Gather(); err != nil || len(families) != 2 {
 		t.Errorf("metrics %v, %v", families, err)
 	}
 
-	_, err = endpoints.Update(ctx, aSlice("web-1", "web", aPod("p1", "10.0.0.1", being(false, true, true))), metav1.UpdateOptions{})
+	_, err = endpoints.Update(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1", withConditions(false, true, true))), metav1.UpdateOptions{})
 	must(t, err)
 	p.until(t, "the endpoint drains", func(u source.Update) bool {
 		return len(u.Sets) == 1 && u.Sets[0].Endpoints[0].Health == catalog.Draining
 	})
-	_, err = endpoints.Update(ctx, aSlice("web-1", "elsewhere", aPod("p1", "10.0.0.1")), metav1.UpdateOptions{})
+	_, err = endpoints.Update(ctx, testSlice("web-1", "elsewhere", podEndpoint("p1", "10.0.0.1")), metav1.UpdateOptions{})
 	must(t, err)
 	p.until(t, "the slice has left the service", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 0 })
 	must(t, services.Delete(ctx, "web", metav1.DeleteOptions{}))

@@ -19,36 +19,35 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// publishedBefore has sets by the names of their services.
+// publishedBefore holds published sets by service name.
 type publishedBefore map[string]*catalog.EndpointSet
 
 func (p publishedBefore) PublishedOf(name catalog.ServiceName) *catalog.EndpointSet {
 	return p[name.Name]
 }
 
-// TestWhatIsPublishedIsFollowedWithoutServiceExports starts a source where they may not
-// be listed: of two published services, one is exported no more.
-func TestWhatIsPublishedIsFollowedWithoutServiceExports(t *testing.T) {
+// The source may not list ServiceExports at first. Two services are published, and one of them is no longer exported.
+func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	published := publishedBefore{}
 	for _, name := range []string{"web", "old"} {
-		in := serviceObjects{cluster: "west", export: anExport(name), service: aService(name), zone: zones}
+		in := serviceObjects{cluster: "west", export: testExport(name), service: testService(name), zone: zones}
 		published[name], _ = derive(in)
 	}
-	p, start := plumb(t, func(o *Options) { o.Published = published })
+	p, start := newSourceFixture(t, func(o *Options) { o.Published = published })
 	var granted atomic.Bool
 	p.custom.PrependReactor("list", "serviceexports", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return !granted.Load(), nil, apierrors.NewForbidden(mcs.Resource("serviceexports"), "", errors.New("a right is missing"))
 	})
 	ctx := t.Context()
 	for _, name := range []string{"web", "old", "private"} {
-		_, err := p.cluster.Core.CoreV1().Services("shop").Create(ctx, aService(name), metav1.CreateOptions{})
+		_, err := p.cluster.Core.CoreV1().Services("shop").Create(ctx, testService(name), metav1.CreateOptions{})
 		must(t, err)
-		_, err = p.cluster.Core.DiscoveryV1().EndpointSlices("shop").Create(ctx, aSlice(name+"-1", name, aPod("p1", "10.0.0.1")), metav1.CreateOptions{})
+		_, err = p.cluster.Core.DiscoveryV1().EndpointSlices("shop").Create(ctx, testSlice(name+"-1", name, podEndpoint("p1", "10.0.0.1")), metav1.CreateOptions{})
 		must(t, err)
 	}
-	_, err := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, anExport("web"), metav1.CreateOptions{})
+	_, err := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, testExport("web"), metav1.CreateOptions{})
 	must(t, err)
 	start()
 	u := p.until(t, "the published services are followed", func(u source.Update) bool { return len(u.Sets) == 2 })
@@ -56,7 +55,7 @@ func TestWhatIsPublishedIsFollowedWithoutServiceExports(t *testing.T) {
 		t.Errorf("expected it to be said that the exports are lacking, found %q, %v", u.Unlisted, u.Err)
 	}
 	slices := p.cluster.Core.DiscoveryV1().EndpointSlices("shop")
-	dead := aSlice("web-1", "web", aPod("p1", "10.0.0.1"))
+	dead := testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1"))
 	dead.Endpoints[0].Conditions.Ready = new(false)
 	_, err = slices.Update(ctx, dead, metav1.UpdateOptions{})
 	must(t, err)
@@ -71,8 +70,8 @@ func TestWhatIsPublishedIsFollowedWithoutServiceExports(t *testing.T) {
 	p.until(t, "only what is exported is left", func(u source.Update) bool { return u.Unlisted == "" && len(u.Sets) == 1 })
 }
 
-func TestAnExportIsDerivedFromWhatIsPublishedAsBefore(t *testing.T) {
-	export, service := anExport("web"), aService("web")
+func TestExportIsReconstructedFromPublishedSet(t *testing.T) {
+	export, service := testExport("web"), testService("web")
 	export.Spec.ExportedLabels = map[string]string{"team": "checkout"}
 	service.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol}
 	in := serviceObjects{cluster: "west", export: export, service: service, zone: zones}

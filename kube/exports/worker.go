@@ -77,12 +77,12 @@ func (w *worker) work() {
 	if nodes {
 		w.updateTopology(services)
 	}
-	flipped := map[catalog.ServiceName]*catalog.EndpointSet{}
+	healthChanges := map[catalog.ServiceName]*catalog.EndpointSet{}
 	for name := range services {
-		w.rederive(name, flipped)
+		w.rederive(name, healthChanges)
 	}
-	if len(flipped) > 0 {
-		w.applyChanges(flipped)
+	if len(healthChanges) > 0 {
+		w.applyChanges(healthChanges)
 		w.send()
 	}
 }
@@ -106,7 +106,7 @@ func (w *worker) updateTopology(services map[catalog.ServiceName]struct{}) {
 
 // rederive derives one service. It adds a membership change to the batch, and a health change
 // to flipped. If nothing changed, the sent set keeps its identity.
-func (w *worker) rederive(name catalog.ServiceName, flipped map[catalog.ServiceName]*catalog.EndpointSet) {
+func (w *worker) rederive(name catalog.ServiceName, healthChanges map[catalog.ServiceName]*catalog.EndpointSet) {
 	next := w.derive(name)
 	var old *catalog.EndpointSet
 	if at, ok := source.Find(w.sent, name); ok {
@@ -126,7 +126,7 @@ func (w *worker) rederive(name catalog.ServiceName, flipped map[catalog.ServiceN
 	}
 	delete(w.pending, name) // the change was reverted
 	if difference == source.HealthOnly {
-		flipped[name] = next
+		healthChanges[name] = next
 	}
 }
 

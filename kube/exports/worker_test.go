@@ -56,8 +56,8 @@ func (l *fakeLink) set(since time.Time, err error) {
 	l.changed = make(chan struct{})
 }
 
-// bare is a source over stores that a test fills, without informers.
-func bare() *Source {
+// sourceWithoutInformers is a source over stores that a test fills, without informers.
+func sourceWithoutInformers() *Source {
 	s := &Source{name: "west", link: newFakeLink(), log: slog.New(slog.DiscardHandler), dirty: newDirty(), verdicts: newVerdicts(), lacking: new(kube.Cluster).Lacking}
 	s.metrics, _ = newMetrics(nil, s.verdicts)
 	store, listed := func() cache.Store { return cache.NewStore(cache.MetaNamespaceKeyFunc) }, func() bool { return true }
@@ -66,8 +66,8 @@ func bare() *Source {
 	return s
 }
 
-// begun is a worker that has handed over its first state, and what it said last.
-func begun(s *Source) (*worker, *source.Update) {
+// startedWorker returns a worker that has sent its first update, and the updates that it sends.
+func startedWorker(s *Source) (*worker, *source.Update) {
 	last := &source.Update{}
 	w := newWorker(s, func(u source.Update) { *last = u })
 	s.dirty.node()
@@ -88,8 +88,8 @@ func put(store cache.Store, handler cache.ResourceEventHandler, object any) {
 	}
 }
 
-// take deletes an object; missed is how a deletion is told that nobody saw.
-func take(store cache.Store, handler cache.ResourceEventHandler, object any, missed bool) {
+// deleteObject deletes an object. If missed is true, the handler is notified as after a relist.
+func deleteObject(store cache.Store, handler cache.ResourceEventHandler, object any, missed bool) {
 	old, existed, _ := store.Get(object)
 	if !existed {
 		return
@@ -102,85 +102,85 @@ func take(store cache.Store, handler cache.ResourceEventHandler, object any, mis
 	handler.OnDelete(old)
 }
 
-func TestAFlipIsHandedOverAtOnceAndAChangeOfMembershipWaits(t *testing.T) {
-	s := bare()
+func TestWorkerSendsHealthAtOnceAndBatchesMembership(t *testing.T) {
+	s := sourceWithoutInformers()
 	for _, name := range []string{"a", "b"} {
-		_ = s.objects.exports.Add(anExport(name))
-		_ = s.objects.services.Add(aService(name))
-		_ = s.objects.slices.Add(aSlice(name+"-1", name, aPod("p1", "10.0.0.1")))
+		_ = s.objects.exports.Add(testExport(name))
+		_ = s.objects.services.Add(testService(name))
+		_ = s.objects.slices.Add(testSlice(name+"-1", name, podEndpoint("p1", "10.0.0.1")))
 	}
-	w, said := begun(s)
+	w, updates := startedWorker(s)
 	defer w.batchTimer.Stop()
-	first := *said
-	put(s.objects.slices, s.dirty.sliceHandler(), aSlice("a-1", "a", aPod("p1", "10.0.0.1"), aPod("p2", "10.0.0.2")))
+	first := *updates
+	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1"), podEndpoint("p2", "10.0.0.2")))
 	w.work()
-	if len(said.Sets[0].Endpoints) != 1 || !w.due {
-		t.Fatalf("a new endpoint did not wait: %v", short(said.Sets[0].Endpoints))
+	if len(updates.Sets[0].Endpoints) != 1 || !w.due {
+		t.Fatalf("a new endpoint did not wait: %v", short(updates.Sets[0].Endpoints))
 	}
-	put(s.objects.slices, s.dirty.sliceHandler(), aSlice("b-1", "b", aPod("p1", "10.0.0.1", being(false, false, false))))
+	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("b-1", "b", podEndpoint("p1", "10.0.0.1", withConditions(false, false, false))))
 	w.work()
-	if said.Sets[1].Endpoints[0].Health != catalog.Unhealthy || len(said.Sets[0].Endpoints) != 1 {
-		t.Fatalf("the flip of b waited, or a did not: %v %v", short(said.Sets[0].Endpoints), short(said.Sets[1].Endpoints))
+	if updates.Sets[1].Endpoints[0].Health != catalog.Unhealthy || len(updates.Sets[0].Endpoints) != 1 {
+		t.Fatalf("the flip of b waited, or a did not: %v %v", short(updates.Sets[0].Endpoints), short(updates.Sets[1].Endpoints))
 	}
-	if &said.Sets[0].Endpoints[0] != &first.Sets[0].Endpoints[0] {
+	if &updates.Sets[0].Endpoints[0] != &first.Sets[0].Endpoints[0] {
 		t.Error("what did not change is another value")
 	}
 	w.publish()
-	if len(said.Sets[0].Endpoints) != 2 || &said.Sets[1].Endpoints[0] == &first.Sets[1].Endpoints[0] {
-		t.Errorf("found %v", short(said.Sets[0].Endpoints))
+	if len(updates.Sets[0].Endpoints) != 2 || &updates.Sets[1].Endpoints[0] == &first.Sets[1].Endpoints[0] {
+		t.Errorf("found %v", short(updates.Sets[0].Endpoints))
 	}
 }
 
-func TestWhatChangesAndChangesBackIsNotHandedOver(t *testing.T) {
-	s := bare()
-	_ = s.objects.exports.Add(anExport("a"))
-	_ = s.objects.services.Add(aService("a"))
-	_ = s.objects.slices.Add(aSlice("a-1", "a", aPod("p1", "10.0.0.1")))
-	w, said := begun(s)
+func TestWorkerSkipsRevertedChange(t *testing.T) {
+	s := sourceWithoutInformers()
+	_ = s.objects.exports.Add(testExport("a"))
+	_ = s.objects.services.Add(testService("a"))
+	_ = s.objects.slices.Add(testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1")))
+	w, updates := startedWorker(s)
 	defer w.batchTimer.Stop()
-	before := &said.Sets[0].Endpoints[0]
-	put(s.objects.slices, s.dirty.sliceHandler(), aSlice("a-1", "a"))
+	before := &updates.Sets[0].Endpoints[0]
+	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a"))
 	w.work()
-	put(s.objects.slices, s.dirty.sliceHandler(), aSlice("a-1", "a", aPod("p1", "10.0.0.1")))
+	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1")))
 	w.work()
 	w.publish()
-	if &said.Sets[0].Endpoints[0] != before {
+	if &updates.Sets[0].Endpoints[0] != before {
 		t.Error("the set is another value")
 	}
 }
 
-func TestAnAPIServerThatIsAwayEmptiesNothing(t *testing.T) {
-	s := bare()
+func TestWorkerKeepsStateDuringAPIServerOutage(t *testing.T) {
+	s := sourceWithoutInformers()
 	link := s.link.(*fakeLink)
-	_ = s.objects.exports.Add(anExport("a"))
-	_ = s.objects.services.Add(aService("a"))
-	w, said := begun(s)
+	_ = s.objects.exports.Add(testExport("a"))
+	_ = s.objects.services.Add(testService("a"))
+	w, updates := startedWorker(s)
 	defer w.batchTimer.Stop()
 	away := errors.New("away")
 	link.set(t0, away)
 	w.checkConnection()
-	if said.Err != away || !said.StaleSince.Equal(t0) || said.Sets != nil {
-		t.Fatalf("got %+v, want the error and its time", said)
+	if updates.Err != away || !updates.StaleSince.Equal(t0) || updates.Sets != nil {
+		t.Fatalf("got %+v, want the error and its time", updates)
 	}
-	*said = source.Update{}
+	*updates = source.Update{}
 	w.checkConnection()
-	put(s.objects.exports, s.dirty.serviceHandler(), anExport("b"))
+	put(s.objects.exports, s.dirty.serviceHandler(), testExport("b"))
 	w.work()
 	w.publish()
-	if said.Err != nil || said.Sets != nil {
-		t.Fatalf("said %+v while it was away", said)
+	if updates.Err != nil || updates.Sets != nil {
+		t.Fatalf("said %+v while it was away", updates)
 	}
-	take(s.objects.exports, s.dirty.serviceHandler(), anExport("a"), true) // found out by the list
-	put(s.objects.services, s.dirty.serviceHandler(), aService("b"))
+	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("a"), true) // only a relist reveals this deletion
+	put(s.objects.services, s.dirty.serviceHandler(), testService("b"))
 	link.set(time.Time{}, nil)
 	w.checkConnection()
-	if len(said.Sets) != 1 || said.Sets[0].Service.Name != "b" || said.Err != nil {
-		t.Fatalf("got %+v, want all that is there now", said)
+	if len(updates.Sets) != 1 || updates.Sets[0].Service.Name != "b" || updates.Err != nil {
+		t.Fatalf("got %+v, want all that is there now", updates)
 	}
 }
 
 func TestZonesAreCountedByTheirNodes(t *testing.T) {
-	s := bare()
+	s := sourceWithoutInformers()
 	for name, zone := range map[string]string{"n1": "a", "n2": "a", "n3": "b", "n4": ""} {
 		_ = s.objects.nodes.Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelTopologyZone: zone}}})
 	}
@@ -193,17 +193,17 @@ func TestZonesAreCountedByTheirNodes(t *testing.T) {
 	}
 }
 
-func TestAnExportThatIsBeingDeletedIsNone(t *testing.T) {
-	s := bare()
-	_ = s.objects.exports.Add(anExport("a"))
-	_ = s.objects.services.Add(aService("a"))
-	w, said := begun(s)
+func TestWorkerIgnoresExportBeingDeleted(t *testing.T) {
+	s := sourceWithoutInformers()
+	_ = s.objects.exports.Add(testExport("a"))
+	_ = s.objects.services.Add(testService("a"))
+	w, updates := startedWorker(s)
 	defer w.batchTimer.Stop()
-	if len(said.Sets) != 1 || len(s.Exports()) != 1 {
-		t.Fatalf("got %+v", said)
+	if len(updates.Sets) != 1 || len(s.Exports()) != 1 {
+		t.Fatalf("got %+v", updates)
 	}
 	changed := s.Changed()
-	going := anExport("a")
+	going := testExport("a")
 	going.DeletionTimestamp = to(metav1.NewTime(t0))
 	put(s.objects.exports, s.dirty.serviceHandler(), going)
 	w.work()
@@ -213,18 +213,18 @@ func TestAnExportThatIsBeingDeletedIsNone(t *testing.T) {
 	default:
 		t.Error("nobody is told of the verdicts")
 	}
-	if len(said.Sets) != 0 || len(s.Exports()) != 0 {
-		t.Errorf("got %+v, %+v", said, s.Exports())
+	if len(updates.Sets) != 0 || len(s.Exports()) != 0 {
+		t.Errorf("got %+v, %+v", updates, s.Exports())
 	}
 }
 
-func TestAVerdictThatTurnedIsNamedOnce(t *testing.T) {
-	s := bare()
+func TestTurnedReportsEachChangeOnce(t *testing.T) {
+	s := sourceWithoutInformers()
 	for _, name := range []string{"a", "b"} {
-		_ = s.objects.exports.Add(anExport(name))
-		_ = s.objects.services.Add(aService(name))
+		_ = s.objects.exports.Add(testExport(name))
+		_ = s.objects.services.Add(testService(name))
 	}
-	w, _ := begun(s)
+	w, _ := startedWorker(s)
 	defer w.batchTimer.Stop()
 	turned := func(want ...string) {
 		t.Helper()
@@ -239,17 +239,17 @@ func TestAVerdictThatTurnedIsNamedOnce(t *testing.T) {
 	}
 	turned("a", "b")
 	turned()
-	take(s.objects.services, s.dirty.serviceHandler(), aService("a"), false)
-	put(s.objects.services, s.dirty.serviceHandler(), aService("b"))
+	deleteObject(s.objects.services, s.dirty.serviceHandler(), testService("a"), false)
+	put(s.objects.services, s.dirty.serviceHandler(), testService("b"))
 	w.work()
 	turned("a")
-	take(s.objects.exports, s.dirty.serviceHandler(), anExport("b"), false)
+	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("b"), false)
 	w.work()
 	turned("b")
 }
 
-// genEvent does something to the objects of a cluster and tells the handlers, or
-// forgets to: then a list finds out later.
+// genEvent makes a random change to the cluster's objects. It notifies the handlers either as a watch or as a later relist
+// would.
 func genEvent(t *rapid.T, s *Source) {
 	name := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name")
 	missed := rapid.Bool().Draw(t, "missed")
@@ -259,9 +259,9 @@ func genEvent(t *rapid.T, s *Source) {
 	var object any
 	switch rapid.IntRange(0, 4).Draw(t, "kind") {
 	case 0:
-		store, handler, object = s.objects.exports, s.dirty.serviceHandler(), anExport(name)
+		store, handler, object = s.objects.exports, s.dirty.serviceHandler(), testExport(name)
 	case 1:
-		service := aService(name)
+		service := testService(name)
 		service.Spec.Type = rapid.SampledFrom([]corev1.ServiceType{corev1.ServiceTypeClusterIP, corev1.ServiceTypeExternalName}).Draw(t, "type")
 		service.Spec.ClusterIP = rapid.SampledFrom([]string{"10.96.0.1", "None"}).Draw(t, "ip")
 		store, handler, object = s.objects.services, s.dirty.serviceHandler(), service
@@ -270,26 +270,26 @@ func genEvent(t *rapid.T, s *Source) {
 		node.Spec.PodCIDR = rapid.SampledFrom([]string{"", "10.1.0.0/24", "10.2.0.0/24"}).Draw(t, "cidr")
 		store, handler, object = s.objects.nodes, s.dirty.nodeHandler(), node
 	default: // a slice may belong to any service, and change to another
-		slice := aSlice(rapid.SampledFrom([]string{"s1", "s2", "s3"}).Draw(t, "slice"), name)
+		slice := testSlice(rapid.SampledFrom([]string{"s1", "s2", "s3"}).Draw(t, "slice"), name)
 		for i := range rapid.IntRange(0, 3).Draw(t, "endpoints") {
 			pod := rapid.IntRange(0, 3).Draw(t, "pod")
-			slice.Endpoints = append(slice.Endpoints, aPod(fmt.Sprint("p", pod), fmt.Sprintf("10.0.%d.%d", pod, i),
-				being(rapid.Bool().Draw(t, "ready"), true, rapid.Bool().Draw(t, "terminating")),
+			slice.Endpoints = append(slice.Endpoints, podEndpoint(fmt.Sprint("p", pod), fmt.Sprintf("10.0.%d.%d", pod, i),
+				withConditions(rapid.Bool().Draw(t, "ready"), true, rapid.Bool().Draw(t, "terminating")),
 				func(e *discoveryv1.Endpoint) { e.NodeName = to(rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, "on")) }))
 		}
 		store, handler, object = s.objects.slices, s.dirty.sliceHandler(), slice
 	}
 	if gone {
-		take(store, handler, object, missed)
+		deleteObject(store, handler, object, missed)
 		return
 	}
 	put(store, handler, object)
 }
 
-func TestAnyOrderOfEventsEndsAtTheStateDerivedFromScratch(t *testing.T) {
+func TestWorkerConvergesForAnyEventOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := bare()
-		w, said := begun(s)
+		s := sourceWithoutInformers()
+		w, updates := startedWorker(s)
 		defer w.batchTimer.Stop()
 		for range rapid.IntRange(1, 40).Draw(t, "events") {
 			genEvent(t, s)
@@ -303,11 +303,11 @@ func TestAnyOrderOfEventsEndsAtTheStateDerivedFromScratch(t *testing.T) {
 		}
 		w.work()
 		w.publish()
-		fresh := bare()
+		fresh := sourceWithoutInformers()
 		fresh.objects = s.objects
-		other, want := begun(fresh)
+		other, want := startedWorker(fresh)
 		defer other.batchTimer.Stop()
-		if diff := cmp.Diff(want, said, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}), cmpopts.EquateEmpty()); diff != "" {
+		if diff := cmp.Diff(want, updates, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}), cmpopts.EquateEmpty()); diff != "" {
 			t.Fatal(diff)
 		}
 		if diff := cmp.Diff(fresh.Exports(), s.Exports(), cmpopts.EquateEmpty()); diff != "" {
@@ -316,9 +316,9 @@ func TestAnyOrderOfEventsEndsAtTheStateDerivedFromScratch(t *testing.T) {
 	})
 }
 
-func TestEverythingElseIsPassedOver(t *testing.T) {
+func TestHandlersIgnoreIrrelevantEvents(t *testing.T) {
 	d := newDirty()
-	slice := aSlice("s", "web")
+	slice := testSlice("s", "web")
 	delete(slice.Labels, discoveryv1.LabelServiceName)
 	d.sliceHandler().OnAdd(slice, false)
 	d.sliceHandler().OnDelete(cache.DeletedFinalStateUnknown{Key: "shop/x"}) // without the object
@@ -332,8 +332,7 @@ func TestEverythingElseIsPassedOver(t *testing.T) {
 	}
 }
 
-// BenchmarkMemory measures what one exported endpoint weighs in a replica: as the
-// informers hold it, and as the source does.
+// BenchmarkMemory measures the memory that one exported endpoint uses in the informers and in the source.
 func BenchmarkMemory(b *testing.B) {
 	const services, pods = 3000, 10
 	weigh := func() uint64 {
@@ -345,14 +344,14 @@ func BenchmarkMemory(b *testing.B) {
 	}
 	for b.Loop() {
 		start := weigh()
-		s := bare()
+		s := sourceWithoutInformers()
 		for i := range services {
 			name := fmt.Sprint("s", i)
-			_ = s.objects.exports.Add(anExport(name))
-			_ = s.objects.services.Add(aService(name))
-			slice := aSlice(name+"-1", name)
+			_ = s.objects.exports.Add(testExport(name))
+			_ = s.objects.services.Add(testService(name))
+			slice := testSlice(name+"-1", name)
 			for j := range pods {
-				slice.Endpoints = append(slice.Endpoints, aPod(fmt.Sprintf("%08d-aaaa-bbbb-cccc-%012d", i, j), fmt.Sprintf("10.%d.%d.%d", i>>8, i&255, j)))
+				slice.Endpoints = append(slice.Endpoints, podEndpoint(fmt.Sprintf("%08d-aaaa-bbbb-cccc-%012d", i, j), fmt.Sprintf("10.%d.%d.%d", i>>8, i&255, j)))
 			}
 			_ = s.objects.slices.Add(slice)
 		}
@@ -371,19 +370,19 @@ func BenchmarkMemory(b *testing.B) {
 
 // BenchmarkFlip measures one readiness change among 3,000 services.
 func BenchmarkFlip(b *testing.B) {
-	s := bare()
+	s := sourceWithoutInformers()
 	handler := s.dirty.sliceHandler()
 	for i := range 3000 {
 		name := fmt.Sprint("s", i)
-		_ = s.objects.exports.Add(anExport(name))
-		_ = s.objects.services.Add(aService(name))
+		_ = s.objects.exports.Add(testExport(name))
+		_ = s.objects.services.Add(testService(name))
 		s.dirty.service(catalog.ServiceName{Namespace: "shop", Name: name})
 	}
 	var slices [2]*discoveryv1.EndpointSlice
 	for k := range slices {
-		slices[k] = aSlice("s7-1", "s7")
+		slices[k] = testSlice("s7-1", "s7")
 		for j := range 10 {
-			slices[k].Endpoints = append(slices[k].Endpoints, aPod(fmt.Sprint("p", j), fmt.Sprintf("10.0.0.%d", j+1), being(k == 0, k == 0, false)))
+			slices[k].Endpoints = append(slices[k].Endpoints, podEndpoint(fmt.Sprint("p", j), fmt.Sprintf("10.0.0.%d", j+1), withConditions(k == 0, k == 0, false)))
 		}
 	}
 	put(s.objects.slices, handler, slices[0])

@@ -8,13 +8,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestSharesOfTrafficBecomeSharesOfEndpoints(t *testing.T) {
+func TestApportionConvertsSharesToEndpointCounts(t *testing.T) {
 	const pct = unit / 100
 	for name, tt := range map[string]struct {
 		shares, sizes, held []int
 		limit               int
 		want                []int
-		err                 int // at most, in percent
+		err                 int // the maximum error, in percent
 	}{
 		"one locality lists all":                        {shares: []int{100}, sizes: []int{7}, want: []int{7}},
 		"up to the limit":                               {shares: []int{100}, sizes: []int{5000}, limit: 1000, want: []int{1000}},
@@ -57,7 +57,7 @@ func TestSharesOfTrafficBecomeSharesOfEndpoints(t *testing.T) {
 	}
 }
 
-// drawBins draws up to 8 localities whose shares sum up to all.
+// drawBins draws up to 8 localities whose shares add up to unit.
 func drawBins(t *rapid.T) []bin {
 	n := rapid.IntRange(1, 8).Draw(t, "localities")
 	weights := make([]uint64, n)
@@ -84,7 +84,7 @@ func counts(bins []bin) (out []int, sum int) {
 	return out, sum
 }
 
-func TestTheErrorOfAnApportionmentIsBounded(t *testing.T) {
+func TestApportionErrorIsBounded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		bins, limit := drawBins(t), rapid.IntRange(1, 400).Draw(t, "limit")
 		err := apportion(bins, limit)
@@ -96,7 +96,7 @@ func TestTheErrorOfAnApportionmentIsBounded(t *testing.T) {
 			if b.count > b.size || b.count < b.least() {
 				t.Fatalf("locality %d with a share of %d has %d of %d endpoints: %v", i, b.share, b.count, b.size, got)
 			}
-			// The largest total at which no locality is short.
+			// Find the largest total for which every locality has enough endpoints.
 			if fits := b.size * unit / int(max(1, b.share)); short == 0 || fits < short {
 				short = fits
 			}
@@ -107,8 +107,7 @@ func TestTheErrorOfAnApportionmentIsBounded(t *testing.T) {
 		if real := deviation(bins, sum, (*bin).counted); real != err {
 			t.Fatalf("claims an error of %d, it is %d", err, real)
 		}
-		// Rounding moves less than one endpoint a locality; the one endpoint that is
-		// kept whatever the share at most one more each.
+		// Rounding misplaces less than one endpoint per locality. The minimum of one endpoint adds at most one more.
 		if n := min(short, limit); n >= 10*len(bins) {
 			if most := uint64(tolerance) + uint64(len(bins)*unit/n); err > most {
 				t.Fatalf("error %d with room for %d endpoints, expected at most %d: %v", err, n, most, got)
@@ -117,7 +116,7 @@ func TestTheErrorOfAnApportionmentIsBounded(t *testing.T) {
 	})
 }
 
-func TestASmallChangeOfSharesMovesNextToNothing(t *testing.T) {
+func TestApportionIgnoresSmallShareChanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		bins := drawBins(t)
 		apportion(bins, maxEndpoints)
@@ -140,7 +139,7 @@ func TestASmallChangeOfSharesMovesNextToNothing(t *testing.T) {
 	})
 }
 
-func TestWhatIsApportionedStays(t *testing.T) {
+func TestApportionIsIdempotent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		bins := drawBins(t)
 		limit := rapid.IntRange(1, 400).Draw(t, "limit")

@@ -24,8 +24,8 @@ func many(b *testing.B) []*store {
 	return out
 }
 
-// BenchmarkPlanUnchanged plans 3,000 services whose objects are as they should be:
-// what a change of the conditions costs that changes nothing.
+// BenchmarkPlanUnchanged plans 3,000 services whose objects are up to date. That is the cost of a change of the conditions
+// that affects none of them.
 func BenchmarkPlanUnchanged(b *testing.B) {
 	stores := many(b)
 	for _, s := range stores {
@@ -35,7 +35,7 @@ func BenchmarkPlanUnchanged(b *testing.B) {
 	for b.Loop() {
 		for _, s := range stores {
 			if p := Make(s.in); len(p.Writes) != 0 {
-				b.Fatal(words(p.Writes))
+				b.Fatal(describeWrites(p.Writes))
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func BenchmarkPlanLarge(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if p := Make(s.in); len(p.Writes) != 0 {
-			b.Fatal(words(p.Writes))
+			b.Fatal(describeWrites(p.Writes))
 		}
 	}
 }

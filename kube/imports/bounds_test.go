@@ -12,9 +12,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestAnAPIServerThatHasNotAnsweredSinceTheReplicaBeganIsTold(t *testing.T) {
-	// The second one waits until some time has passed since the last error, which may
-	// be decades ahead of this clock.
+func TestWriterReportsAPIServerDownSinceStart(t *testing.T) {
+	// The second error handler rate-limits by the time of the last error, which may be decades ahead of the fake clock.
 	handlers := utilruntime.ErrorHandlers
 	utilruntime.ErrorHandlers = handlers[:1]
 	defer func() { utilruntime.ErrorHandlers = handlers }()
@@ -24,24 +23,24 @@ func TestAnAPIServerThatHasNotAnsweredSinceTheReplicaBeganIsTold(t *testing.T) {
 		w.export(t, backend("west-1@us-west/a hh"))
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
-		pass(30 * time.Second)
+		advance(30 * time.Second)
 		if since := r.StaleSince(); since.IsZero() || time.Since(since) < 25*time.Second {
 			t.Errorf("expected to be stale since some 28 s ago, found %v", since)
 		}
 		s.set(func(s *server) { s.away = false })
-		pass(2 * time.Minute)
+		advance(2 * time.Minute)
 		if got := s.ready(t); len(got) != 2 || !r.StaleSince().IsZero() {
 			t.Errorf("expected two endpoints and nothing stale, found %v and %v", got, r.StaleSince())
 		}
 	})
 }
 
-func TestManyEventsAreWrittenOneAfterAnother(t *testing.T) {
+func TestEventsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		const many = 80
 		for n := range many {
 			r.notices <- Notice{Service: catalog.ServiceName{Namespace: "shop", Name: fmt.Sprintf("svc-%03d", n)}, Reason: "DrillStarted", Message: "us-east is drilled"}
@@ -53,11 +52,11 @@ func TestManyEventsAreWrittenOneAfterAnother(t *testing.T) {
 			}
 			return len(list.Items)
 		}
-		pass(time.Second)
+		advance(time.Second)
 		if got := written(); got == 0 || got > eventsPerSecond+1 {
 			t.Errorf("expected at most %d Events within a second, found %d", eventsPerSecond+1, got)
 		}
-		pass(10 * time.Second)
+		advance(10 * time.Second)
 		if got := written(); got != many {
 			t.Errorf("expected all %d Events in the end, found %d", many, got)
 		}

@@ -47,13 +47,13 @@ type writeThrottle struct {
 
 // writeHistory is the recent write history of one service.
 type writeHistory struct {
-	intent  intent
-	renewed time.Time // when a change of shared inputs was last adopted
-	left    int       // the number of passes left before a pause
-	part    int       // the number of writes in interrupted passes
-	used    time.Time // when the passes ran out, or zero
-	idle    time.Time // since when the plans have been empty, or zero
-	seen    time.Time // when the service was last planned
+	intent     intent
+	renewed    time.Time // when a change of shared inputs was last adopted
+	passesLeft int       // the number of passes left before a pause
+	part       int       // the number of writes in interrupted passes
+	used       time.Time // when the passes ran out, or zero
+	idle       time.Time // since when the plans have been empty, or zero
+	seen       time.Time // when the service was last planned
 	// pauses counts the full pauses that did not end the conflict, and paused is when the last
 	// one began. objects are those that were contested then, and written are those written
 	// since.
@@ -111,13 +111,13 @@ func (c *writeHistory) renew(next intent, now time.Time) (due time.Time) {
 		c.renewed = now
 	}
 	c.intent = next
-	c.more(extraPasses)
+	c.grantPasses(extraPasses)
 	return time.Time{}
 }
 
-// more ensures that at least that many passes are left.
-func (c *writeHistory) more(passes int) {
-	c.left, c.used, c.written = max(c.left, passes), time.Time{}, nil
+// grantPasses ensures that at least that many passes are left.
+func (c *writeHistory) grantPasses(passes int) {
+	c.passesLeft, c.used, c.written = max(c.passesLeft, passes), time.Time{}, nil
 }
 
 // wrote records that a pass executed the first made writes of a plan.
@@ -129,13 +129,13 @@ func (k *writeThrottle) wrote(name catalog.ServiceName, p *Plan, made int, now t
 	defer k.mu.Unlock()
 	c := k.of[name]
 	if c == nil {
-		c = &writeHistory{intent: p.intent, renewed: now, left: initialPasses, seen: now}
+		c = &writeHistory{intent: p.intent, renewed: now, passesLeft: initialPasses, seen: now}
 		k.of[name] = c
 	}
 	c.written = add(c.written, name, p.Writes[:made])
 	if c.part += made; c.part >= len(p.Writes) {
 		c.part = 0
-		c.left = max(c.left-1, 0)
+		c.passesLeft = max(c.passesLeft-1, 0)
 	}
 }
 
@@ -161,10 +161,10 @@ func (k *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 	}
 	if c.pauses > 0 && now.Sub(c.paused) >= contestTimeout {
 		c.pauses, c.objects = 0, nil
-		c.more(extraPasses)
+		c.grantPasses(extraPasses)
 	}
 	soon := c.renew(p.intent, now)
-	if len(p.Writes) > 0 && c.left == 0 {
+	if len(p.Writes) > 0 && c.passesLeft == 0 {
 		due = c.exhausted(name, p, soon, now)
 	}
 	if c.pauses >= reportAfterPauses {
@@ -198,7 +198,7 @@ func (c *writeHistory) exhausted(name catalog.ServiceName, p *Plan, soon, now ti
 		pause = min(pause, maxTrafficPause)
 	}
 	if due = c.used.Add(pause); !now.Before(due) {
-		c.more(extraPasses)
+		c.grantPasses(extraPasses)
 		return time.Time{}
 	}
 	p.Writes, p.Again = nil, false

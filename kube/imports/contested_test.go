@@ -62,25 +62,25 @@ func unstick(o runtime.Object) {
 	}
 }
 
-func TestWhatIsAlwaysChangedBackIsWrittenLessAndLessOften(t *testing.T) {
-	derived, theImport := "Service shop/"+DerivedName(checkout), "ServiceImport shop/checkout"
+func TestContestedWritesBackOff(t *testing.T) {
+	derived, importObject := "Service shop/"+DerivedName(checkout), "ServiceImport shop/checkout"
 	for name, tt := range map[string]struct {
 		interfere func(*server) (stop func())
-		object    string // that is told; of slices any
-		most      int    // writes in three minutes
-		absent    bool   // so that there is nothing to have an Event
+		object    string // the object that is reported; for slices, any of them
+		most      int    // the maximum number of writes in three minutes
+		absent    bool   // the object does not exist, so it gets no Event
 	}{
 		"a webhook strips a field of the Service": {webhook(unstick), derived, 60, false},
 		"a webhook changes the ServiceImport": {webhook(func(o runtime.Object) {
 			if i, ok := o.(*mcsv1beta1.ServiceImport); ok {
 				i.Spec.Ports = nil
 			}
-		}), theImport, 150, false},
+		}), importObject, 150, false},
 		"a webhook changes its status": {webhook(func(o runtime.Object) {
 			if i, ok := o.(*mcsv1beta1.ServiceImport); ok {
 				i.Status.Clusters = nil
 			}
-		}), theImport, 3 * extraPasses, false},
+		}), importObject, 3 * extraPasses, false},
 		"a webhook strips a label by which slices are known": {webhook(func(o runtime.Object) {
 			if s, ok := o.(*discoveryv1.EndpointSlice); ok {
 				delete(s.Labels, mcsv1beta1.LabelSourceCluster)
@@ -96,7 +96,7 @@ func TestWhatIsAlwaysChangedBackIsWrittenLessAndLessOften(t *testing.T) {
 		}), derived, 150, false},
 		"a controller deletes the ServiceImport": {controller(func(s *server) {
 			_ = s.mcs.Tracker().Delete(importsResource, "shop", "checkout")
-		}), theImport, 150, true},
+		}), importObject, 150, true},
 		"a controller writes the conditions of the export": {controller(func(s *server) {
 			s.set(func(s *server) {
 				object, err := s.mcs.Tracker().Get(exportsResource, "shop", "checkout")
@@ -120,9 +120,9 @@ func TestWhatIsAlwaysChangedBackIsWrittenLessAndLessOften(t *testing.T) {
 				sticky(t, w, "hh")
 				r := s.start(t, "replica-0", w.Catalog)
 				defer r.stop()
-				pass(2 * time.Minute)
+				advance(2 * time.Minute)
 				s.forget()
-				pass(3 * time.Minute)
+				advance(3 * time.Minute)
 				if n := len(s.written()); n == 0 || n > tt.most {
 					t.Errorf("expected some writes in three minutes, and not more than %d, found %d", tt.most, n)
 				}
@@ -136,10 +136,10 @@ func TestWhatIsAlwaysChangedBackIsWrittenLessAndLessOften(t *testing.T) {
 					t.Errorf("expected an Event ChangedBack, found %v", got)
 				}
 				stop()
-				pass(lastPause + 2*quietPeriod)
+				advance(lastPause + 2*quietPeriod)
 				s.forget()
 				r.LookAll()
-				pass(time.Minute)
+				advance(time.Minute)
 				if got := r.Status().Contested; len(s.written()) != 0 || len(got) != 0 || len(s.ready(t)) != 2 {
 					t.Errorf("once nothing interferes any more: expected all in place and nothing contested, found %q, %q, %d endpoints", s.written(), got, len(s.ready(t)))
 				}
@@ -148,20 +148,20 @@ func TestWhatIsAlwaysChangedBackIsWrittenLessAndLessOften(t *testing.T) {
 	}
 }
 
-func TestWhatIsContestedDoesNotKeepEndpointsFromBeingWritten(t *testing.T) {
+func TestContestedObjectDoesNotBlockEndpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
 		s.set(func(s *server) { s.admits = unstick })
 		sticky(t, w, "hh")
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
-		pass(10 * time.Minute)
+		advance(10 * time.Minute)
 		if len(r.Status().Contested) == 0 {
 			t.Fatal("expected the Service to be contested")
 		}
 		for _, states := range []string{"hu", "hh", "uh", "hh"} {
 			sticky(t, w, states)
-			pass(20 * time.Millisecond)
+			advance(20 * time.Millisecond)
 			if got, want := len(s.ready(t)), strings.Count(states, "h"); got != want {
 				t.Errorf("20 ms after the endpoints became %s: expected %d ready, found %d", states, want, got)
 			}
@@ -169,7 +169,7 @@ func TestWhatIsContestedDoesNotKeepEndpointsFromBeingWritten(t *testing.T) {
 	})
 }
 
-func TestWhatChangesByItselfIsNotContested(t *testing.T) {
+func TestCatalogChangesAreNotContested(t *testing.T) {
 	west, east := "west-1@us-west/a hh", "east-1@us-east/a hh"
 	for name, step := range map[string]func(t *testing.T, s *server, w *world, even bool){
 		"a region comes and goes": func(t *testing.T, _ *server, w *world, even bool) {
@@ -187,7 +187,7 @@ func TestWhatChangesByItselfIsNotContested(t *testing.T) {
 			w.export(t, b)
 		},
 		"exported labels change": func(t *testing.T, _ *server, w *world, even bool) {
-			w.export(t, saying(backend(west), catalog.Properties{Labels: map[string]string{"team": []string{"a", "b"}[btoi(even)]}}))
+			w.export(t, withProperties(backend(west), catalog.Properties{Labels: map[string]string{"team": []string{"a", "b"}[btoi(even)]}}))
 		},
 		"a user makes the export anew": func(t *testing.T, s *server, _ *world, even bool) {
 			export := &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
@@ -206,11 +206,11 @@ func TestWhatChangesByItselfIsNotContested(t *testing.T) {
 				w.export(t, backend(west), backend(east))
 				r := s.start(t, "replica-0", w.Catalog)
 				defer r.stop()
-				pass(5 * time.Second)
+				advance(5 * time.Second)
 				s.forget()
 				for i := range 4 * initialPasses {
 					step(t, s, w, i%2 == 1)
-					pass(gonePause + time.Second)
+					advance(gonePause + time.Second)
 					for name, c := range r.leading.Load().throttle.of {
 						if c.pauses > 0 {
 							t.Fatalf("step %d: %s: %d passes did not settle it", i, name, initialPasses)
@@ -225,8 +225,8 @@ func TestWhatChangesByItselfIsNotContested(t *testing.T) {
 	}
 }
 
-// opponents is a service that always has one write to be made, on a clock of its own.
-type opponents struct {
+// throttleFixture drives a writeThrottle with a fake clock, for a service that always needs one write.
+type throttleFixture struct {
 	testing.TB
 	writeThrottle
 	now    time.Time
@@ -234,15 +234,15 @@ type opponents struct {
 	verb   Verb
 }
 
-func newOpponents(t testing.TB, v Verb) *opponents {
-	return &opponents{
+func newThrottleFixture(t testing.TB, v Verb) *throttleFixture {
+	return &throttleFixture{
 		TB: t, writeThrottle: writeThrottle{of: map[catalog.ServiceName]*writeHistory{}}, now: start, verb: v,
 		intent: intent{service: &catalog.Service{}, conditions: &catalog.Conditions{}},
 	}
 }
 
-// pass plans, and writes unless that is held; due is then for how long.
-func (o *opponents) pass() (held bool, due time.Duration, contested []string) {
+// pass plans once, and writes unless the throttle holds the plan. due then says when to try again.
+func (o *throttleFixture) pass() (held bool, due time.Duration, contested []string) {
 	o.Helper()
 	object := &mcsv1beta1.ServiceImport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
 	p := Plan{intent: o.intent, Again: true, Writes: []Write{{Verb: o.verb, Object: object}}}
@@ -257,9 +257,8 @@ func (o *opponents) pass() (held bool, due time.Duration, contested []string) {
 	return true, at.Sub(o.now), p.Contested
 }
 
-// bout makes passes, some time apart, until one is held, and returns how many were
-// not, and for how long that is.
-func (o *opponents) bout(apart time.Duration) (passes int, pause time.Duration) {
+// passUntilHeld runs passes until the throttle holds one. It returns the number of passes before that, and the length of the pause.
+func (o *throttleFixture) passUntilHeld(apart time.Duration) (passes int, pause time.Duration) {
 	o.Helper()
 	for passes < 100 {
 		held, due, _ := o.pass()
@@ -273,20 +272,20 @@ func (o *opponents) bout(apart time.Duration) (passes int, pause time.Duration) 
 	return 0, 0
 }
 
-// quiet plans without anything to be written.
-func (o *opponents) quiet() (due time.Time, contested []string) {
+// quiet submits a plan without writes.
+func (o *throttleFixture) quiet() (due time.Time, contested []string) {
 	p := Plan{intent: o.intent}
 	due = o.hold(checkout, &p, o.now)
 	return due, p.Contested
 }
 
-func TestPausesGrowWhileNothingIsSettled(t *testing.T) {
+func TestThrottlePausesGrowDuringConflict(t *testing.T) {
 	for verb, longest := range map[Verb]time.Duration{UpdateStatus: lastPause, Update: maxTrafficPause} {
 		for _, apart := range []time.Duration{time.Millisecond, 20 * time.Second, quietPeriod} {
-			o := newOpponents(t, verb)
+			o := newThrottleFixture(t, verb)
 			want, first := firstPause, initialPasses
 			for n := range 12 {
-				passes, pause := o.bout(apart)
+				passes, pause := o.passUntilHeld(apart)
 				if passes != first || pause != min(want, longest) {
 					t.Errorf("%s every %v, bout %d: %d passes and a pause of %v, expected %d and %v", verb, apart, n, passes, pause, first, min(want, longest))
 				}
@@ -300,10 +299,10 @@ func TestPausesGrowWhileNothingIsSettled(t *testing.T) {
 	}
 }
 
-func TestWhatIsSettledIsForgotten(t *testing.T) {
-	o := newOpponents(t, Update)
+func TestThrottleForgetsResolvedConflict(t *testing.T) {
+	o := newThrottleFixture(t, Update)
 	for range reportAfterPauses {
-		_, pause := o.bout(0)
+		_, pause := o.passUntilHeld(0)
 		o.now = o.now.Add(pause)
 	}
 	if due, contested := o.quiet(); len(contested) != 1 || !due.Equal(o.now.Add(quietPeriod)) {
@@ -318,7 +317,7 @@ func TestWhatIsSettledIsForgotten(t *testing.T) {
 	if due, contested := o.quiet(); len(contested) != 0 || !due.IsZero() || len(o.of) != 0 {
 		t.Errorf("calm: contested %v, looked at again at %v, %d services remembered", contested, due, len(o.of))
 	}
-	if passes, pause := o.bout(0); passes != initialPasses || pause != firstPause {
+	if passes, pause := o.passUntilHeld(0); passes != initialPasses || pause != firstPause {
 		t.Errorf("after calm: %d passes and a pause of %v", passes, pause)
 	}
 	o.prune(o.now.Add(2 * resync))
@@ -330,10 +329,10 @@ func TestWhatIsSettledIsForgotten(t *testing.T) {
 	}
 }
 
-func TestANewIntentIsWrittenAtOnce(t *testing.T) {
+func TestThrottleAdmitsNewIntentAtOnce(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(*intent)
-		world  bool // it may concern all services, and brings passes every two seconds
+		world  bool // the change affects shared inputs, which grant passes only every two seconds
 	}{
 		"service":    {func(i *intent) { i.service = &catalog.Service{} }, false},
 		"verdict":    {func(i *intent) { i.verdict.Refused = "by a rule" }, false},
@@ -344,13 +343,13 @@ func TestANewIntentIsWrittenAtOnce(t *testing.T) {
 		"zones":      {func(i *intent) { i.zones = map[string]int{"a": 1} }, true},
 		"behind":     {func(i *intent) { i.behind = "west-1" }, true},
 	} {
-		o := newOpponents(t, UpdateStatus)
+		o := newThrottleFixture(t, UpdateStatus)
 		for range 7 { // the next pause is more than a minute
-			_, pause := o.bout(0)
+			_, pause := o.passUntilHeld(0)
 			o.now = o.now.Add(pause)
 		}
 		o.intent.conditions = &catalog.Conditions{}
-		o.bout(0)
+		o.passUntilHeld(0)
 		tt.change(&o.intent)
 		if tt.world {
 			if held, due, _ := o.pass(); !held || due != rampPause {
@@ -358,7 +357,7 @@ func TestANewIntentIsWrittenAtOnce(t *testing.T) {
 			}
 			o.now = o.now.Add(rampPause)
 		}
-		if passes, pause := o.bout(0); passes != extraPasses || pause < quietPeriod {
+		if passes, pause := o.passUntilHeld(0); passes != extraPasses || pause < quietPeriod {
 			t.Errorf("%s: %d passes and a pause of %v", name, passes, pause)
 		}
 	}
@@ -366,7 +365,7 @@ func TestANewIntentIsWrittenAtOnce(t *testing.T) {
 
 func TestStepsOfADrillAreNotContested(t *testing.T) {
 	for _, apart := range []time.Duration{50 * time.Millisecond, 250 * time.Millisecond, time.Second, 3 * time.Second} {
-		o, written := newOpponents(t, Update), 0
+		o, written := newThrottleFixture(t, Update), 0
 		for range 400 {
 			o.intent.conditions = &catalog.Conditions{}
 			held, due, contested := o.pass()
@@ -382,11 +381,11 @@ func TestStepsOfADrillAreNotContested(t *testing.T) {
 	}
 }
 
-func TestNewIntentsDoNotMakePausesLonger(t *testing.T) {
-	o := newOpponents(t, UpdateStatus)
+func TestThrottlePausesDoNotGrowWithNewIntents(t *testing.T) {
+	o := newThrottleFixture(t, UpdateStatus)
 	for range 100 { // in five seconds
 		o.intent.service = &catalog.Service{}
-		o.bout(0)
+		o.passUntilHeld(0)
 		o.now = o.now.Add(50 * time.Millisecond)
 	}
 	if _, pause, _ := o.pass(); pause > 4*time.Second {
@@ -402,7 +401,7 @@ func TestNewIntentsDoNotMakePausesLonger(t *testing.T) {
 	}
 }
 
-func TestPassesThatAreBrokenOffCountForWhatTheyWrote(t *testing.T) {
+func TestThrottleCountsInterruptedPasses(t *testing.T) {
 	k := writeThrottle{of: map[catalog.ServiceName]*writeHistory{}}
 	p := Plan{Writes: slices.Repeat([]Write{{Object: &corev1.Service{}}}, 4)}
 	for range initialPasses {
@@ -410,7 +409,7 @@ func TestPassesThatAreBrokenOffCountForWhatTheyWrote(t *testing.T) {
 			k.wrote(checkout, &p, made, start)
 		}
 	}
-	if left := k.of[checkout].left; left != 0 {
+	if left := k.of[checkout].passesLeft; left != 0 {
 		t.Errorf("%d passes are left", left)
 	}
 }

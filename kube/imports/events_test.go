@@ -10,7 +10,7 @@ import (
 )
 
 // Another controller can delete an object between its write and the Event about that write.
-func TestADeletedObjectGetsNoEvent(t *testing.T) {
+func TestDeletedObjectGetsNoEvent(t *testing.T) {
 	for uid, want := range map[types.UID]int{"uid-1": 1, "": 0} {
 		recorder := record.NewFakeRecorder(1)
 		e := newEvents("federator-system", "replica-0", func(string, catalog.ServiceName) types.UID { return uid })

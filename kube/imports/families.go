@@ -11,14 +11,14 @@ import (
 )
 
 // families is a set of IP families. It is empty if they are unknown.
-type families struct{ four, six bool }
+type families struct{ ipv4, six bool }
 
-func (f families) with(g families) families { return families{f.four || g.four, f.six || g.six} }
+func (f families) with(g families) families { return families{f.ipv4 || g.ipv4, f.six || g.six} }
 
 // one returns the family if the set has exactly one.
 func (f families) one() (family corev1.IPFamily, ok bool) {
 	switch f {
-	case families{four: true}:
+	case families{ipv4: true}:
 		return corev1.IPv4Protocol, true
 	case families{six: true}:
 		return corev1.IPv6Protocol, true
@@ -33,8 +33,8 @@ func familiesOf(set *catalog.EndpointSet) (f families) {
 		f = families{p.IPv4, p.IPv6}
 	}
 	for i := range set.Endpoints {
-		four := set.Endpoints[i].Address.Is4()
-		if f = f.with(families{four, !four}); f.four && f.six {
+		ipv4 := set.Endpoints[i].Address.Is4()
+		if f = f.with(families{ipv4, !ipv4}); f.ipv4 && f.six {
 			break
 		}
 	}
@@ -81,11 +81,11 @@ func (in *Input) advertisedIPs(s *corev1.Service) (of []corev1.IPFamily, ips []s
 }
 
 func (f families) has(family corev1.IPFamily) bool {
-	return f.four && family == corev1.IPv4Protocol || f.six && family == corev1.IPv6Protocol
+	return f.ipv4 && family == corev1.IPv4Protocol || f.six && family == corev1.IPv6Protocol
 }
 
-func familyName(four bool) corev1.IPFamily {
-	if four {
+func familyName(ipv4 bool) corev1.IPFamily {
+	if ipv4 {
 		return corev1.IPv4Protocol
 	}
 	return corev1.IPv6Protocol
@@ -111,7 +111,7 @@ func (in *Input) widen(s *corev1.Service) {
 	}
 	f := in.exportedFamilies()
 	has := func(family corev1.IPFamily) bool { return slices.Contains(s.Spec.IPFamilies, family) }
-	if f.four && !has(corev1.IPv4Protocol) || f.six && !has(corev1.IPv6Protocol) {
+	if f.ipv4 && !has(corev1.IPv4Protocol) || f.six && !has(corev1.IPv6Protocol) {
 		s.Spec.IPFamilyPolicy = new(corev1.IPFamilyPolicyPreferDualStack)
 	}
 }

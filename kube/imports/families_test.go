@@ -14,21 +14,21 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestKEP1645AnImportHasAnIPOfEachFamilyInWhichItIsExportedAndNoOther(t *testing.T) {
-	four, six, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
-	none := func(p catalog.Properties) catalog.Backend { return saying(backend("east-1@us-east/a "), p) }
+func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
+	ipv4, six, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
+	none := func(p catalog.Properties) catalog.Backend { return withProperties(backend("east-1@us-east/a "), p) }
 	some := func() catalog.Backend { return backend("east-1@us-east/a h") }
 	for name, tt := range map[string]struct {
 		exported []catalog.Backend
 		want     []corev1.IPFamily
 	}{
-		"IPv4, scaled to none":                      {[]catalog.Backend{none(four)}, []corev1.IPFamily{"IPv4"}},
+		"IPv4, scaled to none":                      {[]catalog.Backend{none(ipv4)}, []corev1.IPFamily{"IPv4"}},
 		"IPv6, scaled to none":                      {[]catalog.Backend{none(six)}, []corev1.IPFamily{"IPv6"}},
 		"both":                                      {[]catalog.Backend{none(both)}, []corev1.IPFamily{"IPv4", "IPv6"}},
-		"one of each":                               {[]catalog.Backend{none(six), saying(backend("west-1@us-west/a h"), four)}, []corev1.IPFamily{"IPv4", "IPv6"}},
+		"one of each":                               {[]catalog.Backend{none(six), withProperties(backend("west-1@us-west/a h"), ipv4)}, []corev1.IPFamily{"IPv4", "IPv6"}},
 		"not said, with endpoints of IPv4":          {[]catalog.Backend{some()}, []corev1.IPFamily{"IPv4"}},
-		"not said, with endpoints of IPv6":          {[]catalog.Backend{overSix(some())}, []corev1.IPFamily{"IPv6"}},
-		"IPv4, with endpoints of IPv6 made by hand": {[]catalog.Backend{saying(overSix(some()), four)}, []corev1.IPFamily{"IPv4", "IPv6"}},
+		"not said, with endpoints of IPv6":          {[]catalog.Backend{withIPv6Addresses(some())}, []corev1.IPFamily{"IPv6"}},
+		"IPv4, with endpoints of IPv6 made by hand": {[]catalog.Backend{withProperties(withIPv6Addresses(some()), ipv4)}, []corev1.IPFamily{"IPv4", "IPv6"}},
 		"nothing known":                             {[]catalog.Backend{backend("east-1@us-east/a ")}, []corev1.IPFamily{"IPv4", "IPv6"}},
 	} {
 		s := newStore(t, tt.exported...)
@@ -40,12 +40,12 @@ func TestKEP1645AnImportHasAnIPOfEachFamilyInWhichItIsExportedAndNoOther(t *test
 	}
 }
 
-func TestAnImportHasAnIPOfAnotherFamilyWhileItIsExportedInIt(t *testing.T) {
+func TestImportIPsFollowExportedFamilies(t *testing.T) {
 	s := newStore(t, backend("east-1@us-east/a h"))
 	s.dual = true
 	s.settle(t)
 	was := s.in.Facts.Import.Spec.IPs
-	s.exported(t, backend("east-1@us-east/a h"), overSix(backend("west-2@us-west/a h")))
+	s.exported(t, backend("east-1@us-east/a h"), withIPv6Addresses(backend("west-2@us-west/a h")))
 	s.settle(t)
 	wide := s.in.Facts.Import.Spec.IPs
 	if len(was) != 1 || len(wide) != 2 || wide[0] != was[0] {
@@ -56,31 +56,31 @@ func TestAnImportHasAnIPOfAnotherFamilyWhileItIsExportedInIt(t *testing.T) {
 	if now := s.in.Facts.Import.Spec; !slices.Equal(now.IPs, was) || !slices.Equal(now.IPFamilies, []corev1.IPFamily{"IPv4"}) {
 		t.Errorf("no longer exported over IPv6: expected %v, found %v of %v", was, now.IPs, now.IPFamilies)
 	}
-	s.exported(t, backend("east-1@us-east/a h"), overSix(backend("west-2@us-west/a h")))
+	s.exported(t, backend("east-1@us-east/a h"), withIPv6Addresses(backend("west-2@us-west/a h")))
 	s.settle(t)
 	if now := s.in.Facts.Import.Spec.IPs; !slices.Equal(now, wide) {
 		t.Errorf("expected %v for the life of the import, found %v", wide, now)
 	}
 }
 
-// TestFamiliesThatAServiceNoLongerHasLeaveItsImport begins with a Service of both.
-func TestFamiliesThatAServiceNoLongerHasLeaveItsImport(t *testing.T) {
-	four, six, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
+// The derived Service starts as dual-stack.
+func TestImportDropsRemovedFamilies(t *testing.T) {
+	ipv4, six, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
 	v4, v6 := []corev1.IPFamily{"IPv4"}, []corev1.IPFamily{"IPv6"}
 	for name, tt := range map[string]struct {
 		next catalog.Backend
 		want []corev1.IPFamily
 		ips  int
 	}{
-		"single stack, IPv4":       {saying(backend("east-1@us-east/a h"), four), v4, 1},
-		"single stack, IPv6":       {saying(overSix(backend("east-1@us-east/a h")), six), v6, 1},
-		"IPv6, scaled to none":     {saying(backend("east-1@us-east/a "), six), v6, 1},
-		"headless":                 {headless(saying(backend("east-1@us-east/a h"), four)), v4, 0},
-		"headless, scaled to none": {headless(saying(backend("east-1@us-east/a "), four)), v4, 0},
+		"single stack, IPv4":       {withProperties(backend("east-1@us-east/a h"), ipv4), v4, 1},
+		"single stack, IPv6":       {withProperties(withIPv6Addresses(backend("east-1@us-east/a h")), six), v6, 1},
+		"IPv6, scaled to none":     {withProperties(backend("east-1@us-east/a "), six), v6, 1},
+		"headless":                 {headless(withProperties(backend("east-1@us-east/a h"), ipv4)), v4, 0},
+		"headless, scaled to none": {headless(withProperties(backend("east-1@us-east/a "), ipv4)), v4, 0},
 		"headless, of endpoints":   {headless(backend("east-1@us-east/a h")), v4, 0},
-		"headless, of both":        {headless(saying(backend("east-1@us-east/a h"), both)), []corev1.IPFamily{"IPv4", "IPv6"}, 0},
+		"headless, of both":        {headless(withProperties(backend("east-1@us-east/a h"), both)), []corev1.IPFamily{"IPv4", "IPv6"}, 0},
 	} {
-		s := newStore(t, saying(backend("east-1@us-east/a h"), both))
+		s := newStore(t, withProperties(backend("east-1@us-east/a h"), both))
 		s.dual = true
 		s.settle(t)
 		if found := s.in.Facts.Import.Spec.IPs; len(found) != 2 {
@@ -100,12 +100,12 @@ func TestFamiliesThatAServiceNoLongerHasLeaveItsImport(t *testing.T) {
 	}
 }
 
-func TestAFamilyThatTheClusterHasNotIsNotAskedForAgain(t *testing.T) {
+func TestUnsupportedFamilyIsNotRequestedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
-		w.export(t, overSix(backend("east-1@us-east/a h")))
+		w.export(t, withIPv6Addresses(backend("east-1@us-east/a h")))
 		defer s.start(t, "replica-0", w.Catalog).stop()
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		i := s.serviceImport(t)
 		if i == nil || !slices.Equal(i.Spec.IPFamilies, []corev1.IPFamily{"IPv4"}) {
 			t.Fatalf("expected what the cluster has, found %+v", i)
@@ -114,15 +114,15 @@ func TestAFamilyThatTheClusterHasNotIsNotAskedForAgain(t *testing.T) {
 			t.Errorf("expected Ready=False, IPFamilyNotSupported, found %+v", c)
 		}
 		s.forget()
-		pass(time.Minute)
+		advance(time.Minute)
 		if found := s.written(); len(found) > 0 {
 			t.Errorf("expected no further writes, found %v", found)
 		}
 	})
 }
 
-// overSix is the exporter with its endpoints at addresses of IPv6.
-func overSix(b catalog.Backend) catalog.Backend {
+// withIPv6Addresses returns the backend with IPv6 addresses for its endpoints.
+func withIPv6Addresses(b catalog.Backend) catalog.Backend {
 	for i := range b.Set.Endpoints {
 		b.Set.Endpoints[i].Address = netip.MustParseAddr(fmt.Sprintf("fd01::%d", i+1))
 	}

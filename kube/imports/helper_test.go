@@ -64,7 +64,7 @@ func withPorts(b catalog.Backend, ports ...catalog.Port) catalog.Backend {
 	return b
 }
 
-func saying(b catalog.Backend, p catalog.Properties) catalog.Backend {
+func withProperties(b catalog.Backend, p catalog.Properties) catalog.Backend {
 	b.Set.Properties = &p
 	return b
 }
@@ -95,21 +95,20 @@ func merged(t testing.TB, backends ...catalog.Backend) *catalog.Service {
 	return c.Service(checkout)
 }
 
-// store is an API server for the objects of one service: what Make wants is done
-// at once, with UIDs, resource versions and cluster IPs as a real one gives them.
+// store is a fake API server for the objects of one service. It executes plans at once, and assigns UIDs, resource versions
+// and cluster IPs.
 type store struct {
 	in      Input
 	version int
 	ip      int
 	writes  int
-	// prunes: the definitions of the API are older than the fields for traffic and
-	// status.endpointSliceObjects.
+	// prunes simulates an older CRD, which drops the traffic fields and status.endpointSliceObjects.
 	prunes bool
-	// dual: the cluster has IPv6, too.
+	// dual is true if the cluster also supports IPv6.
 	dual bool
 }
 
-// newStore is cluster west-1 in us-west, where the namespace exists.
+// newStore returns a store for cluster west-1 in us-west, where the namespace exists.
 func newStore(t testing.TB, backends ...catalog.Backend) *store {
 	t.Helper()
 	s := &store{}
@@ -118,15 +117,15 @@ func newStore(t testing.TB, backends ...catalog.Backend) *store {
 		Conditions: &catalog.Conditions{Region: "us-west", Reach: map[string]catalog.Reach{}, RTT: map[string]time.Duration{
 			"us-east": 60 * time.Millisecond, "eu-central": 140 * time.Millisecond,
 		}},
-		Knowledge: knows(1),
+		Knowledge: knowledgeAt(1),
 		Facts:     Facts{Namespace: true},
 	}
 	s.exported(t, backends...)
 	return s
 }
 
-// knows is what is known when every region is at 1.seq.
-func knows(seq uint64) *Knowledge {
+// knowledgeAt returns a Knowledge in which every region has version 1.seq.
+func knowledgeAt(seq uint64) *Knowledge {
 	k := &Knowledge{Federation: "acme", Regions: map[string]catalog.Version{}, Health: map[string]catalog.HealthVersion{}}
 	for _, region := range []string{"us-west", "us-east", "eu-central"} {
 		k.Regions[region] = catalog.Version{Epoch: 1, Seq: seq}
@@ -154,11 +153,11 @@ func (s *store) settle(t testing.TB) Plan {
 			s.apply(t, w)
 		}
 	}
-	t.Fatalf("expected nothing left to write after ten plans, found %s", words(Make(s.in).Writes))
+	t.Fatalf("expected nothing left to write after ten plans, found %s", describeWrites(Make(s.in).Writes))
 	return Plan{}
 }
 
-func words(writes []Write) string {
+func describeWrites(writes []Write) string {
 	var out []string
 	for _, w := range writes {
 		out = append(out, fmt.Sprintf("%s %T %s", w.Verb, w.Object, w.Object.GetName()))
@@ -175,7 +174,7 @@ func (s *store) apply(t testing.TB, w Write) {
 	switch o := w.Object.(type) {
 	case *mcsv1beta1.ServiceImport:
 		if w.Verb == Delete {
-			*f = Facts{Namespace: f.Namespace, Export: f.Export} // and what it owns
+			*f = Facts{Namespace: f.Namespace, Export: f.Export} // garbage collection deletes the objects that the import owns
 			return
 		}
 		put(t, w, f.Import, o, version)
@@ -192,7 +191,7 @@ func (s *store) apply(t testing.TB, w Write) {
 			return
 		}
 		if !s.dual && w.Verb == Create && len(o.Spec.ClusterIPs) == 0 && slices.Contains(o.Spec.IPFamilies, corev1.IPv6Protocol) {
-			f.NoFamily = true // as the writer finds out when it is refused
+			f.NoFamily = true // the writer learns this from the rejection
 			return
 		}
 		put(t, w, f.Service, o, version)
@@ -221,8 +220,7 @@ func (s *store) apply(t testing.TB, w Write) {
 	}
 }
 
-// allocate gives a Service an IP of each family that it asks for, IPv4 first, and of
-// those that it has not yet.
+// allocate gives a Service an IP of each requested family that it lacks, IPv4 first.
 func (s *store) allocate(o *corev1.Service) {
 	if len(o.Spec.IPFamilies) == 0 {
 		o.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol}
@@ -299,4 +297,4 @@ func find(t testing.TB, conditions []metav1.Condition, kind string) metav1.Condi
 	return conditions[at]
 }
 
-func mustSix(n int) netip.Addr { return netip.MustParseAddr(fmt.Sprintf("fd00::%x", n+1)) }
+func ipv6Address(n int) netip.Addr { return netip.MustParseAddr(fmt.Sprintf("fd00::%x", n+1)) }

@@ -47,23 +47,23 @@ func drawBackends(t *rapid.T) []catalog.Backend {
 	return out
 }
 
-func TestAPlanThatWasCarriedOutLeavesNothingToDo(t *testing.T) {
+func TestPlanIsIdempotent(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newStore(t)
 		s.in.Zones = map[string]int{"a": 2, "b": 2}
 		s.prunes = rapid.Bool().Draw(rt, "prunes")
 		for step := range rapid.IntRange(1, 5).Draw(rt, "steps") {
-			s.in.Knowledge = knows(uint64(step + 1))
+			s.in.Knowledge = knowledgeAt(uint64(step + 1))
 			backends := drawBackends(rt)
 			s.exported(t, backends...)
 			s.settle(t) // fails if there is always more to write
 			checkSlices(rt, s)
-			// A new leader, somewhat later, that knows more: nothing to write.
-			s.in.Knowledge, s.in.Now = knows(uint64(step+1)*2), metav1.NewTime(start.AddDate(0, 0, 1))
+			// A later writer with newer versions of the same data has nothing to write.
+			s.in.Knowledge, s.in.Now = knowledgeAt(uint64(step+1)*2), metav1.NewTime(start.AddDate(0, 0, 1))
 			if p := Make(s.in); len(p.Writes) != 0 {
-				rt.Fatalf("expected nothing to write, found %s", words(p.Writes))
+				rt.Fatalf("expected nothing to write, found %s", describeWrites(p.Writes))
 			}
-			s.in.Knowledge = knows(uint64(step + 1))
+			s.in.Knowledge = knowledgeAt(uint64(step + 1))
 		}
 	})
 }
@@ -81,7 +81,7 @@ func checkSlices(t *rapid.T, s *store) {
 		key := fmt.Sprint(cluster, slice.AddressType, portsOf(slice))
 		groups[key] = append(groups[key], len(slice.Endpoints))
 		for _, e := range slice.Endpoints {
-			for _, p := range slice.Ports { // with other ports it may be elsewhere, too
+			for _, p := range slice.Ports { // an address may also be in a slice with other ports
 				at := cluster + "/" + e.Addresses[0] + ":" + *p.Name
 				if other, ok := seen[at]; ok {
 					t.Fatalf("%s is in %s and in %s", at, slice.Name, other)

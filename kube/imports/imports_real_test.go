@@ -25,8 +25,8 @@ import (
 	"github.com/federator/federator/test/controlplane"
 )
 
-// real is a writer on a real API server.
-type real struct {
+// realFixture is a writer on a real API server.
+type realFixture struct {
 	t       *testing.T
 	cluster *controlplane.Cluster
 	world   *world
@@ -36,7 +36,7 @@ type real struct {
 	stop    func()
 }
 
-func (r *real) start(name string) {
+func (r *realFixture) start(name string) {
 	r.t.Helper()
 	c, err := kube.New(r.cluster.Config)
 	if err != nil {
@@ -62,8 +62,8 @@ func (r *real) start(name string) {
 	r.t.Cleanup(r.stop)
 }
 
-// until waits for something to become true, and says what was there if it does not.
-func (r *real) until(what string, ok func() (found any, yes bool)) {
+// until waits for a condition, and reports the last state if it times out.
+func (r *realFixture) until(what string, ok func() (found any, yes bool)) {
 	r.t.Helper()
 	begun := time.Now()
 	await.Until(r.t, 2*time.Minute, what, func() error {
@@ -76,7 +76,7 @@ func (r *real) until(what string, ok func() (found any, yes bool)) {
 }
 
 // ready returns the source cluster of every ready endpoint.
-func (r *real) ready() (any, []string) {
+func (r *realFixture) ready() (any, []string) {
 	list, err := r.cluster.Clients.Core.DiscoveryV1().EndpointSlices("shop").List(context.Background(), metav1.ListOptions{LabelSelector: LabelImport + "=checkout"})
 	if err != nil {
 		return err, nil
@@ -93,7 +93,7 @@ func (r *real) ready() (any, []string) {
 	return out, out
 }
 
-func (r *real) lists(what string, want ...string) {
+func (r *realFixture) lists(what string, want ...string) {
 	r.t.Helper()
 	r.until(what, func() (any, bool) {
 		found, got := r.ready()
@@ -101,10 +101,10 @@ func (r *real) lists(what string, want ...string) {
 	})
 }
 
-func (r *real) writes() float64 { return r.metric("federator_kube_import_writes_total") }
+func (r *realFixture) writes() float64 { return r.metric("federator_kube_import_writes_total") }
 
 // metric is the sum of a metric of the writer.
-func (r *real) metric(name string) float64 {
+func (r *realFixture) metric(name string) float64 {
 	families, err := r.metrics.Gather()
 	if err != nil {
 		r.t.Fatal(err)
@@ -120,8 +120,8 @@ func (r *real) metric(name string) float64 {
 	return sum
 }
 
-// quiet waits until nothing has been written for longer than a step of a ramp takes.
-func (r *real) quiet() {
+// awaitIdle waits until nothing has been written for longer than a step of a ramp takes.
+func (r *realFixture) awaitIdle() {
 	r.t.Helper()
 	last, since := r.writes(), time.Now()
 	r.until("nothing to be written", func() (any, bool) {
@@ -135,7 +135,7 @@ func (r *real) quiet() {
 func TestImportsOnARealAPIServer(t *testing.T) {
 	w := controlplane.Need(t, controlplane.Options{Clusters: []string{"us-west"}})
 	ctx := context.Background()
-	r := &real{t: t, cluster: w.Cluster("us-west"), world: newWorld()}
+	r := &realFixture{t: t, cluster: w.Cluster("us-west"), world: newWorld()}
 	core, custom := r.cluster.Clients.Core, r.cluster.Clients.MCS.MulticlusterV1beta1()
 	for _, ns := range []string{"shop", "federator-system"} {
 		if _, err := core.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}, metav1.CreateOptions{}); err != nil {
@@ -160,62 +160,62 @@ func TestImportsOnARealAPIServer(t *testing.T) {
 		return []any{i.Status, x.Status}, len(i.Status.Conditions) == 1 && i.Status.Conditions[0].Status == metav1.ConditionTrue && len(x.Status.Conditions) == 3
 	})
 
-	t.Run("users are shown what happened", func(t *testing.T) { r.described(t, w) })
-	t.Run("what the API server would refuse is left out", func(t *testing.T) { r.refused(t, west, east) })
-	t.Run("a failed region is left within moments", func(t *testing.T) { r.fails(t, west, east) })
-	t.Run("a new writer writes nothing", func(t *testing.T) { r.succeeded(t, west, east) })
-	t.Run("an API that drops fields is not sent them again and again", func(t *testing.T) { r.older(t, west, east) })
-	t.Run("who always changes it back is not fought", func(t *testing.T) { r.contested(t, west, east) })
-	t.Run("an API server that was away is compared in full", func(t *testing.T) { r.away(t, west, east) })
-	t.Run("etcd goes back in time", func(t *testing.T) { r.backInTime(t, west, east) })
-	t.Run("everything goes with the last export", func(t *testing.T) { r.goes(t) })
-	t.Run("what is not ours stays as it is", func(t *testing.T) { r.foreign(t, west, east) })
+	t.Run("users are shown what happened", func(t *testing.T) { r.checkDescribe(t, w) })
+	t.Run("what the API server would refuse is left out", func(t *testing.T) { r.checkInvalidValues(t, west, east) })
+	t.Run("a failed region is left within moments", func(t *testing.T) { r.checkFailover(t, west, east) })
+	t.Run("a new writer writes nothing", func(t *testing.T) { r.checkWriterTakeover(t, west, east) })
+	t.Run("an API that drops fields is not sent them again and again", func(t *testing.T) { r.checkOlderCRD(t, west, east) })
+	t.Run("who always changes it back is not fought", func(t *testing.T) { r.checkContested(t, west, east) })
+	t.Run("an API server that was away is compared in full", func(t *testing.T) { r.checkOutage(t, west, east) })
+	t.Run("etcd goes back in time", func(t *testing.T) { r.checkRestore(t, west, east) })
+	t.Run("everything goes with the last export", func(t *testing.T) { r.checkWithdrawal(t) })
+	t.Run("what is not ours stays as it is", func(t *testing.T) { r.checkUnmanaged(t, west, east) })
 }
 
-// described looks at the import and the export as users do.
-func (r *real) described(t *testing.T, w *controlplane.World) {
+// checkDescribe checks the import and the export as users see them.
+func (r *realFixture) checkDescribe(t *testing.T, w *controlplane.World) {
 	for kind, reason := range map[string]string{"serviceimport": "Imported", "serviceexport": "Exported"} {
 		r.until("an Event "+reason+" with the "+kind, func() (any, bool) {
 			out, err := w.Kubectl(t.Context(), "us-west", "-n", "shop", "describe", kind, "checkout")
-			_, told, _ := strings.Cut(out, "\nEvents:")
-			return []any{out, err}, err == nil && strings.Contains(told, reason)
+			_, events, _ := strings.Cut(out, "\nEvents:")
+			return []any{out, err}, err == nil && strings.Contains(events, reason)
 		})
 	}
 }
 
-// refused has a cluster export what no EndpointSlice may have.
-func (r *real) refused(t *testing.T, west, east catalog.Backend) {
+// checkInvalidValues exports values that are invalid in an EndpointSlice.
+func (r *realFixture) checkInvalidValues(t *testing.T, west, east catalog.Backend) {
 	r.world.export(t, unlistable(backend("west-1@us-west/a hhhh")), east)
 	r.lists("the one endpoint that other hosts can reach", "west-1")
 	r.world.export(t, west, east)
 	r.lists("the endpoints of west-1", "west-1", "west-1")
 }
 
-// fails has a region fail and return.
-func (r *real) fails(t *testing.T, west, east catalog.Backend) {
+// checkFailover checks the failure and the recovery of a region.
+func (r *realFixture) checkFailover(t *testing.T, west, east catalog.Backend) {
 	r.world.export(t, backend("west-1@us-west/a uu"), east)
 	r.lists("the endpoints of east-1", "east-1", "east-1", "east-1")
 	r.world.export(t, west, east)
 	r.lists("the endpoints of west-1", "west-1", "west-1")
 }
 
-// succeeded has another writer take over.
-func (r *real) succeeded(t *testing.T, west, east catalog.Backend) {
-	r.quiet() // what came back ramps
+// checkWriterTakeover checks that another writer takes over.
+func (r *realFixture) checkWriterTakeover(t *testing.T, west, east catalog.Backend) {
+	r.awaitIdle() // wait until the recovered region has ramped up
 	r.lists("the endpoints of west-1", "west-1", "west-1")
 	r.stop()
 	r.start("replica-1")
 	r.until("replica-1 to have looked at everything", func() (any, bool) {
 		return nil, r.metric("federator_kube_imports") == 1
 	})
-	r.quiet()
+	r.awaitIdle()
 	if got := r.writes(); got != 0 {
 		t.Errorf("expected no writes, found %v", got)
 	}
 }
 
-// contested has a controller take the ports out of the slices whenever they have some.
-func (r *real) contested(t *testing.T, west, east catalog.Backend) {
+// checkContested runs a controller that keeps removing the ports from the slices.
+func (r *realFixture) checkContested(t *testing.T, west, east catalog.Backend) {
 	endpoints := r.cluster.Clients.Core.DiscoveryV1().EndpointSlices("shop")
 	empty := func(ctx context.Context) {
 		list, err := endpoints.List(ctx, metav1.ListOptions{LabelSelector: LabelImport + "=checkout"})
@@ -225,7 +225,7 @@ func (r *real) contested(t *testing.T, west, east catalog.Backend) {
 		for i := range list.Items {
 			if s := &list.Items[i]; len(s.Ports) > 0 {
 				s.Ports = nil
-				_, _ = endpoints.Update(ctx, s, metav1.UpdateOptions{}) // else the next time
+				_, _ = endpoints.Update(ctx, s, metav1.UpdateOptions{}) // the next iteration retries after a conflict
 			}
 		}
 	}
@@ -245,7 +245,7 @@ func (r *real) contested(t *testing.T, west, east catalog.Backend) {
 	})
 	before, begun := r.writes(), time.Now()
 	r.until("four seconds to pass", func() (any, bool) { return nil, time.Since(begun) > 4*time.Second })
-	n, most := r.writes()-before, 2.0*initialPasses*2 // two bouts, of at most two writes each
+	n, most := r.writes()-before, 2.0*initialPasses*2 // two series of passes, with at most two writes per pass
 	if n > most {
 		t.Errorf("expected at most %v writes, found %v", most, n)
 	}
@@ -262,8 +262,8 @@ func (r *real) contested(t *testing.T, west, east catalog.Backend) {
 	})
 }
 
-// away stops the API server for a while.
-func (r *real) away(t *testing.T, west, east catalog.Backend) {
+// checkOutage stops the API server for a while.
+func (r *realFixture) checkOutage(t *testing.T, west, east catalog.Backend) {
 	ctx := context.Background()
 	if err := r.cluster.StopAPIServer(); err != nil {
 		t.Fatal(err)
@@ -277,8 +277,8 @@ func (r *real) away(t *testing.T, west, east catalog.Backend) {
 	r.until("nothing to be stale", func() (any, bool) { return nil, r.writer.StaleSince().IsZero() })
 }
 
-// backInTime restores an older snapshot of etcd.
-func (r *real) backInTime(t *testing.T, west, east catalog.Backend) {
+// checkRestore restores an older snapshot of etcd.
+func (r *realFixture) checkRestore(t *testing.T, west, east catalog.Backend) {
 	ctx, ips := context.Background(), fmt.Sprint(r.vips.Lookup(checkout))
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
 	if err := r.cluster.SnapshotEtcd(ctx, snapshot); err != nil {
@@ -295,8 +295,8 @@ func (r *real) backInTime(t *testing.T, west, east catalog.Backend) {
 	}
 }
 
-// goes withdraws the last export.
-func (r *real) goes(t *testing.T) {
+// checkWithdrawal withdraws the last export.
+func (r *realFixture) checkWithdrawal(t *testing.T) {
 	ctx, core, custom := context.Background(), r.cluster.Clients.Core, r.cluster.Clients.MCS.MulticlusterV1beta1()
 	r.world.export(t)
 	r.lists("no endpoints")
@@ -307,8 +307,8 @@ func (r *real) goes(t *testing.T) {
 	})
 }
 
-// foreign puts an object of somebody else in the way.
-func (r *real) foreign(t *testing.T, west, east catalog.Backend) {
+// checkUnmanaged blocks an import with an unmanaged object.
+func (r *realFixture) checkUnmanaged(t *testing.T, west, east catalog.Backend) {
 	ctx, core, custom := context.Background(), r.cluster.Clients.Core, r.cluster.Clients.MCS.MulticlusterV1beta1()
 	theirs, err := core.CoreV1().Services("shop").Create(ctx, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: DerivedName(checkout)},

@@ -15,9 +15,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// The rules of KEP-1645 for importing clusters, each as a test named after it.
+// This file tests the rules of KEP-1645 for importing clusters.
 
-func TestKEP1645AServiceIsImportedIffSomebodyExportsItAndTheNamespaceExists(t *testing.T) {
+func TestKEP1645ImportRequiresExportAndNamespace(t *testing.T) {
 	s := newStore(t, backend("east-1@us-east/a hh"))
 	s.in.Facts.Namespace = false
 	if p := s.settle(t); s.writes != 0 || p.Imported {
@@ -29,14 +29,14 @@ func TestKEP1645AServiceIsImportedIffSomebodyExportsItAndTheNamespaceExists(t *t
 		t.Fatalf("expected an import, a derived Service and one slice, found %+v", s.in.Facts)
 	}
 	s.exported(t)
-	s.in.Knowledge = knows(2)
+	s.in.Knowledge = knowledgeAt(2)
 	s.settle(t)
 	if s.in.Facts.Import != nil || s.in.Facts.Service != nil || len(s.in.Facts.Slices) != 0 {
 		t.Errorf("with the last export gone: expected nothing left, found %+v", s.in.Facts)
 	}
 }
 
-func TestKEP1645AnExportingClusterImportsTheServiceToo(t *testing.T) {
+func TestKEP1645ExportingClusterImportsTheServiceToo(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hh"))
 	s.settle(t)
 	if got := s.perCluster(); got["west-1"] != 2 {
@@ -44,7 +44,7 @@ func TestKEP1645AnExportingClusterImportsTheServiceToo(t *testing.T) {
 	}
 }
 
-func TestKEP1645AnImportSaysWhoExportsItAndWhereItIsReached(t *testing.T) {
+func TestKEP1645ImportListsExportersAndAddresses(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hh"), backend("east-2@us-east/a h"))
 	s.settle(t)
 	i := s.in.Facts.Import
@@ -63,7 +63,7 @@ func TestKEP1645AnImportSaysWhoExportsItAndWhereItIsReached(t *testing.T) {
 	}
 }
 
-func TestKEP1645EverySliceHasEndpointsOfOneSourceClusterAndSaysWhich(t *testing.T) {
+func TestKEP1645EachSliceNamesOneSourceCluster(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/b hhh"))
 	s.settle(t)
 	if len(s.in.Facts.Slices) != 2 {
@@ -87,10 +87,10 @@ func TestKEP1645EverySliceHasEndpointsOfOneSourceClusterAndSaysWhich(t *testing.
 	}
 }
 
-func TestKEP1645TheClustersetIPLastsAsLongAsTheImport(t *testing.T) {
+func TestKEP1645ClustersetIPLastsAsLongAsTheImport(t *testing.T) {
 	s := newStore(t, backend("east-1@us-east/a h"))
 	s.settle(t)
-	s.in.Facts.Service = nil // somebody deleted it
+	s.in.Facts.Service = nil // a user has deleted the Service
 	s.settle(t)
 	if got := s.in.Facts.Service.Spec.ClusterIP; got != "172.20.0.1" {
 		t.Errorf("expected the Service to ask for 172.20.0.1 again, found %s", got)
@@ -119,7 +119,7 @@ func TestKEP1645PortsAreUnitedAndTrafficGoesOnlyToExportersThatExposeThem(t *tes
 	}
 }
 
-func TestKEP1645APortIsServedByTheNearestClusterThatExposesIt(t *testing.T) {
+func TestKEP1645PortIsServedByTheNearestClusterThatExposesIt(t *testing.T) {
 	moved := catalog.Port{Name: "http", Protocol: catalog.TCP, Number: 8000}
 	renamed := catalog.Port{Name: "web", Protocol: catalog.TCP, Number: 80}
 	for name, tt := range map[string]struct {
@@ -153,15 +153,15 @@ func TestKEP1645APortIsServedByTheNearestClusterThatExposesIt(t *testing.T) {
 	}
 }
 
-// six adds an IPv6 endpoint.
-func six(b catalog.Backend) catalog.Backend {
+// addIPv6Endpoint adds an IPv6 endpoint.
+func addIPv6Endpoint(b catalog.Backend) catalog.Backend {
 	e := b.Set.Endpoints[0]
-	e.ID, e.Address = e.ID+"-six", mustSix(1)
+	e.ID, e.Address = e.ID+"-six", ipv6Address(1)
 	b.Set.Endpoints, b.Health = append(b.Set.Endpoints, e), append(b.Health, catalog.Healthy)
 	return b
 }
 
-func TestKEP1645AConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T) {
+func TestKEP1645ConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T) {
 	renamed := catalog.Port{Name: "web", Protocol: catalog.TCP, Number: 80}
 	spoken := http
 	spoken.AppProtocol = "kubernetes.io/h2c"
@@ -172,30 +172,30 @@ func TestKEP1645AConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T
 		affinity    map[string]uint32 // in seconds, by cluster
 		status      metav1.ConditionStatus
 		reason      string
-		says        string
+		wantMessage string
 	}{
 		"none":             {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a h"), status: "False", reason: "NoConflicts"},
-		"a union":          {mine: older(backend("west-1@us-west/a h")), other: withPorts(backend("east-1@us-east/a h"), http, metrics), status: "True", reason: "PortConflict", says: "1 of 2"},
-		"app protocol":     {mine: older(backend("west-1@us-west/a h")), other: withPorts(backend("east-1@us-east/a h"), spoken), status: "True", reason: "PortConflict", says: "1 of 2"},
-		"port name":        {mine: older(backend("west-1@us-west/a h")), other: withPorts(backend("east-1@us-east/a h"), renamed), status: "True", reason: "PortConflict", says: "1 of 2"},
-		"port number":      {mine: backend("west-1@us-west/a h"), other: older(withPorts(backend("east-1@us-east/a h"), moved)), status: "True", reason: "PortConflict", says: "1 of 2"},
-		"type, we lose":    {mine: backend("west-1@us-west/a h"), other: older(headless(backend("east-1@us-east/a h"))), status: "True", reason: "TypeConflict", says: "Headless, from the oldest export, in cluster east-1; 1 of 2"},
-		"type, we win":     {mine: older(backend("west-1@us-west/a h")), other: headless(backend("east-1@us-east/a h")), status: "True", reason: "TypeConflict", says: "ClusterSetIP, from the oldest export, in cluster west-1"},
-		"session affinity": {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a h"), affinity: sticky, status: "True", reason: "SessionAffinityConflict", says: "ClientIP"},
-		"affinity config":  {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a h"), affinity: longer, status: "True", reason: "SessionAffinityConfigConflict", says: "60 s"},
-		"labels":           {mine: older(backend("west-1@us-west/a h")), other: saying(backend("east-1@us-east/a h"), catalog.Properties{Labels: map[string]string{"team": "pay"}}), status: "True", reason: "LabelsConflict", says: "exported labels: those of the oldest export, in cluster west-1; 1 of 2"},
-		"annotations":      {mine: older(backend("west-1@us-west/a h")), other: saying(backend("east-1@us-east/a h"), catalog.Properties{Annotations: map[string]string{"tier": "1"}}), status: "True", reason: "AnnotationsConflict", says: "1 of 2"},
-		"traffic policy":   {mine: backend("west-1@us-west/a h"), other: older(saying(backend("east-1@us-east/a h"), catalog.Properties{NodeLocal: true})), status: "True", reason: "InternalTrafficPolicyConflict", says: "internal traffic policy: Local, from the oldest export, in cluster east-1; 1 of 2"},
-		"distribution":     {mine: older(backend("west-1@us-west/a h")), other: saying(backend("east-1@us-east/a h"), catalog.Properties{TrafficDistribution: "PreferClose"}), status: "True", reason: "TrafficDistributionConflict", says: "traffic distribution: none, from the oldest export, in cluster west-1; 1 of 2"},
-		"families":         {mine: older(backend("west-1@us-west/a h")), other: six(backend("east-1@us-east/a h")), status: "True", reason: "IPFamilyConflict", says: "1 of 2"},
+		"a union":          {mine: older(backend("west-1@us-west/a h")), other: withPorts(backend("east-1@us-east/a h"), http, metrics), status: "True", reason: "PortConflict", wantMessage: "1 of 2"},
+		"app protocol":     {mine: older(backend("west-1@us-west/a h")), other: withPorts(backend("east-1@us-east/a h"), spoken), status: "True", reason: "PortConflict", wantMessage: "1 of 2"},
+		"port name":        {mine: older(backend("west-1@us-west/a h")), other: withPorts(backend("east-1@us-east/a h"), renamed), status: "True", reason: "PortConflict", wantMessage: "1 of 2"},
+		"port number":      {mine: backend("west-1@us-west/a h"), other: older(withPorts(backend("east-1@us-east/a h"), moved)), status: "True", reason: "PortConflict", wantMessage: "1 of 2"},
+		"type, we lose":    {mine: backend("west-1@us-west/a h"), other: older(headless(backend("east-1@us-east/a h"))), status: "True", reason: "TypeConflict", wantMessage: "Headless, from the oldest export, in cluster east-1; 1 of 2"},
+		"type, we win":     {mine: older(backend("west-1@us-west/a h")), other: headless(backend("east-1@us-east/a h")), status: "True", reason: "TypeConflict", wantMessage: "ClusterSetIP, from the oldest export, in cluster west-1"},
+		"session affinity": {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a h"), affinity: sticky, status: "True", reason: "SessionAffinityConflict", wantMessage: "ClientIP"},
+		"affinity config":  {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a h"), affinity: longer, status: "True", reason: "SessionAffinityConfigConflict", wantMessage: "60 s"},
+		"labels":           {mine: older(backend("west-1@us-west/a h")), other: withProperties(backend("east-1@us-east/a h"), catalog.Properties{Labels: map[string]string{"team": "pay"}}), status: "True", reason: "LabelsConflict", wantMessage: "exported labels: those of the oldest export, in cluster west-1; 1 of 2"},
+		"annotations":      {mine: older(backend("west-1@us-west/a h")), other: withProperties(backend("east-1@us-east/a h"), catalog.Properties{Annotations: map[string]string{"tier": "1"}}), status: "True", reason: "AnnotationsConflict", wantMessage: "1 of 2"},
+		"traffic policy":   {mine: backend("west-1@us-west/a h"), other: older(withProperties(backend("east-1@us-east/a h"), catalog.Properties{NodeLocal: true})), status: "True", reason: "InternalTrafficPolicyConflict", wantMessage: "internal traffic policy: Local, from the oldest export, in cluster east-1; 1 of 2"},
+		"distribution":     {mine: older(backend("west-1@us-west/a h")), other: withProperties(backend("east-1@us-east/a h"), catalog.Properties{TrafficDistribution: "PreferClose"}), status: "True", reason: "TrafficDistributionConflict", wantMessage: "traffic distribution: none, from the oldest export, in cluster west-1; 1 of 2"},
+		"families":         {mine: older(backend("west-1@us-west/a h")), other: addIPv6Endpoint(backend("east-1@us-east/a h")), status: "True", reason: "IPFamilyConflict", wantMessage: "1 of 2"},
 		"no endpoints":     {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a "), status: "False", reason: "NoConflicts"},
 		"two": {
 			mine: older(backend("west-1@us-west/a h")), other: headless(withPorts(backend("east-1@us-east/a h"), renamed)),
-			status: "True", reason: "PortConflict,TypeConflict", says: "1 of 2",
+			status: "True", reason: "PortConflict,TypeConflict", wantMessage: "1 of 2",
 		},
 		"all but type": {
-			mine: older(backend("west-1@us-west/a h")), affinity: sticky, status: "True", says: "1 of 2",
-			other: saying(six(withPorts(backend("east-1@us-east/a h"), renamed)), catalog.Properties{
+			mine: older(backend("west-1@us-west/a h")), affinity: sticky, status: "True", wantMessage: "1 of 2",
+			other: withProperties(addIPv6Endpoint(withPorts(backend("east-1@us-east/a h"), renamed)), catalog.Properties{
 				Labels: map[string]string{"team": "pay"}, Annotations: map[string]string{"tier": "1"}, NodeLocal: true, TrafficDistribution: "PreferClose",
 			}),
 			reason: "PortConflict,SessionAffinityConflict,LabelsConflict,AnnotationsConflict,InternalTrafficPolicyConflict,TrafficDistributionConflict,IPFamilyConflict",
@@ -209,13 +209,13 @@ func TestKEP1645AConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T
 		s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout", Generation: 3}}
 		s.settle(t)
 		c := find(t, s.in.Facts.Export.Status.Conditions, "Conflict")
-		if c.Status != tt.status || c.Reason != tt.reason || !strings.Contains(c.Message, tt.says) || c.ObservedGeneration != 3 {
-			t.Errorf("%s: expected %s, %s, %q, found %+v", name, tt.status, tt.reason, tt.says, c)
+		if c.Status != tt.status || c.Reason != tt.reason || !strings.Contains(c.Message, tt.wantMessage) || c.ObservedGeneration != 3 {
+			t.Errorf("%s: expected %s, %s, %q, found %+v", name, tt.status, tt.reason, tt.wantMessage, c)
 		}
 	}
 }
 
-func TestKEP1645TheOldestExportDecidesTypeAndSessionAffinity(t *testing.T) {
+func TestKEP1645OldestExportDecidesTypeAndSessionAffinity(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a h"), older(headless(backend("east-1@us-east/a h"))))
 	s.settle(t)
 	if i := s.in.Facts.Import; i.Spec.Type != mcsv1beta1.Headless || len(i.Spec.IPs) != 0 || s.in.Facts.Service.Spec.ClusterIP != "None" {
@@ -237,7 +237,7 @@ func TestKEP1645TheOldestExportDecidesTypeAndSessionAffinity(t *testing.T) {
 	}
 }
 
-func TestKEP1645AServiceThatCannotBeExportedMakesTheExportInvalid(t *testing.T) {
+func TestKEP1645ServiceThatCannotBeExportedMakesTheExportInvalid(t *testing.T) {
 	for name, tt := range map[string]struct {
 		verdict        Verdict
 		valid, ready   metav1.ConditionStatus
@@ -263,7 +263,7 @@ func TestKEP1645AServiceThatCannotBeExportedMakesTheExportInvalid(t *testing.T) 
 	}
 }
 
-func TestKEP1645ATransitionIsWhenTheStatusChanged(t *testing.T) {
+func TestKEP1645TransitionTimeFollowsStatus(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a h"))
 	s.in.Verdict = &Verdict{Valid: true}
 	s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
@@ -283,7 +283,7 @@ func TestKEP1645ATransitionIsWhenTheStatusChanged(t *testing.T) {
 	}
 }
 
-func TestKEP1645AHeadlessImportListsEveryReadyEndpointWithItsHostname(t *testing.T) {
+func TestKEP1645HeadlessImportListsEveryReadyEndpointWithItsHostname(t *testing.T) {
 	s := newStore(t, headless(backend("west-1@us-west/a hhu")), headless(backend("east-1@us-east/a hh")))
 	s.settle(t)
 	if got := s.perCluster(); got["west-1"] != 2 || got["east-1"] != 2 {
@@ -301,7 +301,7 @@ func TestKEP1645AHeadlessImportListsEveryReadyEndpointWithItsHostname(t *testing
 	}
 }
 
-func TestAHeadlessImportHasNoReadyEndpointIfNoneIsReadyAtItsSource(t *testing.T) {
+func TestHeadlessImportHasNoReadyEndpointIfNoneIsReadyAtItsSource(t *testing.T) {
 	checked := headless(backend("west-1@us-west/a uu"))
 	checked.Set.Check = &catalog.Check{Kind: catalog.CheckTCP}
 	checked.Health = []catalog.Health{catalog.Unknown, catalog.Unknown}
@@ -326,7 +326,7 @@ func TestKEP1645SlicesAreOfOneAddressFamilyEach(t *testing.T) {
 	six := backend("west-6@us-west/a hh").Set.Endpoints
 	for i := range six {
 		six[i].ID += "-six"
-		six[i].Address = mustSix(i)
+		six[i].Address = ipv6Address(i)
 	}
 	b.Set.Endpoints = append(b.Set.Endpoints, six...)
 	b.Health = append(b.Health, catalog.Healthy, catalog.Healthy)

@@ -127,7 +127,7 @@ func (c *chooser) firstLane(in *Input, class portClass, e *locality.Endpoint) (l
 	for i := 0; e.Remote != nil && lane == 0 && i < len(class.ports); i++ {
 		for _, at := range in.entrancesOf(e, class, class.ports[i]) {
 			lane = at.Port() &^ 1
-			if at.Addr().Is4() == c.four && listable(at.Addr()) {
+			if at.Addr().Is4() == c.ipv4 && listable(at.Addr()) {
 				gateways = append(gateways, at.Addr())
 			}
 		}

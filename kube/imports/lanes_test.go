@@ -176,7 +176,7 @@ func TestSharedSlotsKeepTheirWeight(t *testing.T) {
 	}
 }
 
-func TestASplitListsTheLanesOfEachVersion(t *testing.T) {
+func TestSplitListsTheLanesOfEachVersion(t *testing.T) {
 	n := newNetworked(t, remotePods(9))
 	n.settle(t)
 	n.split("", 25, "east-1@us-east/a hhhhh")
@@ -193,7 +193,7 @@ func TestUDPFailsOverOnlyWithinTheNetwork(t *testing.T) {
 	n.expect(t, "dns", "2 local")
 }
 
-func TestAPortWithoutALaneDoesNotHoldBackTheOthers(t *testing.T) {
+func TestPortWithoutALaneDoesNotHoldBackTheOthers(t *testing.T) {
 	n := newNetworked(t, withPorts(remotePods(2), metrics))
 	lanes := n.in.Service.Backends[0].Lanes
 	n.exported(t, withPorts(remotePods(2), http, metrics))
@@ -202,10 +202,10 @@ func TestAPortWithoutALaneDoesNotHoldBackTheOthers(t *testing.T) {
 	n.expect(t, "http", "")
 }
 
-func TestTheFamilyOfALaneIsThatOfTheGateway(t *testing.T) {
+func TestFamilyOfALaneIsThatOfTheGateway(t *testing.T) {
 	remote := remotePods(2)
 	for i := range remote.Set.Endpoints {
-		remote.Set.Endpoints[i].Address = mustSix(i)
+		remote.Set.Endpoints[i].Address = ipv6Address(i)
 	}
 	n := newNetworked(t, remote)
 	n.dual = true
@@ -215,7 +215,7 @@ func TestTheFamilyOfALaneIsThatOfTheGateway(t *testing.T) {
 	}
 }
 
-func TestTheUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
+func TestUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		change  func(*networked)
@@ -239,14 +239,14 @@ func TestTheUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 			c.change(n)
 			p := Make(n.in)
 			if p.Urgency != c.urgency || c.writes != (len(p.Writes) > 0) {
-				t.Errorf("expected urgency %d and writes=%t, found %d and %q", c.urgency, c.writes, p.Urgency, words(p.Writes))
+				t.Errorf("expected urgency %d and writes=%t, found %d and %q", c.urgency, c.writes, p.Urgency, describeWrites(p.Writes))
 			}
 			for _, w := range p.Writes {
 				if w.Verb != Update && strings.Contains(c.want, "east-1") {
-					t.Errorf("expected the slices to be updated in place, found %q", words(p.Writes))
+					t.Errorf("expected the slices to be updated in place, found %q", describeWrites(p.Writes))
 				}
 				if n.apply(t, w); n.reached("http") == "" {
-					t.Fatalf("no endpoint is left after %s", words([]Write{w}))
+					t.Fatalf("no endpoint is left after %s", describeWrites([]Write{w}))
 				}
 			}
 			n.expect(t, "http", c.want)
@@ -254,7 +254,7 @@ func TestTheUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 	}
 }
 
-func TestTheImportSaysWhichClustersAreUnusable(t *testing.T) {
+func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 	for _, c := range []struct {
 		name                  string
 		remote                catalog.Backend

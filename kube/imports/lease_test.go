@@ -14,11 +14,11 @@ import (
 	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
 )
 
-func TestAHolderWhoseLeaseIsInConflictEndsAfterAFewRequests(t *testing.T) {
+func TestLeaseConflictEndsAfterFewRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
 		r := s.start(t, "replica-0", w.Catalog)
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		updates := 0
 		s.set(func(s *server) {
 			s.refusing = func(verb, resource, name string) error {
@@ -31,8 +31,8 @@ func TestAHolderWhoseLeaseIsInConflictEndsAfterAFewRequests(t *testing.T) {
 				return apierrors.NewConflict(coordinationv1.Resource(resource), name, errors.New("the object has been modified"))
 			}
 		})
-		// It renews every two seconds for ten, then gives up; then others may hold it.
-		pass(20 * time.Second)
+		// The holder tries to renew every two seconds, and gives up after ten.
+		advance(20 * time.Second)
 		s.set(func(*server) {
 			if updates > 40 {
 				t.Errorf("20 s later: expected at most 40 updates of the Lease, found %d", updates)
@@ -45,13 +45,13 @@ func TestAHolderWhoseLeaseIsInConflictEndsAfterAFewRequests(t *testing.T) {
 	})
 }
 
-func TestAHolderStopsTenSecondsAfterItLastRenewedTheLease(t *testing.T) {
+func TestLeaseHolderStopsTenSecondsAfterLastRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
 		w.export(t, backend("west-1@us-west/a hh"))
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		have, err := s.core.CoordinationV1().Leases("federator-system").Get(context.Background(), LeaseName, metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -65,34 +65,34 @@ func TestAHolderStopsTenSecondsAfterItLastRenewedTheLease(t *testing.T) {
 				return nil
 			}
 		})
-		pass(time.Until(last.Add(renewDeadline - time.Second)))
+		advance(time.Until(last.Add(renewDeadline - time.Second)))
 		if !r.Leading() {
 			t.Errorf("9 s after it was renewed: expected the writer to go on")
 		}
-		pass(time.Second + 10*time.Millisecond)
+		advance(time.Second + 10*time.Millisecond)
 		s.forget()
 		w.export(t, backend("west-1@us-west/a h"))
-		pass(leaseDuration)
+		advance(leaseDuration)
 		if got := s.written(); r.Leading() || len(got) != 0 {
 			t.Errorf("10 s after it was renewed: expected no writer and no writes, found %v and %v", r.Leading(), got)
 		}
 	})
 }
 
-// hanging is Leases that nobody answers for.
-type hanging struct {
+// hangingLeases is a Lease client whose requests never get a response.
+type hangingLeases struct {
 	coordinationclient.LeaseInterface
 }
 
-func (hanging) Get(ctx context.Context, _ string, _ metav1.GetOptions) (*coordinationv1.Lease, error) {
+func (hangingLeases) Get(ctx context.Context, _ string, _ metav1.GetOptions) (*coordinationv1.Lease, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
 
-func TestARequestThatHangsIsMissedAndOneThatIsCalledOffIsNot(t *testing.T) {
+func TestLeaseRequestTimeoutCountsAsOutageButCancellationDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c apiStatus
-		l := lease{hanging{}, leases{api: &c}}
+		l := lease{hangingLeases{}, leases{api: &c}}
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Second, cancel)
 		if _, err := l.Get(ctx, LeaseName, metav1.GetOptions{}); err == nil || !c.since().IsZero() {
@@ -105,17 +105,17 @@ func TestARequestThatHangsIsMissedAndOneThatIsCalledOffIsNot(t *testing.T) {
 	})
 }
 
-func TestAHolderDoesNotGiveUpTheLeaseOfAnother(t *testing.T) {
+func TestLeaseOfAnotherHolderIsNotReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
 		r := s.start(t, "replica-0", w.Catalog)
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		ctx, client := context.Background(), s.core.CoordinationV1().Leases("federator-system")
 		have, err := client.Get(ctx, LeaseName, metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		have.Spec.HolderIdentity = new("replica-1") // and the first does not know yet
+		have.Spec.HolderIdentity = new("replica-1") // the first holder has not noticed yet
 		if _, err := client.Update(ctx, have, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -127,55 +127,55 @@ func TestAHolderDoesNotGiveUpTheLeaseOfAnother(t *testing.T) {
 	})
 }
 
-// sworn is a replica that may write as long as its office is true.
-func sworn(office *atomic.Bool) func(*Config) {
-	return func(c *Config) { c.May = office.Load }
+// startWithPermission starts a replica whose permission to write the test can switch.
+func startWithPermission(mayWrite *atomic.Bool) func(*Config) {
+	return func(c *Config) { c.May = mayWrite.Load }
 }
 
-func TestAHolderThatMayNotWriteAnyMoreLeavesTheLeaseToAnother(t *testing.T) {
+func TestLeaseIsReleasedWhenReplicaMayNoLongerWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var may atomic.Bool
 		may.Store(true)
 		s, w := newServer(t), newWorld()
 		w.export(t, backend("west-1@us-west/a hh"))
-		first := s.start(t, "replica-0", w.Catalog, sworn(&may))
-		pass(5 * time.Second)
+		first := s.start(t, "replica-0", w.Catalog, startWithPermission(&may))
+		advance(5 * time.Second)
 		second := s.start(t, "replica-1", w.Catalog)
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		if !first.Leading() || second.Leading() {
 			t.Fatalf("expected the first to write, found %v and %v", first.Leading(), second.Leading())
 		}
 		may.Store(false)
-		pass(eligibilityInterval + 10*time.Millisecond)
+		advance(eligibilityInterval + 10*time.Millisecond)
 		if first.Leading() {
 			t.Error("it may not write any more: expected that it stops, found that it writes")
 		}
-		pass(leaseDuration + retryPeriod)
+		advance(leaseDuration + retryPeriod)
 		s.forget()
 		w.export(t, backend("west-1@us-west/a h"))
-		pass(time.Second)
+		advance(time.Second)
 		if status := first.Status(); !second.Leading() || len(s.written()) == 0 || status.Holder != "replica-1" {
 			t.Errorf("expected the second to write, found %v and the writes %v; the first sees the holder %q", second.Leading(), s.written(), status.Holder)
 		}
 		second.stop()
-		pass(time.Minute)
+		advance(time.Minute)
 		if status := first.Status(); status.Writer || status.Holder != "" {
 			t.Errorf("expected that nobody takes the Lease, found %+v", status)
 		}
 		may.Store(true)
-		pass(eligibilityInterval + 2*retryPeriod)
+		advance(eligibilityInterval + 2*retryPeriod)
 		if status := first.Status(); !status.Writer || status.Holder != "replica-0" {
 			t.Errorf("it may write again: expected it to, found %+v", status)
 		}
 	})
 }
 
-func TestAReplicaThatMayNotWriteAtAllHearsOfTheAPIServerAllTheSame(t *testing.T) {
+func TestAPIServerIsMonitoredWithoutWritePermission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
 		w.export(t, backend("west-1@us-west/a hh"))
-		r := s.start(t, "replica-0", w.Catalog, sworn(new(atomic.Bool)))
-		pass(time.Minute)
+		r := s.start(t, "replica-0", w.Catalog, startWithPermission(new(atomic.Bool)))
+		advance(time.Minute)
 		if got := s.written(); r.Leading() || len(got) != 0 || r.Status().Holder != "" {
 			t.Errorf("expected no writer and no writes, found %+v and %v", r.Status(), got)
 		}
@@ -185,36 +185,36 @@ func TestAReplicaThatMayNotWriteAtAllHearsOfTheAPIServerAllTheSame(t *testing.T)
 			}
 		}
 		s.set(func(s *server) { s.away = true })
-		pass(2 * retryPeriod)
+		advance(2 * retryPeriod)
 		if r.StaleSince().IsZero() {
 			t.Error("the API server is away: expected that it is missed")
 		}
 		s.set(func(s *server) { s.away = false })
-		pass(2 * retryPeriod)
+		advance(2 * retryPeriod)
 		if since := r.StaleSince(); !since.IsZero() {
 			t.Errorf("the API server is back: expected that it is not missed, found that it is since %v", since)
 		}
 	})
 }
 
-func TestAWriterTellsSinceWhenItKnowsLessThanTheObjectsSay(t *testing.T) {
+func TestWriterReportsSinceWhenItIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, ahead, behind := newServer(t), newWorld(), newWorld()
 		behind.export(t, backend("west-1@us-west/a hhh"))
 		ahead.export(t, backend("west-1@us-west/a hhh"))
 		ahead.export(t, backend("west-1@us-west/a hh"))
 		first := s.start(t, "replica-0", ahead.Catalog)
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		first.stop()
 		begun := time.Now()
 		r := s.start(t, "replica-1", behind.Catalog)
-		pass(time.Minute)
+		advance(time.Minute)
 		status := r.Status()
 		if since := status.BehindSince; status.Behind != 1 || since.Before(begun) || since.After(begun.Add(10*time.Second)) {
 			t.Errorf("it wrote %v; expected one service left alone since it began at %v, found %d since %v", s.written(), begun, status.Behind, since)
 		}
 		behind.export(t, backend("west-1@us-west/a hh"))
-		pass(behindPause + time.Second)
+		advance(behindPause + time.Second)
 		if status := r.Status(); status.Behind != 0 || !status.BehindSince.IsZero() || status.Imports != 1 {
 			t.Errorf("it has caught up: expected an import and none left alone, found %+v", status)
 		}

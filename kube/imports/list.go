@@ -30,10 +30,10 @@ func (p *planner) planSlices(state importState) importState {
 		if len(classes) > 1 {
 			listed = listingsOf(slicesWith(p.Facts.Slices, p.Service.Ports, class.ports))
 		}
-		for _, four := range p.families() {
-			c := chooser{res: &res, four: four, cluster: p.Cluster, limit: max(1, maxEndpoints/len(classes)), listed: listed}
+		for _, ipv4 := range p.families() {
+			c := chooser{res: &res, ipv4: ipv4, cluster: p.Cluster, limit: max(1, maxEndpoints/len(classes)), listed: listed}
 			s := c.choose(p.Input, class)
-			groups = append(groups, grouped(p.Input, four, s.members, class)...)
+			groups = append(groups, grouped(p.Input, ipv4, s.members, class)...)
 			p.choices = append(p.choices, s)
 			served = served || c.any()
 		}

@@ -17,16 +17,15 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// laterFields are those that ServiceImports have not always had.
+// laterFields are the fields that older ServiceImport CRDs lack.
 func laterFields() [][]string {
 	return [][]string{
 		{"spec", "internalTrafficPolicy"}, {"spec", "trafficDistribution"}, {"status", "endpointSliceObjects"},
 	}
 }
 
-// define has the API server know ServiceImports as a release has them, or without the
-// later fields, and waits until it does.
-func (r *real) define(t *testing.T, older bool) {
+// define installs the ServiceImport CRD with or without laterFields, and waits until it is in effect.
+func (r *realFixture) define(t *testing.T, older bool) {
 	t.Helper()
 	ctx := context.Background()
 	client, err := dynamic.NewForConfig(r.cluster.Config)
@@ -72,13 +71,13 @@ func (r *real) define(t *testing.T, older bool) {
 	})
 }
 
-// expectNoWrites has everything looked at anew, also by a new writer.
-func (r *real) expectNoWrites(t *testing.T, replica string) {
+// expectNoWrites checks that neither a resync nor a new writer changes anything.
+func (r *realFixture) expectNoWrites(t *testing.T, replica string) {
 	t.Helper()
-	r.quiet()
+	r.awaitIdle()
 	before := r.writes()
 	r.writer.LookAll()
-	r.quiet()
+	r.awaitIdle()
 	if got := r.writes() - before; got != 0 {
 		t.Errorf("expected no writes while nothing changes, found %v", got)
 	}
@@ -87,16 +86,16 @@ func (r *real) expectNoWrites(t *testing.T, replica string) {
 	r.until("the new writer to have looked at everything", func() (any, bool) {
 		return nil, r.metric("federator_kube_imports") == 1
 	})
-	r.quiet()
+	r.awaitIdle()
 	if got := r.writes(); got != 0 {
 		t.Errorf("expected the new writer to write nothing, found %v", got)
 	}
 }
 
-// older has the API server drop fields that it is sent, and take them again.
-func (r *real) older(t *testing.T, west, east catalog.Backend) {
+// checkOlderCRD downgrades the CRD so that it drops fields, and then upgrades it again.
+func (r *realFixture) checkOlderCRD(t *testing.T, west, east catalog.Backend) {
 	imports := r.cluster.Clients.MCS.MulticlusterV1beta1().ServiceImports("shop")
-	says := func(what string, is func(*mcsv1beta1.ServiceImport) bool) {
+	awaitImport := func(what string, is func(*mcsv1beta1.ServiceImport) bool) {
 		t.Helper()
 		r.until(what, func() (any, bool) {
 			i, err := imports.Get(context.Background(), "checkout", metav1.GetOptions{})
@@ -104,12 +103,12 @@ func (r *real) older(t *testing.T, west, east catalog.Backend) {
 		})
 	}
 	export := func(p catalog.Properties, replicas string) {
-		mine := older(saying(backend("west-1@us-west/a "+replicas), p))
+		mine := older(withProperties(backend("west-1@us-west/a "+replicas), p))
 		r.world.export(t, mine, east)
 	}
 	near := catalog.Properties{Labels: map[string]string{"team": "checkout"}, NodeLocal: true, TrafficDistribution: "PreferClose"}
 	export(near, "hh")
-	says("the fields to be there", func(i *mcsv1beta1.ServiceImport) bool {
+	awaitImport("the fields to be there", func(i *mcsv1beta1.ServiceImport) bool {
 		return value(i.Spec.InternalTrafficPolicy) == "Local" && value(i.Spec.TrafficDistribution) == "PreferClose" &&
 			i.Labels["team"] == "checkout" && i.Status.EndpointSliceObjects == mcsv1beta1.EndpointSliceObjectsPresent
 	})
@@ -119,7 +118,7 @@ func (r *real) older(t *testing.T, west, east catalog.Backend) {
 	near.TrafficDistribution = "PreferSameNode"
 	near.Labels = map[string]string{"team": "pay"}
 	export(near, "hh")
-	says("the labels to be there, and none of the fields", func(i *mcsv1beta1.ServiceImport) bool {
+	awaitImport("the labels to be there, and none of the fields", func(i *mcsv1beta1.ServiceImport) bool {
 		return i.Spec.InternalTrafficPolicy == nil && i.Spec.TrafficDistribution == nil && i.Labels["team"] == "pay" && i.Status.EndpointSliceObjects == ""
 	})
 	r.expectNoWrites(t, "replica-3")
@@ -127,7 +126,7 @@ func (r *real) older(t *testing.T, west, east catalog.Backend) {
 	r.define(t, false)
 	near.Labels = map[string]string{"team": "checkout"}
 	export(near, "hh")
-	says("the fields to be there again", func(i *mcsv1beta1.ServiceImport) bool {
+	awaitImport("the fields to be there again", func(i *mcsv1beta1.ServiceImport) bool {
 		return value(i.Spec.InternalTrafficPolicy) == "Local" && value(i.Spec.TrafficDistribution) == "PreferSameNode" && i.Labels["team"] == "checkout"
 	})
 	derived, err := r.cluster.Clients.Core.CoreV1().Services("shop").Get(context.Background(), DerivedName(checkout), metav1.GetOptions{})
@@ -135,8 +134,8 @@ func (r *real) older(t *testing.T, west, east catalog.Backend) {
 		t.Errorf("expected a derived Service of which nothing is said but where it leads, found %+v, %v", derived, err)
 	}
 	r.world.export(t, west, east)
-	says("nothing to be said", func(i *mcsv1beta1.ServiceImport) bool {
+	awaitImport("nothing to be said", func(i *mcsv1beta1.ServiceImport) bool {
 		return value(i.Spec.InternalTrafficPolicy) == "Cluster" && i.Spec.TrafficDistribution == nil && i.Labels["team"] == ""
 	})
-	r.quiet()
+	r.awaitIdle()
 }

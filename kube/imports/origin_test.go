@@ -10,84 +10,84 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestAWriterThatKnowsLessLeavesObjectsAlone(t *testing.T) {
+func TestStaleWriterLeavesObjectsAlone(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/a hh"), backend("east-1@us-east/a hh"))
-	s.in.Knowledge = knows(7)
+	s.in.Knowledge = knowledgeAt(7)
 	s.settle(t)
-	// Another writer, which has not heard of the newest of us-west, sees less there.
-	s.in.Knowledge = knows(7)
+	// Another writer has an older version of us-west, with fewer endpoints.
+	s.in.Knowledge = knowledgeAt(7)
 	s.in.Knowledge.Regions["us-west"] = catalog.Version{Epoch: 1, Seq: 6}
 	s.exported(t, backend("west-1@us-west/a h"), backend("east-1@us-east/a hh"))
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
-		t.Errorf("expected nothing written and west-1 named, found %s and %q", words(p.Writes), p.Behind)
+		t.Errorf("expected nothing written and west-1 named, found %s and %q", describeWrites(p.Writes), p.Behind)
 	}
 	s.exported(t)
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
-		t.Errorf("no exports known: expected nothing deleted and west-1 named, found %s and %q", words(p.Writes), p.Behind)
+		t.Errorf("no exports known: expected nothing deleted and west-1 named, found %s and %q", describeWrites(p.Writes), p.Behind)
 	}
-	s.in.Knowledge = knows(8)
+	s.in.Knowledge = knowledgeAt(8)
 	s.settle(t)
 	if s.in.Facts.Import != nil {
 		t.Error("once it knows as much: expected the import deleted")
 	}
 }
 
-func TestASlowerWriterDoesNotBringBackAClusterThatLeft(t *testing.T) {
+func TestStaleWriterDoesNotRestoreRemovedCluster(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/a hh"))
 	s.settle(t)
-	s.in.Knowledge = knows(2)
+	s.in.Knowledge = knowledgeAt(2)
 	s.exported(t, backend("west-1@us-west/a hh"))
 	s.settle(t)
 	if got := s.perCluster(); got["west-2"] != 0 {
 		t.Fatalf("expected the slices of west-2 gone, found %v", got)
 	}
-	s.in.Knowledge = knows(1)
+	s.in.Knowledge = knowledgeAt(1)
 	s.exported(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/a hh"))
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind == "" {
-		t.Errorf("expected a writer that has not heard of it to wait, found %s", words(p.Writes))
+		t.Errorf("expected a writer that has not heard of it to wait, found %s", describeWrites(p.Writes))
 	}
 }
 
-func TestAWriterThatKnowsLessLeavesExportsAlone(t *testing.T) {
+func TestStaleWriterLeavesExportsAlone(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hh"), backend("east-1@us-east/a hh"))
 	s.in.Verdict = &Verdict{Valid: true}
 	s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
-	s.in.Knowledge = knows(5)
+	s.in.Knowledge = knowledgeAt(5)
 	s.settle(t)
-	s.in.Knowledge = knows(4)
-	s.exported(t, backend("east-1@us-east/a hh")) // it has not heard of the own export yet
+	s.in.Knowledge = knowledgeAt(4)
+	s.exported(t, backend("east-1@us-east/a hh")) // the writer has not received the local export yet
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind == "" {
-		t.Errorf("expected the export to stay Exported, found %s", words(p.Writes))
+		t.Errorf("expected the export to stay Exported, found %s", describeWrites(p.Writes))
 	}
 }
 
-func TestNewerHealthIsNotTakenBackEither(t *testing.T) {
+func TestStaleWriterDoesNotRevertHealth(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hu"))
 	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Term: 2, Seq: 9}
 	s.settle(t)
-	s.in.Knowledge = knows(1)
+	s.in.Knowledge = knowledgeAt(1)
 	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Term: 2, Seq: 8}
 	s.exported(t, backend("west-1@us-west/a hh"))
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
-		t.Errorf("expected nothing written, found %s", words(p.Writes))
+		t.Errorf("expected nothing written, found %s", describeWrites(p.Writes))
 	}
 }
 
-func TestARemovedRegionAndANewFederationHoldNothingUp(t *testing.T) {
+func TestOriginIgnoresRemovedRegionsAndOtherFederations(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hh"), backend("east-1@us-east/a hh"))
-	s.in.Knowledge = knows(9)
+	s.in.Knowledge = knowledgeAt(9)
 	s.settle(t)
-	s.in.Knowledge = knows(9)
+	s.in.Knowledge = knowledgeAt(9)
 	delete(s.in.Knowledge.Regions, "us-east")
 	s.exported(t, backend("west-1@us-west/a h"))
 	if p := Make(s.in); p.Behind != "east-1" {
-		t.Errorf("a region that is not known yet: expected to wait for it, found %s", words(p.Writes))
+		t.Errorf("a region that is not known yet: expected to wait for it, found %s", describeWrites(p.Writes))
 	}
 	s.in.Knowledge.Removed = func(region string) bool { return region == "us-east" }
 	if p := s.settle(t); p.Behind != "" || s.perCluster()["east-1"] != 0 {
 		t.Errorf("a removed region: expected its endpoints gone, found %v, behind %q", s.perCluster(), p.Behind)
 	}
-	s.in.Knowledge = knows(1)
+	s.in.Knowledge = knowledgeAt(1)
 	s.in.Knowledge.Federation = "another"
 	s.exported(t, backend("west-1@us-west/a hhh"))
 	if s.settle(t); s.perCluster()["west-1"] != 3 {
@@ -95,7 +95,7 @@ func TestARemovedRegionAndANewFederationHoldNothingUp(t *testing.T) {
 	}
 }
 
-func TestAnOriginIsReadAsItIsWritten(t *testing.T) {
+func TestOriginRoundTrip(t *testing.T) {
 	o := Origin{Federation: "acme", Points: map[string]Point{
 		"west-1": {Region: "us-west", Catalog: catalog.Version{Epoch: 5, Seq: 100}, Health: catalog.HealthVersion{Epoch: 5, Term: 2, Seq: 33}},
 		"a.b":    {Region: "us-east", Gone: true},

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestClientsAreSentWhereTheResolutionSays(t *testing.T) {
+func TestSlicesFollowTheResolution(t *testing.T) {
 	weights := func(w map[string]uint32) func(*catalog.Conditions) {
 		return func(c *catalog.Conditions) {
 			c.Policies = map[string]catalog.Policy{"shop/checkout": {Weights: w}}
@@ -104,10 +104,10 @@ func TestSharesAreReported(t *testing.T) {
 	}
 }
 
-func TestSharesAreOfAFamilyThatHasEndpoints(t *testing.T) {
+func TestSharesComeFromAFamilyWithEndpoints(t *testing.T) {
 	b := backend("west-1@us-west/a hh")
 	for i := range b.Set.Endpoints {
-		b.Set.Endpoints[i].Address = mustSix(i)
+		b.Set.Endpoints[i].Address = ipv6Address(i)
 	}
 	s := newStore(t, b)
 	s.settle(t)
@@ -120,7 +120,7 @@ func TestSharesAreOfAFamilyThatHasEndpoints(t *testing.T) {
 	}
 }
 
-func TestAnImportSaysHowFarItsSharesAreFromTheWantedOnes(t *testing.T) {
+func TestImportReportsShareError(t *testing.T) {
 	for _, tt := range []struct{ name, west, east, want string }{
 		{"all of one locality", "hhh", "h", "imported"},
 		{"half and half of as many", "hhhhhuuuuu", "hhhhh", "imported"}, // 70 % and 30 %, of 5 and 2 endpoints
@@ -129,21 +129,21 @@ func TestAnImportSaysHowFarItsSharesAreFromTheWantedOnes(t *testing.T) {
 		s := newStore(t, backend("west-1@us-west/a "+tt.west), backend("east-1@us-east/a "+tt.east))
 		p := s.settle(t)
 		found := find(t, s.in.Facts.Import.Status.Conditions, "Ready")
-		said, why, _ := strings.Cut(found.Message, ":")
-		if found.Status != metav1.ConditionTrue || said != tt.want || (why != "") != (said != "imported") || why != "" && !strings.Contains(why, AnnotationShares) {
+		summary, why, _ := strings.Cut(found.Message, ":")
+		if found.Status != metav1.ConditionTrue || summary != tt.want || (why != "") != (summary != "imported") || why != "" && !strings.Contains(why, AnnotationShares) {
 			t.Errorf("%s: expected it Ready and %q, found %s %q with an error of %d", tt.name, tt.want, found.Status, found.Message, p.Err)
 		}
 	}
 }
 
-func TestAnUnhealthyEndpointStaysInItsSliceAndIsNotReady(t *testing.T) {
+func TestUnhealthyEndpointStaysInItsSliceAndIsNotReady(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hhhhh"))
 	s.settle(t)
 	before := s.in.Facts.Slices[0].Name
 	s.exported(t, backend("west-1@us-west/a hhhux"))
 	p := Make(s.in)
 	if len(p.Writes) != 1 || p.Writes[0].Verb != Update || p.Urgency != Flipped {
-		t.Fatalf("expected one urgent update, found %s, urgency %d", words(p.Writes), p.Urgency)
+		t.Fatalf("expected one urgent update, found %s, urgency %d", describeWrites(p.Writes), p.Urgency)
 	}
 	s.settle(t)
 	slice := s.in.Facts.Slices[0]
@@ -161,7 +161,7 @@ func TestAnUnhealthyEndpointStaysInItsSliceAndIsNotReady(t *testing.T) {
 
 func sorted(s []string) []string { return slices.Sorted(slices.Values(s)) }
 
-func TestAServiceWithoutALiveEndpointIsMostUrgent(t *testing.T) {
+func TestServiceWithoutALiveEndpointIsMostUrgent(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hh"), backend("east-1@us-east/a hh"))
 	if p := Make(s.in); p.Urgency != Flipped {
 		t.Errorf("a new import: expected urgency %d, found %d", Flipped, p.Urgency)
@@ -170,7 +170,7 @@ func TestAServiceWithoutALiveEndpointIsMostUrgent(t *testing.T) {
 	s.exported(t, backend("west-1@us-west/a uu"), backend("east-1@us-east/a hh"))
 	p := Make(s.in)
 	if p.Urgency != Dead {
-		t.Errorf("all that are listed have died: expected urgency %d, found %d, %s", Dead, p.Urgency, words(p.Writes))
+		t.Errorf("all that are listed have died: expected urgency %d, found %d, %s", Dead, p.Urgency, describeWrites(p.Writes))
 	}
 	s.settle(t)
 	if got := s.listed(true); len(got) != 2 || !strings.HasPrefix(got[0], "east-1/") {
@@ -220,8 +220,8 @@ func TestZoneHintsAreGivenToAllEndpointsOrNone(t *testing.T) {
 }
 
 func TestZoneHintsOfAPortAreByTheClustersThatExposeIt(t *testing.T) {
-	// All of zone b's clients could stay there with the cluster that has one port only;
-	// of the other port zone b has one well endpoint in three.
+	// The cluster that exposes only one port could serve all clients of zone b. For the other port, only one of the zone's
+	// three endpoints is healthy.
 	s := newStore(t, older(withPorts(backend("west-1@us-west/a hhh /b huu"), http, metrics)), withPorts(backend("west-2@us-west/b hhhhhhhhhhhh"), http))
 	s.in.Zones = map[string]int{"a": 3, "b": 1}
 	s.settle(t)
@@ -234,16 +234,16 @@ func TestZoneHintsOfAPortAreByTheClustersThatExposeIt(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotOursIsLeftAlone(t *testing.T) {
+func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
 	s := newStore(t, backend("east-1@us-east/a hh"))
 	s.in.Facts.Import = &mcsv1beta1.ServiceImport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout", UID: "theirs"}}
 	p := Make(s.in)
 	if len(p.Writes) != 0 || !slices.Equal(p.Foreign, []string{"ServiceImport shop/checkout"}) || p.Imported {
-		t.Errorf("a foreign import: expected nothing but a report, found %s and %v", words(p.Writes), p.Foreign)
+		t.Errorf("a foreign import: expected nothing but a report, found %s and %v", describeWrites(p.Writes), p.Foreign)
 	}
 	s.in.Service = nil
 	if p := Make(s.in); len(p.Writes) != 0 {
-		t.Errorf("a foreign import of nothing: expected no writes, found %s", words(p.Writes))
+		t.Errorf("a foreign import of nothing: expected no writes, found %s", describeWrites(p.Writes))
 	}
 
 	s = newStore(t, backend("east-1@us-east/a hh"))
@@ -269,7 +269,7 @@ func TestWhatIsNotOursIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestOneEndpointMoreOrLessChangesOneSlice(t *testing.T) {
+func TestEndpointChangeWritesOneSlice(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a "+strings.Repeat("h", 250)))
 	s.settle(t)
 	if len(s.in.Facts.Slices) != 3 {
@@ -278,14 +278,14 @@ func TestOneEndpointMoreOrLessChangesOneSlice(t *testing.T) {
 	more := backend("west-1@us-west/a " + strings.Repeat("h", 251))
 	s.exported(t, more)
 	if p := Make(s.in); len(p.Writes) != 1 || p.Writes[0].Verb != Update {
-		t.Errorf("one more: expected one slice updated, found %s", words(p.Writes))
+		t.Errorf("one more: expected one slice updated, found %s", describeWrites(p.Writes))
 	}
 	s.settle(t)
 	less := backend("west-1@us-west/a " + strings.Repeat("h", 251))
 	less.Set.Endpoints, less.Health = slices.Delete(less.Set.Endpoints, 17, 18), slices.Delete(less.Health, 17, 18)
 	s.exported(t, less)
 	if p := Make(s.in); len(p.Writes) != 1 || p.Writes[0].Verb != Update {
-		t.Errorf("one less: expected one slice updated, found %s", words(p.Writes))
+		t.Errorf("one less: expected one slice updated, found %s", describeWrites(p.Writes))
 	}
 }
 
@@ -303,7 +303,7 @@ func TestTwoImportingClustersUseDifferentSubsets(t *testing.T) {
 	}
 }
 
-func TestAnUnnamedPortBesideOthersIsNamedForTheDerivedService(t *testing.T) {
+func TestUnnamedPortGetsANameInDerivedService(t *testing.T) {
 	unnamed := catalog.Port{Protocol: catalog.TCP, Number: 443}
 	s := newStore(t, older(withPorts(backend("west-1@us-west/a h"), unnamed)), withPorts(backend("west-2@us-west/a h"), http))
 	s.settle(t)
@@ -321,7 +321,7 @@ func TestAnUnnamedPortBesideOthersIsNamedForTheDerivedService(t *testing.T) {
 	}
 }
 
-func TestAnAddressFamilyThatTheClusterLacksIsReported(t *testing.T) {
+func TestAddressFamilyThatTheClusterLacksIsReported(t *testing.T) {
 	b := backend("east-1@us-east/a h")
 	b.Set.Endpoints[0].Address = netip.MustParseAddr("fd00::1")
 	s := newStore(t, b)
@@ -331,7 +331,7 @@ func TestAnAddressFamilyThatTheClusterLacksIsReported(t *testing.T) {
 	}
 }
 
-func TestWhatTheAPIServerWouldRefuseIsLeftOut(t *testing.T) {
+func TestPlanOmitsValuesThatTheAPIServerRejects(t *testing.T) {
 	b := unlistable(backend("west-1@us-west/a hhhh"))
 	b.Set.Headless = true // both families
 	s := newStore(t, b)
@@ -348,8 +348,8 @@ func TestWhatTheAPIServerWouldRefuseIsLeftOut(t *testing.T) {
 	}
 }
 
-// unlistable gives all endpoints but the last addresses that no EndpointSlice may
-// have, and the port an application protocol that no port may have.
+// unlistable gives every endpoint but the last an address that is invalid in an EndpointSlice. It also sets an invalid
+// application protocol.
 func unlistable(b catalog.Backend) catalog.Backend {
 	for i, a := range []string{"127.0.0.1", "169.254.0.1", "fe80::1"} {
 		b.Set.Endpoints[i].Address = netip.MustParseAddr(a)
@@ -359,9 +359,9 @@ func unlistable(b catalog.Backend) catalog.Backend {
 	return withPorts(b, p)
 }
 
-func TestUsersAreToldWhenTheLastEndpointGoesAndTheFirstIsBack(t *testing.T) {
+func TestEventsReportLossAndReturnOfEndpoints(t *testing.T) {
 	s := newStore(t, backend("east-1@us-east/a hh"))
-	told := func() (out []string) {
+	eventReasons := func() (out []string) {
 		for range 10 {
 			p := Make(s.in)
 			for _, w := range p.Writes {
@@ -377,7 +377,7 @@ func TestUsersAreToldWhenTheLastEndpointGoesAndTheFirstIsBack(t *testing.T) {
 		{"hh", "[Imported]"}, {"h", "[]"}, {"", "[NoEndpoints]"}, {"h", "[Endpoints]"}, {"hhh", "[]"},
 	} {
 		s.exported(t, backend("east-1@us-east/a "+c.endpoints))
-		if got := fmt.Sprint(told()); got != c.want {
+		if got := fmt.Sprint(eventReasons()); got != c.want {
 			t.Errorf("with the endpoints %q: told %s, expected %s", c.endpoints, got, c.want)
 		}
 	}

@@ -10,78 +10,78 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// said are the labels and annotations of an object of ours that are not ours.
-func said(pairs map[string]string) map[string]string {
+// exportedMetadata returns the labels and annotations of an object, without federator's own.
+func exportedMetadata(pairs map[string]string) map[string]string {
 	out := maps.Clone(pairs)
 	maps.DeleteFunc(out, func(k, _ string) bool { return catalog.ReservedKey(k) })
 	return out
 }
 
-func (s *store) expectSaid(t *testing.T, when string, labels, annotations map[string]string) {
+func (s *store) expectMetadata(t *testing.T, when string, labels, annotations map[string]string) {
 	t.Helper()
 	i := s.in.Facts.Import
-	if got := said(i.Labels); !maps.Equal(got, labels) {
+	if got := exportedMetadata(i.Labels); !maps.Equal(got, labels) {
 		t.Errorf("%s: expected the labels %v, found %v", when, labels, got)
 	}
-	if got := said(i.Annotations); !maps.Equal(got, annotations) {
+	if got := exportedMetadata(i.Annotations); !maps.Equal(got, annotations) {
 		t.Errorf("%s: expected the annotations %v, found %v", when, annotations, got)
 	}
 	if !isManaged(i, "checkout") || i.Annotations[AnnotationDerived] == "" || i.Annotations[AnnotationOrigin] == "" {
 		t.Errorf("%s: expected our own marks, found %v %v", when, i.Labels, i.Annotations)
 	}
 	if p := Make(s.in); len(p.Writes) != 0 {
-		t.Errorf("%s: expected nothing more to write, found %s", when, words(p.Writes))
+		t.Errorf("%s: expected nothing more to write, found %s", when, describeWrites(p.Writes))
 	}
 }
 
-func TestKEP1645TheExportedLabelsAndAnnotationsOfTheOldestExportAreTheImports(t *testing.T) {
+func TestKEP1645ImportGetsMetadataOfOldestExport(t *testing.T) {
 	team := catalog.Properties{Labels: map[string]string{"team": "checkout", "tier": "1"}, Annotations: map[string]string{"acme.example/notes": "a"}}
 	pay := catalog.Properties{Labels: map[string]string{"team": "pay"}}
-	s := newStore(t, saying(backend("west-1@us-west/a h"), pay), older(saying(backend("east-1@us-east/a h"), team)))
+	s := newStore(t, withProperties(backend("west-1@us-west/a h"), pay), older(withProperties(backend("east-1@us-east/a h"), team)))
 	s.settle(t)
-	s.expectSaid(t, "at first", team.Labels, team.Annotations)
+	s.expectMetadata(t, "at first", team.Labels, team.Annotations)
 	service, slices := s.in.Facts.Service, s.in.Facts.Slices
-	if len(said(service.Labels))+len(said(service.Annotations))+len(said(slices[0].Annotations)) != 0 {
+	if len(exportedMetadata(service.Labels))+len(exportedMetadata(service.Annotations))+len(exportedMetadata(slices[0].Annotations)) != 0 {
 		t.Errorf("expected nothing of another cluster's on the derived Service, found %v %v", service.Labels, service.Annotations)
 	}
 
 	s.in.Facts.Import = s.in.Facts.Import.DeepCopy()
 	s.in.Facts.Import.Labels["somebody"], s.in.Facts.Import.Annotations["somebody"] = "else", "else"
-	s.exported(t, saying(backend("west-1@us-west/a h"), pay))
+	s.exported(t, withProperties(backend("west-1@us-west/a h"), pay))
 	s.settle(t)
-	s.expectSaid(t, "once the older is gone", map[string]string{"team": "pay", "somebody": "else"}, map[string]string{"somebody": "else"})
+	s.expectMetadata(t, "once the older is gone", map[string]string{"team": "pay", "somebody": "else"}, map[string]string{"somebody": "else"})
 
 	s.in.Facts.Import = s.in.Facts.Import.DeepCopy()
 	delete(s.in.Facts.Import.Labels, "team")
 	s.settle(t)
-	s.expectSaid(t, "after somebody took it away", map[string]string{"team": "pay", "somebody": "else"}, map[string]string{"somebody": "else"})
+	s.expectMetadata(t, "after somebody took it away", map[string]string{"team": "pay", "somebody": "else"}, map[string]string{"somebody": "else"})
 
 	s.exported(t, backend("west-1@us-west/a h"))
 	s.settle(t)
-	s.expectSaid(t, "once nothing is exported", map[string]string{"somebody": "else"}, map[string]string{"somebody": "else"})
+	s.expectMetadata(t, "once nothing is exported", map[string]string{"somebody": "else"}, map[string]string{"somebody": "else"})
 	if _, ok := s.in.Facts.Import.Annotations[AnnotationCarried]; ok {
 		t.Error("expected no record of nothing")
 	}
 }
 
-func TestNobodyWritesOurMarksOrKubernetesKeysIntoAnImport(t *testing.T) {
+func TestReservedKeysAreNotImported(t *testing.T) {
 	hostile := catalog.Properties{
 		Labels:      map[string]string{LabelImport: "other", "kubernetes.io/metadata.name": "x", "a": "b"},
 		Annotations: map[string]string{AnnotationOrigin: "-", AnnotationDerived: "victim", AnnotationCarried: `{"labels":["federator.dev/import"]}`},
 	}
-	s := newStore(t, older(saying(backend("east-1@us-east/a h"), hostile)))
+	s := newStore(t, older(withProperties(backend("east-1@us-east/a h"), hostile)))
 	s.settle(t)
-	s.expectSaid(t, "hostile", map[string]string{"a": "b"}, map[string]string{})
+	s.expectMetadata(t, "hostile", map[string]string{"a": "b"}, map[string]string{})
 	i := s.in.Facts.Import.DeepCopy()
 	i.Annotations[AnnotationCarried] = `{"labels":["federator.dev/import"],"annotations":["federator.dev/planned-from"]}`
 	s.in.Facts.Import = i
 	s.settle(t)
-	s.expectSaid(t, "a record that was tampered with", map[string]string{"a": "b"}, map[string]string{})
+	s.expectMetadata(t, "a record that was tampered with", map[string]string{"a": "b"}, map[string]string{})
 }
 
-func TestKEP1645TheOldestExportDecidesTheTrafficPoliciesOfTheImport(t *testing.T) {
+func TestKEP1645OldestExportDecidesTheTrafficPoliciesOfTheImport(t *testing.T) {
 	near := catalog.Properties{NodeLocal: true, TrafficDistribution: "PreferSameZone"}
-	s := newStore(t, backend("west-1@us-west/a h"), older(saying(backend("east-1@us-east/a h"), near)))
+	s := newStore(t, backend("west-1@us-west/a h"), older(withProperties(backend("east-1@us-east/a h"), near)))
 	expect := func(when, policy, distribution string) {
 		t.Helper()
 		s.settle(t)
@@ -94,35 +94,35 @@ func TestKEP1645TheOldestExportDecidesTheTrafficPoliciesOfTheImport(t *testing.T
 			t.Errorf("%s: expected a derived Service that leads to all nodes, found %+v", when, derived)
 		}
 		if p := Make(s.in); len(p.Writes) != 0 {
-			t.Errorf("%s: expected nothing more to write, found %s", when, words(p.Writes))
+			t.Errorf("%s: expected nothing more to write, found %s", when, describeWrites(p.Writes))
 		}
 	}
 	expect("the oldest is of another cluster", "Local", "PreferSameZone")
 	s.exported(t, backend("west-1@us-west/a h"))
 	expect("it is gone", "Cluster", "")
-	s.exported(t, headless(saying(backend("west-1@us-west/a h"), near)))
+	s.exported(t, headless(withProperties(backend("west-1@us-west/a h"), near)))
 	expect("headless: clients choose for themselves", "", "")
 }
 
-func TestAnImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
+func TestImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
 	near := catalog.Properties{NodeLocal: true, TrafficDistribution: "PreferClose", Labels: map[string]string{"team": "checkout"}}
 	for name, p := range map[string]catalog.Properties{"default": {}, "policies": near} {
-		s := newStore(t, saying(backend("west-1@us-west/a h"), p))
+		s := newStore(t, withProperties(backend("west-1@us-west/a h"), p))
 		s.prunes = true
 		s.settle(t) // fails if there is always more to write
 		if p := Make(s.in); len(p.Writes) != 0 {
-			t.Errorf("%s: expected nothing to write, found %s", name, words(p.Writes))
+			t.Errorf("%s: expected nothing to write, found %s", name, describeWrites(p.Writes))
 		}
 		if i := s.in.Facts.Import; i.Spec.InternalTrafficPolicy != nil || i.Status.EndpointSliceObjects != "" {
 			t.Fatalf("%s: the store drops nothing", name)
 		}
 	}
 
-	s := newStore(t, saying(backend("west-1@us-west/a h"), near))
+	s := newStore(t, withProperties(backend("west-1@us-west/a h"), near))
 	s.prunes = true
 	s.settle(t)
-	s.prunes = false // a newer definition: whatever is written next has them
-	s.exported(t, older(saying(backend("west-1@us-west/a hh"), near)), backend("east-1@us-east/a h"))
+	s.prunes = false // after a CRD upgrade, the next write keeps the fields
+	s.exported(t, older(withProperties(backend("west-1@us-west/a hh"), near)), backend("east-1@us-east/a h"))
 	s.settle(t)
 	i := s.in.Facts.Import
 	if value(i.Spec.InternalTrafficPolicy) != "Local" || value(i.Spec.TrafficDistribution) != "PreferClose" || i.Status.EndpointSliceObjects != mcsv1beta1.EndpointSliceObjectsPresent {
@@ -130,7 +130,7 @@ func TestAnImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
 	}
 }
 
-func TestAnImportOfAnOlderBuildGetsWhatItLacks(t *testing.T) {
+func TestImportFromOlderReleaseIsUpdated(t *testing.T) {
 	near := catalog.Properties{NodeLocal: true, TrafficDistribution: "PreferClose"}
 	s := newStore(t, backend("west-1@us-west/a h"))
 	s.settle(t)
@@ -138,9 +138,9 @@ func TestAnImportOfAnOlderBuildGetsWhatItLacks(t *testing.T) {
 	i.Spec.InternalTrafficPolicy = nil
 	s.in.Facts.Import = i
 	if p := Make(s.in); len(p.Writes) != 0 {
-		t.Errorf("no policy means Cluster: expected nothing to write, found %s", words(p.Writes))
+		t.Errorf("no policy means Cluster: expected nothing to write, found %s", describeWrites(p.Writes))
 	}
-	s.exported(t, saying(backend("west-1@us-west/a h"), near))
+	s.exported(t, withProperties(backend("west-1@us-west/a h"), near))
 	s.settle(t)
 	if i := s.in.Facts.Import; value(i.Spec.InternalTrafficPolicy) != "Local" || value(i.Spec.TrafficDistribution) != "PreferClose" {
 		t.Errorf("found %+v", i.Spec)

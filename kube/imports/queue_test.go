@@ -26,12 +26,12 @@ func order(q *queue) (out string) {
 	}
 }
 
-func TestWhatNobodyHasLookedAtComesFirstAndThenTheMostUrgent(t *testing.T) {
+func TestQueueOrdersUnplannedFirstThenByUrgency(t *testing.T) {
 	q := newQueue()
 	for _, n := range []string{"a", "b", "c", "d"} {
 		q.add(named(n))
 	}
-	for _, u := range []Urgency{Rest, Dead, Flipped} { // of a, b and c
+	for _, u := range []Urgency{Rest, Dead, Flipped} { // the urgencies of a, b and c
 		name, _, _, _ := q.take()
 		q.requeue(name, u)
 	}
@@ -52,7 +52,7 @@ func TestWhatNobodyHasLookedAtComesFirstAndThenTheMostUrgent(t *testing.T) {
 	}
 }
 
-func TestAServiceThatChangesWhileAWorkerHasItIsLookedAtAgain(t *testing.T) {
+func TestQueueRepeatsServiceChangedDuringProcessing(t *testing.T) {
 	q := newQueue()
 	q.add(named("a"))
 	name, _, _, _ := q.take()
@@ -66,7 +66,7 @@ func TestAServiceThatChangesWhileAWorkerHasItIsLookedAtAgain(t *testing.T) {
 	}
 }
 
-func TestWhatCanWaitDoesUntilAllHaveBeenLookedAt(t *testing.T) {
+func TestQueueDefersLowUrgencyUntilAllArePlanned(t *testing.T) {
 	q := newQueue()
 	q.add(named("a"))
 	if q.hasMoreUrgent(Dead) || q.hasMoreUrgent(Flipped) || !q.hasMoreUrgent(Rest) {
@@ -77,7 +77,7 @@ func TestWhatCanWaitDoesUntilAllHaveBeenLookedAt(t *testing.T) {
 	}
 }
 
-func TestAChangeEndsTheWaitOfAServiceThatWasRefused(t *testing.T) {
+func TestQueueEndsBackoffOfRejectedWriteOnChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
 		q.add(named("a"))
@@ -100,7 +100,7 @@ func TestAChangeEndsTheWaitOfAServiceThatWasRefused(t *testing.T) {
 	})
 }
 
-func TestFailuresWaitLongerAndLongerAndChangesDoNotHurryThem(t *testing.T) {
+func TestQueueKeepsOutageBackoffDespiteChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
 		q.add(named("a"))
@@ -130,7 +130,7 @@ func TestFailuresWaitLongerAndLongerAndChangesDoNotHurryThem(t *testing.T) {
 	})
 }
 
-func TestAQueueEndsWithItsContext(t *testing.T) {
+func TestQueueEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

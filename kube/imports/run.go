@@ -46,12 +46,12 @@ func (w *Writer) Run(ctx context.Context) error {
 	}
 	stop := w.events.start(ctx, w.cfg.Kube.Core)
 	defer stop()
-	told := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(told)
+		defer close(done)
 		w.recordNotices(ctx)
 	}()
-	defer func() { <-told }()
+	defer func() { <-done }()
 	for w.authorized(ctx) {
 		if err := w.whileAuthorized(ctx, w.campaign); err != nil {
 			return err

@@ -65,7 +65,7 @@ type selection struct {
 // chooser picks the endpoints of one address family of one service.
 type chooser struct {
 	res     *locality.Resolution
-	four    bool
+	ipv4    bool
 	cluster string // the importing cluster; each cluster chooses different subsets
 	limit   int
 	listed  listings
@@ -147,7 +147,7 @@ func (c *chooser) eligible(e *locality.Endpoint) bool {
 	if e.Remote != nil {
 		return c.entrances[e] != nil
 	}
-	return e.Address.Is4() == c.four && listable(e.Address)
+	return e.Address.Is4() == c.ipv4 && listable(e.Address)
 }
 
 // listable reports whether an EndpointSlice may contain the address. One invalid address makes

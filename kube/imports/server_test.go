@@ -46,12 +46,12 @@ type server struct {
 	mu       sync.Mutex
 	version  int
 	ip       int
-	writes   []string                         // "verb resource name", Leases and Events aside
-	applied  map[types.UID][]metav1.Condition // of ServiceExports, as last applied
+	writes   []string                         // "verb resource name", except for Leases and Events
+	applied  map[types.UID][]metav1.Condition // the conditions last applied to each ServiceExport
 	noGC     bool
 	away     bool
-	losing   bool   // updates are answered and not kept, as before its store goes back in time
-	hidden   string // the resource that nobody may list, since then
+	losing   bool   // updates succeed but are lost, as if the store were restored afterwards
+	hidden   string // the resource that may not be listed
 	since    time.Time
 	refusing func(verb, resource, name string) error
 	admits   func(runtime.Object) // changes what is written, as admission webhooks do
@@ -61,10 +61,9 @@ var errAway = errors.New("dial tcp 10.0.0.1:6443: connect: connection refused")
 
 func newServer(t testing.TB) *server {
 	t.Helper()
-	// The fake of sigs.k8s.io/mcs-api knows lists and watches, but no watches that
-	// begin with a list.
+	// The fake client of sigs.k8s.io/mcs-api does not support streaming lists.
 	clientfeaturestesting.SetFeatureDuringTest(t, clientfeatures.WatchListClient, false)
-	// NewClientset maps all kinds anew for each write, which would be most of these tests' time.
+	// NewClientset rebuilds its REST mapper for each write, which would be most of these tests' time.
 	s := &server{core: fake.NewSimpleClientset(), mcs: mcsfake.NewSimpleClientset(), applied: map[types.UID][]metav1.Condition{}}
 	s.core.PrependReactor("*", "*", s.react(s.core.Tracker()))
 	s.mcs.PrependReactor("*", "*", s.react(s.mcs.Tracker()))
@@ -72,7 +71,7 @@ func newServer(t testing.TB) *server {
 	return s
 }
 
-// create makes an object as somebody else does.
+// create creates an object as another client would.
 func (s *server) create(t testing.TB, object runtime.Object) {
 	t.Helper()
 	var err error
@@ -93,14 +92,14 @@ func (s *server) create(t testing.TB, object runtime.Object) {
 	s.forget()
 }
 
-// forget forgets the writes so far.
+// forget clears the record of writes.
 func (s *server) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.writes = nil
 }
 
-// written returns the writes since they were forgotten.
+// written returns the recorded writes.
 func (s *server) written() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,12 +112,12 @@ func (s *server) set(change func(*server)) {
 	change(s)
 }
 
-// hide takes the right to list a resource away; "" gives it back.
+// hide revokes the permission to list a resource. An empty name restores it.
 func (s *server) hide(resource string) {
 	s.set(func(s *server) { s.hidden, s.since = resource, time.Now() })
 }
 
-// lacking is [kube.Cluster.Lacking], for which the fakes have no connection to listen on.
+// lacking replaces [kube.Cluster.Lacking], which needs a real connection.
 func (s *server) lacking(resource string) (time.Time, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,7 +144,7 @@ func (s *server) react(tracker clienttesting.ObjectTracker) clienttesting.Reacti
 		name := ""
 		var object metav1.Object
 		switch a := action.(type) {
-		case clienttesting.CreateAction: // an UpdateAction is one, too
+		case clienttesting.CreateAction: // this also matches an UpdateAction
 			object, _ = meta.Accessor(a.GetObject())
 			name = object.GetName()
 		case clienttesting.DeleteAction:
@@ -217,8 +216,7 @@ func (s *server) write(tracker clienttesting.ObjectTracker, action clienttesting
 	return false, nil, nil
 }
 
-// keepStatus lets an update of the object keep its status, and one of the status the
-// rest.
+// keepStatus implements the status subresource: an update changes either the status or the rest of the object.
 func keepStatus(have, next runtime.Object, status bool) {
 	old, ok := have.(*mcsv1beta1.ServiceImport)
 	if !ok {
@@ -244,7 +242,7 @@ func (s *server) address(svc *corev1.Service) {
 	svc.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol}
 }
 
-// collect deletes what belongs to an object.
+// collect deletes the objects that an object owns.
 func (s *server) collect(ns string, uid types.UID) {
 	belongs := func(o metav1.Object) bool {
 		return slices.ContainsFunc(o.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == uid })
@@ -284,7 +282,7 @@ func (s *server) applyStatus(tracker clienttesting.ObjectTracker, a clienttestin
 	if patch.ResourceVersion != next.ResourceVersion || patch.UID != next.UID {
 		return true, nil, apierrors.NewConflict(a.GetResource().GroupResource(), a.GetName(), errors.New("the object has been modified"))
 	}
-	for _, c := range s.applied[patch.UID] { // what is no longer applied goes
+	for _, c := range s.applied[patch.UID] { // remove the conditions that are no longer applied
 		if meta.FindStatusCondition(patch.Status.Conditions, c.Type) == nil {
 			meta.RemoveStatusCondition(&next.Status.Conditions, c.Type)
 		}
@@ -353,7 +351,7 @@ type world struct {
 
 func newWorld() *world { return &world{Catalog: catalog.New("us-west", "")} }
 
-// export publishes what the regions export, everything anew.
+// export replaces all exports of the regions.
 func (w *world) export(t testing.TB, backends ...catalog.Backend) {
 	t.Helper()
 	w.seq++
@@ -413,8 +411,8 @@ func (s *server) ready(t testing.TB) (out []string) {
 	return out
 }
 
-// reasons returns the reasons of all Events, in order and once each. Each has the UID
-// of the object that it is about, without which it would not be shown with that.
+// reasons returns the distinct reasons of all Events, in order. Each Event must have its object's UID, which kubectl
+// describe requires.
 func (s *server) reasons(t testing.TB) (out []string) {
 	list, err := s.core.CoreV1().Events("").List(context.Background(), metav1.ListOptions{})
 	if err != nil {

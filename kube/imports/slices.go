@@ -30,8 +30,8 @@ type group struct {
 	order   []netip.Addr // the members' addresses, in the order of selection
 }
 
-func familyOf(four bool) discoveryv1.AddressType {
-	if four {
+func familyOf(ipv4 bool) discoveryv1.AddressType {
+	if ipv4 {
 		return discoveryv1.AddressTypeIPv4
 	}
 	return discoveryv1.AddressTypeIPv6
@@ -40,7 +40,7 @@ func familyOf(four bool) discoveryv1.AddressType {
 // grouped puts the members into groups, in the order in which they were selected.
 // Their slices have only the ports of the class; members of a
 // cluster that exposes none of them are left out.
-func grouped(in *Input, four bool, members []member, class portClass) []*group {
+func grouped(in *Input, ipv4 bool, members []member, class portClass) []*group {
 	var out []*group
 	names := portNames(in.Service.Ports)
 	type source struct {
@@ -79,7 +79,7 @@ func grouped(in *Input, four bool, members []member, class portClass) []*group {
 		g := s.groups[string(key)]
 		if g == nil {
 			g = &group{
-				cluster: m.Cluster, family: familyOf(four), members: map[netip.Addr]*member{},
+				cluster: m.Cluster, family: familyOf(ipv4), members: map[netip.Addr]*member{},
 				ports: slicePorts(in, names, s.exposes, numbers),
 			}
 			if m.entrance != nil {
@@ -141,7 +141,7 @@ func arrange(in *Input, groups []*group, have []*discoveryv1.EndpointSlice) (out
 	}
 	maps.Copy(names, in.Facts.Taken)
 	for i, g := range groups {
-		out = append(out, g.lay(in, byGroup[i], names)...)
+		out = append(out, g.distribute(in, byGroup[i], names)...)
 	}
 	used := map[string]bool{}
 	for _, l := range out {
@@ -155,9 +155,9 @@ func arrange(in *Input, groups []*group, have []*discoveryv1.EndpointSlice) (out
 	return out, rest
 }
 
-// lay distributes the group's endpoints over slices. Listed endpoints stay where they are. New endpoints go first to slices
+// distribute distributes the group's endpoints over slices. Listed endpoints stay where they are. New endpoints go first to slices
 // that change anyway, then to the fullest slices, and then to new slices.
-func (g *group) lay(in *Input, have []*layout, names map[string]bool) []*layout {
+func (g *group) distribute(in *Input, have []*layout, names map[string]bool) []*layout {
 	placed := map[netip.Addr]bool{}
 	for _, l := range have {
 		for i := range l.have.Endpoints {

@@ -15,9 +15,8 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 )
 
-// TestWhatImportsDoNotNeedMayBeUnreadable restarts the replica of a cluster where a kind
-// of object can no longer be listed; then an endpoint dies.
-func TestWhatImportsDoNotNeedMayBeUnreadable(t *testing.T) {
+// The replica restarts without the permission to list one kind, and then an endpoint fails.
+func TestWriterToleratesUnreadableOptionalKinds(t *testing.T) {
 	for _, hidden := range []string{"serviceexports", "namespaces", "serviceimports"} {
 		t.Run(hidden, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -26,7 +25,7 @@ func TestWhatImportsDoNotNeedMayBeUnreadable(t *testing.T) {
 				s.create(t, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}})
 				s.start(t, "replica-0", w.Catalog).stop()
 				first := s.start(t, "replica-0", w.Catalog)
-				pass(10 * time.Second)
+				advance(10 * time.Second)
 				if found := s.ready(t); len(found) != 3 {
 					t.Fatalf("at first: expected 3 ready endpoints, found %v", found)
 				}
@@ -34,13 +33,13 @@ func TestWhatImportsDoNotNeedMayBeUnreadable(t *testing.T) {
 				s.hide(hidden)
 				defer s.start(t, "replica-0", w.Catalog).stop()
 				w.export(t, backend("west-1@us-west/a hhu"))
-				pass(30 * time.Second)
+				advance(30 * time.Second)
 				if found := s.ready(t); !slices.Equal(found, []string{"west-1", "west-1"}) {
 					t.Errorf("without %s: expected the 2 live endpoints, found %v", hidden, found)
 				}
 				s.hide("")
 				w.export(t, backend("west-1@us-west/a hhhh"), backend("east-1@us-east/a h"))
-				pass(3 * time.Minute)
+				advance(3 * time.Minute)
 				x, err := s.mcs.MulticlusterV1beta1().ServiceExports("shop").Get(context.Background(), "checkout", metav1.GetOptions{})
 				if err != nil {
 					t.Fatal(err)
@@ -53,9 +52,8 @@ func TestWhatImportsDoNotNeedMayBeUnreadable(t *testing.T) {
 	}
 }
 
-// TestAClusterWithoutServiceImportsStillHasAWriter: it tells what became of exports, and
-// takes policies and drills.
-func TestAClusterWithoutServiceImportsStillHasAWriter(t *testing.T) {
+// The writer is still needed for the status of exports, and for policies and drills.
+func TestClusterWithoutServiceImportsStillHasAWriter(t *testing.T) {
 	for _, hidden := range []string{"serviceimports", "services", "endpointslices"} {
 		t.Run(hidden, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -65,11 +63,11 @@ func TestAClusterWithoutServiceImportsStillHasAWriter(t *testing.T) {
 				s.create(t, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}})
 				r := s.start(t, "replica-0", w.Catalog)
 				defer r.stop()
-				pass(startupWait / 2)
+				advance(startupWait / 2)
 				if r.Leading() {
 					t.Error("expected a kind that is missing for a moment to be waited for")
 				}
-				pass(20 * time.Second)
+				advance(20 * time.Second)
 				if !r.Leading() {
 					t.Fatalf("expected a writer without %s", hidden)
 				}
@@ -87,7 +85,7 @@ func TestAClusterWithoutServiceImportsStillHasAWriter(t *testing.T) {
 					t.Errorf("expected no import of what cannot be read, found %+v", found)
 				}
 				s.hide("")
-				pass(3 * time.Minute)
+				advance(3 * time.Minute)
 				if i := s.serviceImport(t); i == nil || len(i.Spec.IPs) != 1 || r.Status().Unknown != "" {
 					t.Errorf("once %s can be read: expected an import with an IP, found %+v", hidden, i)
 				}
@@ -96,9 +94,8 @@ func TestAClusterWithoutServiceImportsStillHasAWriter(t *testing.T) {
 	}
 }
 
-// TestARefusedWriteDoesNotKeepDeadEndpoints changes the ports of a service, which its
-// derived Service may not take over, when one of its endpoints dies.
-func TestARefusedWriteDoesNotKeepDeadEndpoints(t *testing.T) {
+// The ports of a service change while an endpoint fails, and the update of the derived Service is rejected.
+func TestRefusedWriteDoesNotKeepDeadEndpoints(t *testing.T) {
 	for name, refusal := range map[string]error{
 		"a right is missing": apierrors.NewForbidden(corev1.Resource("services"), "x", errors.New("no rule")),
 		"a webhook is down":  apierrors.NewInternalError(errors.New(`failed calling webhook "validate.example.com": connection refused`)),
@@ -109,7 +106,7 @@ func TestARefusedWriteDoesNotKeepDeadEndpoints(t *testing.T) {
 				w.export(t, backend("west-1@us-west/a hhh"))
 				r := s.start(t, "replica-0", w.Catalog)
 				defer r.stop()
-				pass(10 * time.Second)
+				advance(10 * time.Second)
 				s.set(func(s *server) {
 					s.refusing = func(verb, resource, _ string) error {
 						if resource == "services" && verb == "update" {
@@ -120,11 +117,11 @@ func TestARefusedWriteDoesNotKeepDeadEndpoints(t *testing.T) {
 				})
 				s.forget()
 				w.export(t, withPorts(backend("west-1@us-west/a hhu"), http, metrics))
-				pass(time.Second)
+				advance(time.Second)
 				if found := s.ready(t); !slices.Equal(found, []string{"west-1", "west-1"}) {
 					t.Errorf("expected the 2 live endpoints, found %v", found)
 				}
-				pass(10 * time.Minute)
+				advance(10 * time.Minute)
 				if !r.StaleSince().IsZero() {
 					t.Error("the API server answers, and counts as away")
 				}

@@ -18,7 +18,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestAnExportThatCannotBeToldAnythingDoesNotKeepEndpointsBack(t *testing.T) {
+func TestExportStatusFailureDoesNotBlockEndpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
 		s.create(t, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}})
@@ -33,19 +33,19 @@ func TestAnExportThatCannotBeToldAnythingDoesNotKeepEndpointsBack(t *testing.T) 
 		w.export(t, backend("west-1@us-west/a hh"))
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
-		pass(5 * time.Minute) // so often refused that the next try is half a minute away
+		advance(5 * time.Minute) // the backoff grows to half a minute
 		if got := s.ready(t); len(got) != 2 {
 			t.Fatalf("expected two endpoints, found %v", got)
 		}
 		w.export(t, backend("west-1@us-west/a hu"))
-		pass(50 * time.Millisecond)
+		advance(50 * time.Millisecond)
 		if got := s.ready(t); len(got) != 1 {
 			t.Errorf("50 ms after one failed: expected one endpoint, found %v", got)
 		}
 	})
 }
 
-func TestAServiceWithoutALiveEndpointDoesNotWaitUntilTheOthersAreLookedAt(t *testing.T) {
+func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
 		all := func(states string) (out []catalog.Backend) {
@@ -60,14 +60,14 @@ func TestAServiceWithoutALiveEndpointDoesNotWaitUntilTheOthersAreLookedAt(t *tes
 		}
 		w.export(t, all("hh")...)
 		one := s.start(t, "replica-0", w.Catalog)
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		one.stop()
-		other := s.start(t, "replica-1", newWorld().Catalog) // has the Lease, knows nothing, and leaves all alone
+		other := s.start(t, "replica-1", newWorld().Catalog) // holds the Lease, but writes nothing because its catalog is empty
 		defer other.stop()
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		idle := s.start(t, "replica-2", w.Catalog)
 		defer idle.stop()
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		for _, tt := range []struct {
 			states string
 			writes bool
@@ -105,9 +105,9 @@ func TestWritesAreBoundedAndTheMostUrgentComeFirst(t *testing.T) {
 		w.export(t, all(func(int) string { return "hh" })...)
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
-		pass(30 * time.Second)
+		advance(30 * time.Second)
 		s.forget()
-		// Most get an endpoint more; the last ten die here and have to go elsewhere.
+		// Most services gain an endpoint. The last ten lose their local endpoints and must fail over.
 		dead := func(n int) bool { return n >= services-10 }
 		w.export(t, all(func(n int) string {
 			if dead(n) {
@@ -115,7 +115,7 @@ func TestWritesAreBoundedAndTheMostUrgentComeFirst(t *testing.T) {
 			}
 			return "hhh"
 		})...)
-		pass(200 * time.Millisecond)
+		advance(200 * time.Millisecond)
 		first := s.written()
 		urgent := map[string]bool{}
 		for _, write := range first {
@@ -135,7 +135,7 @@ func TestWritesAreBoundedAndTheMostUrgentComeFirst(t *testing.T) {
 		if most := writesPerSecond/5 + writeBurst + writers; len(first) > most {
 			t.Errorf("expected at most %d writes in 200 ms, found %d", most, len(first))
 		}
-		pass(800 * time.Millisecond)
+		advance(800 * time.Millisecond)
 		if got := len(s.written()); got > writesPerSecond+writeBurst+writers {
 			t.Errorf("expected at most %d writes in a second, found %d", writesPerSecond+writeBurst+writers, got)
 		}

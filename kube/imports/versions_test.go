@@ -76,7 +76,7 @@ func TestEndpointSlicesRoundTheSmallerShareDown(t *testing.T) {
 	}
 }
 
-func TestTheSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
+func TestSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		pods := func() string { return strings.Repeat("h", rapid.IntRange(1, 12).Draw(rt, "pods")) }
 		s := newStore(t, backend(fmt.Sprintf("west-1@us-west/a %s /b %s", pods(), pods())), backend("west-2@us-west/c "+pods()))
@@ -92,7 +92,7 @@ func TestTheSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
 	})
 }
 
-func TestAnImportShowsTheSharesThatTheVersionsAchieve(t *testing.T) {
+func TestImportShowsTheSharesThatTheVersionsAchieve(t *testing.T) {
 	s := newStore(t, backend(healthyPods(3)))
 	s.split("", 30, "west-2@us-west/a hh")
 	s.settle(t)
@@ -105,7 +105,7 @@ func TestAnImportShowsTheSharesThatTheVersionsAchieve(t *testing.T) {
 	}
 }
 
-func TestASplitOfOnePortNeverInterruptsAnother(t *testing.T) {
+func TestSplitOfOnePortNeverInterruptsAnother(t *testing.T) {
 	s := newStore(t, withPorts(backend(healthyPods(2)), http, metrics))
 	s.settle(t)
 	plain := s.in.Service
@@ -114,7 +114,7 @@ func TestASplitOfOnePortNeverInterruptsAnother(t *testing.T) {
 		for _, w := range Make(s.in).Writes {
 			s.apply(t, w)
 			if got := s.perPort(); got[9090] < 2 || got[8080]+got[8081] == 0 {
-				t.Fatalf("got %v by port after %s", got, words([]Write{w}))
+				t.Fatalf("got %v by port after %s", got, describeWrites([]Write{w}))
 			}
 		}
 		s.settle(t)

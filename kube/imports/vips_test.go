@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestDNSIsToldOnlyClustersetIPsThatLeadToTheService(t *testing.T) {
+func TestVIPsOmitUnusableAddresses(t *testing.T) {
 	v := &VIPs{ips: map[catalog.ServiceName][]netip.Addr{}, pending: map[catalog.ServiceName]struct{}{}, ready: make(chan struct{}, 1)}
 	imported := func(change func(*mcsv1beta1.ServiceImport)) *mcsv1beta1.ServiceImport {
 		i := &mcsv1beta1.ServiceImport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout", Labels: map[string]string{LabelImport: "checkout"}}}
@@ -20,7 +20,7 @@ func TestDNSIsToldOnlyClustersetIPsThatLeadToTheService(t *testing.T) {
 		change(i)
 		return i
 	}
-	says := func(status metav1.ConditionStatus, reason string) func(*mcsv1beta1.ServiceImport) {
+	withCondition := func(status metav1.ConditionStatus, reason string) func(*mcsv1beta1.ServiceImport) {
 		return func(i *mcsv1beta1.ServiceImport) {
 			i.Status.Conditions = []metav1.Condition{{Type: string(mcsv1beta1.ServiceImportConditionReady), Status: status, Reason: reason}}
 		}
@@ -31,11 +31,11 @@ func TestDNSIsToldOnlyClustersetIPsThatLeadToTheService(t *testing.T) {
 		want   string
 	}{
 		{"new", func(*mcsv1beta1.ServiceImport) {}, "[10.96.0.7 fd96::7]"},
-		{"ready", says(metav1.ConditionTrue, "Ready"), "[10.96.0.7 fd96::7]"},
-		{"its Service is made anew", says(metav1.ConditionFalse, string(mcsv1beta1.ServiceImportReasonPending)), "[10.96.0.7 fd96::7]"},
-		{"its Service is somebody else's", says(metav1.ConditionFalse, ReasonNameTaken), "[]"},
-		{"ready again", says(metav1.ConditionTrue, "Ready"), "[10.96.0.7 fd96::7]"},
-		{"no endpoint is of its family", says(metav1.ConditionFalse, string(mcsv1beta1.ServiceImportReasonIPFamilyNotSupported)), "[]"},
+		{"ready", withCondition(metav1.ConditionTrue, "Ready"), "[10.96.0.7 fd96::7]"},
+		{"its Service is made anew", withCondition(metav1.ConditionFalse, string(mcsv1beta1.ServiceImportReasonPending)), "[10.96.0.7 fd96::7]"},
+		{"its Service is somebody else's", withCondition(metav1.ConditionFalse, ReasonNameTaken), "[]"},
+		{"ready again", withCondition(metav1.ConditionTrue, "Ready"), "[10.96.0.7 fd96::7]"},
+		{"no endpoint is of its family", withCondition(metav1.ConditionFalse, string(mcsv1beta1.ServiceImportReasonIPFamilyNotSupported)), "[]"},
 		{"another address", func(i *mcsv1beta1.ServiceImport) { i.Spec.IPs = []string{"10.96.0.8"} }, "[10.96.0.8]"},
 		{"headless", func(i *mcsv1beta1.ServiceImport) { i.Spec.Type = mcsv1beta1.Headless }, "[]"},
 		{"not ours", func(i *mcsv1beta1.ServiceImport) { i.Labels = nil }, "[]"},

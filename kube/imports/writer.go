@@ -235,10 +235,10 @@ func (w *Writer) uid(kind string, name catalog.ServiceName) types.UID {
 func (w *Writer) Leading() bool { return w.leading.Load() != nil }
 
 // currentKnowledge returns the replica's Knowledge. It uses a cached value unless that is older than maxAge.
-func (w *Writer) currentKnowledge(old time.Duration) *Knowledge {
+func (w *Writer) currentKnowledge(maxAge time.Duration) *Knowledge {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now := time.Now(); w.knowledge == nil || now.Sub(w.known) > old {
+	if now := time.Now(); w.knowledge == nil || now.Sub(w.known) > maxAge {
 		w.knowledge, w.known = w.takeKnowledge(), now
 	}
 	return w.knowledge

@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// replica answers, and says which trust domain it is of.
+// replica is a fake agent that reports its trust domain.
 type replica struct {
 	pb.UnimplementedOperatorServer
 }
@@ -33,7 +33,7 @@ func (replica) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, e
 	return &pb.StatusResponse{TrustDomain: "acme.example"}, nil
 }
 
-// socket is where a replica listens.
+// socket starts a fake agent, and returns the path of its socket.
 func socket(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s")
@@ -58,16 +58,16 @@ func podOf(name string, phase corev1.PodPhase, ready corev1.ConditionStatus) *co
 	}
 }
 
-// clusterOf is one whose pods run what exec does.
+// clusterOf returns a fake cluster in which exec stands in for the programs in pods.
 func clusterOf(exec func(context.Context, string, []string, Stdio) error, pods ...*corev1.Pod) *Cluster {
 	core := fake.NewClientset()
 	for _, p := range pods {
-		_ = core.Tracker().Add(p) // it fails for two of a name only
+		_ = core.Tracker().Add(p) // fails only for a duplicate name
 	}
 	return &Cluster{Context: "us-west", Namespace: DefaultNamespace, Core: core, Exec: exec}
 }
 
-func TestAReplicaIsAskedThroughATunnelToTheBestPod(t *testing.T) {
+func TestAgentTunnelsToBestPod(t *testing.T) {
 	path, asked := socket(t), ""
 	c := clusterOf(func(ctx context.Context, pod string, argv []string, stdio Stdio) error {
 		asked = pod + " " + strings.Join(argv, " ")
@@ -94,7 +94,7 @@ func TestAReplicaIsAskedThroughATunnelToTheBestPod(t *testing.T) {
 	if want := "federator-2 /federator dial-stdio"; asked != want {
 		t.Errorf("expected %q, found %q", want, asked)
 	}
-	unused, err := c.Agent(t.Context()) // its tunnel ends with it, though nothing was asked
+	unused, err := c.Agent(t.Context()) // closing an agent that was never called must end its tunnel too
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func TestAReplicaIsAskedThroughATunnelToTheBestPod(t *testing.T) {
 	}
 }
 
-func TestTheNextReadyPodIsAskedWhereOneDoesNotAnswer(t *testing.T) {
+func TestAgentFallsBackToNextReadyPod(t *testing.T) {
 	path := socket(t)
 	c := clusterOf(func(ctx context.Context, pod string, _ []string, stdio Stdio) error {
 		if pod != "federator-1" { // its node has died, and the API server waits for it
@@ -118,8 +118,7 @@ func TestTheNextReadyPodIsAskedWhereOneDoesNotAnswer(t *testing.T) {
 		defer conn.Close()
 		return Greet(stdio.In, stdio.Out, conn)
 	}, podOf("federator-0", corev1.PodRunning, corev1.ConditionTrue), podOf("federator-1", corev1.PodRunning, corev1.ConditionTrue))
-	// Its clock stands still while somebody waits for the socket: only the pod that does
-	// not answer takes any time.
+	// The fake clock does not advance during socket I/O, so only the unresponsive pod uses up time.
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 		defer cancel()
@@ -136,7 +135,7 @@ func TestTheNextReadyPodIsAskedWhereOneDoesNotAnswer(t *testing.T) {
 	})
 }
 
-func TestAPodThatDoesNotAnswerCostsItsTimeAndNoMore(t *testing.T) {
+func TestAgentLimitsTimePerPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clusterOf(func(ctx context.Context, _ string, _ []string, _ Stdio) error {
 			<-ctx.Done()
@@ -154,7 +153,7 @@ func TestAPodThatDoesNotAnswerCostsItsTimeAndNoMore(t *testing.T) {
 	})
 }
 
-func TestATunnelThatDoesNotComeThroughSaysWhy(t *testing.T) {
+func TestTunnelReportsWhyItFailed(t *testing.T) {
 	pod := podOf("federator-0", corev1.PodRunning, corev1.ConditionTrue)
 	for want, exec := range map[string]func(context.Context, string, []string, Stdio) error{
 		"pods/exec is forbidden": func(context.Context, string, []string, Stdio) error { return errors.New("pods/exec is forbidden") },
@@ -172,11 +171,11 @@ func TestATunnelThatDoesNotComeThroughSaysWhy(t *testing.T) {
 			return ctx.Err()
 		},
 	} {
-		patience := time.Minute
+		timeout := time.Minute
 		if want == "deadline exceeded" {
-			patience = 300 * time.Millisecond
+			timeout = 300 * time.Millisecond
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		agent, err := clusterOf(exec, pod).Agent(ctx)
 		if err == nil {
 			_ = agent.Close()
@@ -191,7 +190,7 @@ func TestATunnelThatDoesNotComeThroughSaysWhy(t *testing.T) {
 	}
 }
 
-func TestAContextHasToBeSaidAndToBeThere(t *testing.T) {
+func TestOpenRequiresExistingContext(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "kubeconfig")
 	text := `{apiVersion: v1, kind: Config, current-context: us-west, clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}], contexts: [{name: us-west, context: {cluster: c}}, {name: eu-central, context: {cluster: c}}]}`
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

@@ -28,7 +28,7 @@ const changing = `{apiVersion: v1, kind: ConfigMap, metadata: {name: stays, name
 {apiVersion: monitoring.coreos.com/v1, kind: ServiceMonitor, metadata: {name: unknown, namespace: shop}}
 `
 
-func TestADryRunListsWhatChangesAndWritesNothing(t *testing.T) {
+func TestDryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 	is := func(name string) runtime.Object {
 		return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "ConfigMap",
 			"metadata": map[string]any{"name": name, "namespace": "shop", "resourceVersion": "7"}, "data": map[string]any{"a": "1", "somebody": "else"}}}
@@ -36,14 +36,14 @@ func TestADryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 	core := fake.NewClientset()
 	core.Resources = []*metav1.APIResourceList{{GroupVersion: "v1", APIResources: []metav1.APIResource{{Name: "configmaps", Kind: "ConfigMap", Namespaced: true}}}}
 	kinds := dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), is("stays"), is("busy"), is("changes"))
-	// As an API server answers an apply: with what is there and what was said.
+	// Like an API server, respond to an apply with the existing object merged with the patch.
 	kinds.PrependReactor("patch", "configmaps", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		patch := a.(clienttesting.PatchActionImpl)
 		if !slices.Equal(patch.PatchOptions.DryRun, []string{metav1.DryRunAll}) {
 			t.Errorf("%s was written", patch.Name)
 		}
-		var said unstructured.Unstructured
-		if err := json.Unmarshal(patch.Patch, &said.Object); err != nil {
+		var message unstructured.Unstructured
+		if err := json.Unmarshal(patch.Patch, &message.Object); err != nil {
 			return true, nil, err
 		}
 		becomes := is(patch.Name).(*unstructured.Unstructured)
@@ -54,7 +54,7 @@ func TestADryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 				return true, nil, err
 			}
 		}
-		maps.Copy(becomes.Object["data"].(map[string]any), said.Object["data"].(map[string]any))
+		maps.Copy(becomes.Object["data"].(map[string]any), message.Object["data"].(map[string]any))
 		becomes.SetResourceVersion("8")
 		return true, becomes, nil
 	})

@@ -10,7 +10,7 @@ import (
 
 const plainCorefile = ".:53 {\n    errors\n    reload\n}\n"
 
-func TestWhereTheZoneGoesIntoAClustersDNS(t *testing.T) {
+func TestPlanDNS(t *testing.T) {
 	here := []netip.Addr{netip.MustParseAddr("10.96.0.9"), netip.MustParseAddr("fd00::9")}
 	provider := plainCorefile + "import custom/*.server\n"
 	for name, test := range map[string]struct {

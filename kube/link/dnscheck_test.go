@@ -26,8 +26,8 @@ func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 	}
 	stub := func(address string) string { return `{"clusterset.local": ["` + address + `"]}` }
 	for name, test := range map[string]struct {
-		facts      DNSFacts
-		code, says string
+		facts             DNSFacts
+		code, wantMessage string
 	}{
 		"CoreDNS works":                {DNSFacts{Corefile: withRule, lookup: works}, "", ""},
 		"a rule without markers":       {DNSFacts{Corefile: plainCorefile + "clusterset.local {\n forward . 10.96.0.9:53\n}\n"}, "", ""},
@@ -61,8 +61,8 @@ func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 			continue
 		}
 		for _, p := range l.problems {
-			if !slices.ContainsFunc([]string{p.GetFound(), p.GetAction()}, func(text string) bool { return strings.Contains(text, test.says) }) {
-				t.Errorf("%s: %v does not say %q", name, p, test.says)
+			if !slices.ContainsFunc([]string{p.GetFound(), p.GetAction()}, func(text string) bool { return strings.Contains(text, test.wantMessage) }) {
+				t.Errorf("%s: %v does not say %q", name, p, test.wantMessage)
 			}
 		}
 	}

@@ -90,7 +90,7 @@ func (g *gatewayFacts) lookAtPods(ctx context.Context, c *laptop.Cluster) {
 		if laptop.Ready(p) || !installed.IsActive(p) {
 			continue // the Deployment has replaced an evicted pod
 		}
-		unready := Pod{Name: p.Name, Trouble: gatewayTrouble(installed.TargetOf(c), p)}
+		unready := Pod{Name: p.Name, Trouble: gatewayProblem(installed.TargetOf(c), p)}
 		if s := p.Status.InitContainerStatuses; len(s) > 0 && s[0].State.Running != nil {
 			options := &corev1.PodLogOptions{Container: s[0].Name, TailLines: new(int64(10)), LimitBytes: new(int64(64 << 10))}
 			log, _ := c.Core.CoreV1().Pods(c.Namespace).GetLogs(p.Name, options).DoRaw(ctx) // the log is optional
@@ -100,8 +100,8 @@ func (g *gatewayFacts) lookAtPods(ctx context.Context, c *laptop.Cluster) {
 	}
 }
 
-// gatewayTrouble returns the reason that Kubernetes gives for a gateway that is not ready.
-func gatewayTrouble(at installed.Target, p *corev1.Pod) string {
+// gatewayProblem returns the reason that Kubernetes gives for a gateway that is not ready.
+func gatewayProblem(at installed.Target, p *corev1.Pod) string {
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		switch w := c.State.Waiting; {
 		case w == nil || w.Reason == "PodInitializing" || w.Reason == "ContainerCreating":

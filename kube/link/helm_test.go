@@ -85,7 +85,7 @@ func expectHelmAdvice(t *testing.T, name string, problems []*pb.Problem) {
 	}
 }
 
-func TestTheAdviceOfReplicasIsAdaptedToHelm(t *testing.T) {
+func TestAdviceOfReplicasIsAdaptedToHelm(t *testing.T) {
 	for advice, want := range map[string]string{
 		"kubectl -n fed scale statefulset federator --replicas=3; if the replicas are behind load balancers, run federator install --context CLUSTER --replicas 3 instead": "set replicas=3 in the chart's values",
 		"apply the manifests of this release again (federator install --context CLUSTER); the replica needs no restart":                                                    "(run helm upgrade",
@@ -103,7 +103,7 @@ func TestTheAdviceOfReplicasIsAdaptedToHelm(t *testing.T) {
 	}
 }
 
-func TestARebuiltFirstClusterMayJoinAfterCreateBefore(t *testing.T) {
+func TestRebuiltFirstClusterMayJoinAfterCreateBefore(t *testing.T) {
 	for end, founds := range map[string]bool{"2999-01-01": true, "2001-01-01": false} {
 		const metadata = "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: federator-system, name: "
 		f := waitingCluster("b")

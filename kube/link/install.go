@@ -312,11 +312,11 @@ func (f *Facts) awaited() string {
 	case f.Agent != nil && f.Agent.GetReady() && f.Ready >= f.Replicas && f.Current >= f.Replicas:
 		return cmp.Or(f.gateway.awaited(f.GatewayReplicas), f.ingress.Awaited())
 	}
-	said := fmt.Sprintf("all %d replicas to be ready: %d are", f.Replicas, f.Ready)
+	message := fmt.Sprintf("all %d replicas to be ready: %d are", f.Replicas, f.Ready)
 	if f.Revision != "" && f.Current < f.Replicas {
-		said += fmt.Sprintf(", and %d still have the previous configuration", f.Replicas-f.Current)
+		message += fmt.Sprintf(", and %d still have the previous configuration", f.Replicas-f.Current)
 	}
-	return said + parenthesized(podList(f.Pods).firstStuck())
+	return message + parenthesized(podList(f.Pods).firstStuck())
 }
 
 // stalePods returns the stuck pods of an older revision. A StatefulSet's rolling update waits

@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/internal/kube/installed"
 )
 
-func TestHowFarAnInstallationIs(t *testing.T) {
+func TestInstallationProgress(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*Facts)
 		want   string
@@ -37,8 +37,8 @@ func TestHowFarAnInstallationIs(t *testing.T) {
 	}
 }
 
-// To install again changes what was said, also where somebody has scaled the pods.
-func TestOnlyWhatWasSaidIsTakenOverFromSomebodyElse(t *testing.T) {
+// A new installation overrides the fields that the user has passed, even if another client has scaled the pods.
+func TestInstallForcesOnlyExplicitFields(t *testing.T) {
 	conflict := func(fields ...string) error {
 		var causes []metav1.StatusCause
 		for _, f := range fields {
@@ -48,9 +48,9 @@ func TestOnlyWhatWasSaidIsTakenOverFromSomebodyElse(t *testing.T) {
 	}
 	const replicas, image = ".spec.replicas", ".spec.template.spec.containers"
 	for name, test := range map[string]struct {
-		err  error
-		said []string
-		want bool
+		err      error
+		explicit []string
+		want     bool
 	}{
 		"the replicas were said":         {conflict(replicas), []string{replicas}, true},
 		"by two others":                  {conflict(replicas, replicas), []string{replicas}, true},
@@ -60,7 +60,7 @@ func TestOnlyWhatWasSaidIsTakenOverFromSomebodyElse(t *testing.T) {
 		"another error":                  {errors.New("x"), []string{replicas}, false},
 		"an update that came in between": {apierrors.NewConflict(appsv1.Resource("statefulsets"), "federator", errors.New("x")), []string{replicas}, false},
 	} {
-		if found := conflictsOnlyOn(test.err, test.said); found != test.want {
+		if found := conflictsOnlyOn(test.err, test.explicit); found != test.want {
 			t.Errorf("%s: expected %v", name, test.want)
 		}
 	}

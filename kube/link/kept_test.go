@@ -72,7 +72,7 @@ func TestSettingsThatVolumesOverrideAreReported(t *testing.T) {
 }
 
 // A replica that has just joined knows its network before its catalog does.
-func TestAReplicaThatHasNotPublishedItsNetworkAgreesWithItsInstallation(t *testing.T) {
+func TestReplicaThatHasNotPublishedItsNetworkAgreesWithItsInstallation(t *testing.T) {
 	f := member("a")
 	f.Network, f.Agent.Self.Network = "gcp", "gcp"
 	f.Agent.Topology = &pb.TopologyStatus{Network: "default"}

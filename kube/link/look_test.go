@@ -46,7 +46,7 @@ func installedIn(namespace string) (*laptop.Cluster, *fake.Clientset) {
 	return &laptop.Cluster{Context: "c", Namespace: laptop.DefaultNamespace, Core: core}, core
 }
 
-func TestWhatIsInstalledIsFound(t *testing.T) {
+func TestLookFindsInstallation(t *testing.T) {
 	c, _ := installedIn(laptop.DefaultNamespace)
 	f := Installed(t.Context(), c)
 	if !f.Installed || f.Image != "registry.example/federator:1" || f.Replicas != 5 || f.Ready != 4 || f.Revision != "r2" || f.Current != 2 || f.StorageClass != "fast" || f.Ephemeral || f.Monitored || f.Region != "us-west" || f.Expose != "hostport" {
@@ -64,7 +64,7 @@ func TestWhatIsInstalledIsFound(t *testing.T) {
 	}
 }
 
-func TestTheLoadBalancersOfEachPodAreFound(t *testing.T) {
+func TestLookFindsLoadBalancersOfEachPod(t *testing.T) {
 	c, core := installedIn(laptop.DefaultNamespace)
 	add := func(name, address string, protocols ...corev1.Protocol) {
 		s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: laptop.DefaultNamespace}}
@@ -80,36 +80,36 @@ func TestTheLoadBalancersOfEachPodAreFound(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	add("federator-0", "192.0.2.1", corev1.ProtocolTCP, corev1.ProtocolUDP) // of an earlier release
+	add("federator-0", "192.0.2.1", corev1.ProtocolTCP, corev1.ProtocolUDP) // an earlier release created one Service for both protocols
 	add("federator-1", "192.0.2.2", corev1.ProtocolTCP)
 	add("federator-1-gossip", "192.0.2.3", corev1.ProtocolUDP)
 	f := Facts{Expose: "loadbalancer", Replicas: 2}
-	problems := func() (said string) {
+	problems := func() (message string) {
 		b := f.balancers()
 		b.lookAtOwn(t.Context(), c)
 		f.Balancers = b.addresses
 		var l problemList
 		b.examine(&l)
 		for _, p := range l.problems {
-			said += p.GetCode() + ": " + p.GetExpected() + "; " + p.GetFound() + "\n"
+			message += p.GetCode() + ": " + p.GetExpected() + "; " + p.GetFound() + "\n"
 		}
-		return said
+		return message
 	}
-	if said := problems(); said != "" || len(f.Balancers) != 3 {
-		t.Errorf("expected nothing to be wrong with 3 Services, found %v, %s", f.Balancers, said)
+	if message := problems(); message != "" || len(f.Balancers) != 3 {
+		t.Errorf("expected nothing to be wrong with 3 Services, found %v, %s", f.Balancers, message)
 	}
 	f.Replicas = 3
 	add("federator-2", "192.0.2.4", corev1.ProtocolTCP)
-	if said := problems(); !strings.HasPrefix(said, "no-balancer: ") || !strings.Contains(said, "federator-2-gossip") {
-		t.Errorf("a Service for gossip is missing: found %q", said)
+	if message := problems(); !strings.HasPrefix(message, "no-balancer: ") || !strings.Contains(message, "federator-2-gossip") {
+		t.Errorf("a Service for gossip is missing: found %q", message)
 	}
 	add("federator-2-gossip", "", corev1.ProtocolUDP)
-	if said := problems(); !strings.HasPrefix(said, "balancer-pending: Service federator-2-gossip") || !strings.Contains(said, "get an address (LoadBalancerPortsError NoPool)") {
-		t.Errorf("a Service without an address: found %q", said)
+	if message := problems(); !strings.HasPrefix(message, "balancer-pending: Service federator-2-gossip") || !strings.Contains(message, "get an address (LoadBalancerPortsError NoPool)") {
+		t.Errorf("a Service without an address: found %q", message)
 	}
 }
 
-func TestWhatCouldNotBeLookedAtIsNotTakenForNothing(t *testing.T) {
+func TestLookDoesNotTreatErrorsAsAbsence(t *testing.T) {
 	for name, test := range map[string]struct {
 		err  error
 		away bool
@@ -127,8 +127,8 @@ func TestWhatCouldNotBeLookedAtIsNotTakenForNothing(t *testing.T) {
 	}
 }
 
-// What a member leaves in its cluster tells one that is silent from one that never was.
-func TestWhetherAReplicaHasRunAndWhichPodsWaitIsFound(t *testing.T) {
+// The Lease distinguishes an unresponsive member from a cluster that has never joined.
+func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 	c, core := installedIn(laptop.DefaultNamespace)
 	ran := func() bool {
 		f := Facts{}
@@ -165,7 +165,7 @@ func TestWhetherAReplicaHasRunAndWhichPodsWaitIsFound(t *testing.T) {
 	}
 }
 
-func TestTheTimeIsThatOfTheClusterWhoseReplicasMeasureIt(t *testing.T) {
+func TestFactsUseTheClusterClock(t *testing.T) {
 	if f := (&Facts{HasClock: true, Ahead: -time.Minute}); !f.now(now).Equal(now.Add(-time.Minute)) {
 		t.Errorf("found %v", f.now(now))
 	}
@@ -174,12 +174,12 @@ func TestTheTimeIsThatOfTheClusterWhoseReplicasMeasureIt(t *testing.T) {
 	}
 }
 
-// A first request may take as long as somebody takes to log in.
-func TestAFirstRequestThatTakesLongDoesNotMakeAClockWrong(t *testing.T) {
+// The first request can be slow, because it may wait for an interactive login.
+func TestClockSkewIgnoresSlowFirstRequest(t *testing.T) {
 	var answered atomic.Pointer[time.Time]
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet && r.URL.Path == "/version" {
-			time.Sleep(3 * time.Second) // what is tested is that the time it takes does not count
+			time.Sleep(3 * time.Second) // this delay must not count as clock skew
 			now := time.Now()
 			answered.Store(&now)
 			w.Header().Set("Content-Type", "application/json")
@@ -199,8 +199,8 @@ func TestAFirstRequestThatTakesLongDoesNotMakeAClockWrong(t *testing.T) {
 	if !ok || f.Minor != 34 || !f.HasClock {
 		t.Fatalf("found %+v", f)
 	}
-	// The clock is asked in between, and wrong by no more than that took. The header Date
-	// has no fractions: it seems up to a second behind.
+	// The error is at most the duration of the later requests. The Date header has whole seconds, so the clock can appear
+	// another second behind.
 	took := time.Since(*answered.Load())
 	server.CloseClientConnections()
 	if f.Ahead > took || f.Ahead < -took-time.Second {
@@ -208,7 +208,7 @@ func TestAFirstRequestThatTakesLongDoesNotMakeAClockWrong(t *testing.T) {
 	}
 }
 
-func TestPodsThatDoNotRunAndAreNotAsTheyAreToBeAreMadeAnew(t *testing.T) {
+func TestStalePodsAreReplaced(t *testing.T) {
 	f := &Facts{Revision: "r2", Pods: []Pod{
 		{Name: "federator-0", Revision: "r1", Trouble: "ImagePullBackOff"}, {Name: "federator-1", Revision: "r1", Running: true, Says: "it waits for a token"},
 		{Name: "federator-2", Revision: "r2", Trouble: "ImagePullBackOff"}, {Name: "federator-3", Revision: "r1", Trouble: installed.Terminating}, {Name: "federator-4", Revision: "r1", Ready: true, Trouble: "CrashLoopBackOff"},
@@ -228,7 +228,7 @@ func TestPodsThatDoNotRunAndAreNotAsTheyAreToBeAreMadeAnew(t *testing.T) {
 	if err := core.Tracker().Add(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "federator-0", Namespace: c.Namespace, UID: "u"}}); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the second time it is gone
+	for range 2 { // the second call finds the pod already deleted
 		if err := replace(t.Context(), c, Pod{Name: "federator-0", UID: "u"}); err != nil {
 			t.Error(err)
 		}
@@ -241,7 +241,7 @@ func TestPodsThatDoNotRunAndAreNotAsTheyAreToBeAreMadeAnew(t *testing.T) {
 	}
 }
 
-func TestWhichCRDsAreServedIsFound(t *testing.T) {
+func TestLookFindsServedCRDs(t *testing.T) {
 	crd := func(name string, versions ...any) *unstructured.Unstructured {
 		return &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": map[string]any{"name": name}, "spec": map[string]any{"versions": versions},
@@ -261,13 +261,13 @@ func TestWhichCRDsAreServedIsFound(t *testing.T) {
 	if want := map[string][]string{"serviceexports": {"v1alpha1", "v1beta1"}}; !maps.EqualFunc(f.Definitions, want, slices.Equal) {
 		t.Errorf("expected %v, found %v", want, f.Definitions)
 	}
-	// What may not be looked at is not missing.
+	// A CRD that the user may not read does not count as missing.
 	if want := map[string][]string{"drills": {"v1alpha0"}, "resolutionpolicies": {"v1alpha1"}}; !maps.EqualFunc(f.Own, want, slices.Equal) {
 		t.Errorf("expected %v, found %v", want, f.Own)
 	}
 }
 
-func TestWhatAnAPIServerRefusesIsExplained(t *testing.T) {
+func TestAPIServerErrorsGetAdvice(t *testing.T) {
 	set, monitor := schema.GroupKind{Group: "apps", Kind: "StatefulSet"}, schema.GroupKind{Group: "monitoring.coreos.com", Kind: "ServiceMonitor"}
 	for want, err := range map[string]error{
 		"another field manager has changed these fields": apierrors.NewConflict(appsv1.Resource("statefulsets"), "federator", errors.New("x")),

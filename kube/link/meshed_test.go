@@ -50,7 +50,7 @@ func lease(namespace string) runtime.Object {
 	return &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: imports.LeaseName, Namespace: namespace}}
 }
 
-func TestThePlanOfUninstallNamesMeshedWorkloadsAndTheCA(t *testing.T) {
+func TestPlanOfUninstallNamesMeshedWorkloadsAndTheCA(t *testing.T) {
 	c, core := fakeCluster(t)
 	in := func(namespace, name string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Namespace: namespace, Name: name}

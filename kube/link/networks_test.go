@@ -64,7 +64,7 @@ func TestPreflightOfNetworks(t *testing.T) {
 	}
 }
 
-func TestNoPodOfAnotherNetworkGetsAToken(t *testing.T) {
+func TestJoinGivesNoTokenToPodOfAnotherNetwork(t *testing.T) {
 	joining, to := inNetwork(waitingCluster("b"), "aws"), inNetwork(member("a"), "aws")
 	joining.Revision, joining.Pods[0].Revision = "1", "1"
 	for i, stage := range []struct {
@@ -125,7 +125,7 @@ func TestBlockedPodsStopOnlyJoinsThatCouldNotSucceedBefore(t *testing.T) {
 	}
 }
 
-func TestTheNetworkOfAMemberCannotChange(t *testing.T) {
+func TestNetworkOfAMemberCannotChange(t *testing.T) {
 	for _, test := range []struct {
 		f                    *Facts
 		network, image, want string
@@ -155,7 +155,7 @@ func TestCheckExplainsWhyAGatewayIsNotReady(t *testing.T) {
 	} {
 		f, p := inNetwork(member("a"), "aws"), &corev1.Pod{Status: status}
 		p.Name = "gw"
-		f.gateway.Available, f.gateway.unready = 0, []Pod{{Name: p.Name, Trouble: gatewayTrouble(f.at(), p)}}
+		f.gateway.Available, f.gateway.unready = 0, []Pod{{Name: p.Name, Trouble: gatewayProblem(f.at(), p)}}
 		problems := Examine(f)
 		if !slices.Equal(codes(problems), []string{"error gateway-pod"}) || !strings.Contains(problems[0].GetFound(), want) {
 			t.Errorf("got %v, want an error with %q", problems, want)

@@ -64,18 +64,18 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 		case to.Agent != nil && (s.TrustDomain != to.trustDomain() || s.Expose != to.Expose), s.Expires.Sub(now) < minTokenLife && joining.Waits:
 			return stepReplace, "the token in " + joining.Context + " is no longer valid"
 		}
-		said := podList(joining.Pods).firstPodStatus()
-		if said == "" || strings.Contains(said, secretName()) { // the pod has not noticed the Secret yet
-			said = "it has a token"
+		message := podList(joining.Pods).firstPodStatus()
+		if message == "" || strings.Contains(message, secretName()) { // the pod has not noticed the Secret yet
+			message = "it has a token"
 		}
-		if strings.Contains(said, enroll.ErrUnreachable.Error()) {
-			said += fmt.Sprintf("; the replicas of %s use --expose %s; if %s cannot reach those addresses, %s (or loadbalancer), and use the same mode in both clusters",
+		if strings.Contains(message, enroll.ErrUnreachable.Error()) {
+			message += fmt.Sprintf("; the replicas of %s use --expose %s; if %s cannot reach those addresses, %s (or loadbalancer), and use the same mode in both clusters",
 				to.Context, cmp.Or(to.Expose, string(pod.ByPod)), joining.Context, to.at().ViaChart("expose=hostport", "run "+to.at().Federator("install", "--expose hostport")))
 			if joining.networkName() == to.networkName() {
-				said += "; if the pods of the clusters cannot reach each other at all, join with --network"
+				message += "; if the pods of the clusters cannot reach each other at all, join with --network"
 			}
 		}
-		return stepWait, fmt.Sprintf("%s: pod %s to join: %s", joining.Context, firstPod, said)
+		return stepWait, fmt.Sprintf("%s: pod %s to join: %s", joining.Context, firstPod, message)
 	}
 	switch first := podList(joining.Pods).first(); {
 	// The pod can ask for a token before its kubelet has reported its address, which the test of the network needs.

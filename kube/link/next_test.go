@@ -18,7 +18,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestWhatComesNextWhileAClusterJoins(t *testing.T) {
+func TestJoinNextStep(t *testing.T) {
 	ours := func(expires time.Duration) *JoinSecret {
 		return &JoinSecret{TrustDomain: "acme.example", Expose: "hostport", Expires: now.Add(expires)}
 	}
@@ -90,7 +90,7 @@ func TestWhatComesNextWhileAClusterJoins(t *testing.T) {
 	}
 }
 
-func TestWhatComesNextWhileARegionIsTakenOut(t *testing.T) {
+func TestUnlinkNextStep(t *testing.T) {
 	evacuated := func(f *Facts, ago time.Duration) *Facts {
 		f.Agent.Evacuations = []*pb.EvacuationInfo{{Region: "b", Started: timestamppb.New(now.Add(-ago))}}
 		return f
@@ -136,7 +136,7 @@ func TestWhatComesNextWhileARegionIsTakenOut(t *testing.T) {
 	}
 }
 
-func TestWhatIsInTheWayOfTakingARegionOut(t *testing.T) {
+func TestUnlinkProblems(t *testing.T) {
 	for name, test := range map[string]struct {
 		l    unlinkState
 		want []string
@@ -169,7 +169,7 @@ func TestWhatIsInTheWayOfTakingARegionOut(t *testing.T) {
 	}
 }
 
-func TestWhatAnExportWaitsForOrWhyItIsNone(t *testing.T) {
+func TestExportProgress(t *testing.T) {
 	condition := func(kind mcsv1beta1.ServiceExportConditionType, status metav1.ConditionStatus, reason, message string) metav1.Condition {
 		return metav1.Condition{Type: string(kind), Status: status, Reason: reason, Message: message}
 	}
@@ -185,17 +185,17 @@ func TestWhatAnExportWaitsForOrWhyItIsNone(t *testing.T) {
 		"it counts":         {[]metav1.Condition{valid, condition(mcsv1beta1.ServiceExportConditionReady, metav1.ConditionTrue, "Exported", "")}, "", ""},
 	} {
 		waiting, err := exportProgress(&mcsv1beta1.ServiceExport{Status: mcsv1beta1.ServiceExportStatus{Conditions: test.conditions}})
-		said := ""
+		text := ""
 		if err != nil {
-			said = err.Error()
+			text = err.Error()
 		}
-		if !strings.Contains(waiting, test.waiting) || (waiting == "") != (test.waiting == "") || !strings.Contains(said, test.err) || (said == "") != (test.err == "") {
-			t.Errorf("%s: expected %q, %q, found %q, %q", name, test.waiting, test.err, waiting, said)
+		if !strings.Contains(waiting, test.waiting) || (waiting == "") != (test.waiting == "") || !strings.Contains(text, test.err) || (text == "") != (test.err == "") {
+			t.Errorf("%s: expected %q, %q, found %q, %q", name, test.waiting, test.err, waiting, text)
 		}
 	}
 }
 
-func TestWhatIsNotExportedAsItIsIsSaid(t *testing.T) {
+func TestExportNotes(t *testing.T) {
 	conflict := metav1.Condition{Type: string(mcsv1beta1.ServiceExportConditionConflict), Status: metav1.ConditionTrue, Reason: "PortConflict", Message: "the oldest decides"}
 	for message, noted := range map[string]bool{
 		"":                            false,
@@ -222,7 +222,7 @@ func TestWhatIsNotExportedAsItIsIsSaid(t *testing.T) {
 	}
 }
 
-func TestWhyAPodDoesNotRun(t *testing.T) {
+func TestPodFailureReasons(t *testing.T) {
 	west := installed.Target{Context: "west", Namespace: "fed"}
 	waiting := func(reason, message string) corev1.PodStatus {
 		return corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}}}}
@@ -257,7 +257,7 @@ func TestWhyAPodDoesNotRun(t *testing.T) {
 	}
 }
 
-func TestATokenIsRevokedOnlyIfItsSecretWasRefusedForCertain(t *testing.T) {
+func TestTokenIsRevokedOnlyIfItsSecretWasDefinitelyRejected(t *testing.T) {
 	secrets := corev1.Resource("secrets")
 	for name, test := range map[string]struct {
 		err  error

@@ -12,7 +12,7 @@ import (
 
 var now = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-// cluster is one that is well: installed, its replicas ready.
+// cluster returns the facts of a healthy installation.
 func cluster(name string) *Facts {
 	return &Facts{
 		Context: name, Namespace: "federator-system", ID: "id-" + name, Server: "v1.34.4", Minor: 34, HasClock: true,
@@ -23,7 +23,7 @@ func cluster(name string) *Facts {
 	}
 }
 
-// member is one whose replicas answer, and know the given regions besides their own.
+// member returns the facts of a cluster whose replicas respond, and know the given other regions.
 func member(name string, others ...string) *Facts {
 	f := cluster(name)
 	f.Agent = &pb.StatusResponse{
@@ -39,7 +39,7 @@ func member(name string, others ...string) *Facts {
 	return f
 }
 
-// waiting is a cluster whose first pod waits for a token.
+// waitingCluster returns the facts of a cluster whose first pod waits for a token.
 func waitingCluster(name string) *Facts {
 	f := cluster(name)
 	f.Ready, f.Waits, f.Silent = 0, true, "no agent answers on the socket"
@@ -55,7 +55,7 @@ func codes(problems []*pb.Problem) []string {
 	return out
 }
 
-func TestWhatIsInTheWayOfJoining(t *testing.T) {
+func TestPreflightProblems(t *testing.T) {
 	prefix, address := netip.MustParsePrefix, netip.MustParseAddr
 	for name, test := range map[string]struct {
 		change func(joining, to *Facts, w *Wanted)
@@ -165,7 +165,7 @@ func TestWhatIsInTheWayOfJoining(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrongInACluster(t *testing.T) {
+func TestExamineProblems(t *testing.T) {
 	coreDNS := DNSFacts{Corefile: ".:53 {\n errors\n reload\n}\n", Service: []netip.Addr{netip.MustParseAddr("10.96.0.9")}}
 	for name, test := range map[string]struct {
 		change func(*Facts)
@@ -224,7 +224,7 @@ func TestWhatIsWrongInACluster(t *testing.T) {
 	}
 }
 
-func TestNothingIsInstalledOverSomethingElse(t *testing.T) {
+func TestMayInstallRefusesConflictingInstallation(t *testing.T) {
 	silent := func(f *Facts, pods ...Pod) {
 		f.Agent, f.Silent, f.Ready, f.Replicas, f.Ran, f.Pods = nil, "no agent answers on the socket", 0, 3, true, pods
 	}

@@ -21,8 +21,8 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-// zoned is the DNS of a cluster with the zone in it.
-func zoned(t *testing.T, f DNSFacts) DNSFacts {
+// dnsWithRule returns the DNS facts of a cluster that has the forwarding rule.
+func dnsWithRule(t *testing.T, f DNSFacts) DNSFacts {
 	t.Helper()
 	f.Service = addressesOf(&corev1.Service{Spec: corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.9"}}})
 	change, err := PlanDNS(f, DefaultZone)
@@ -37,18 +37,17 @@ func zoned(t *testing.T, f DNSFacts) DNSFacts {
 	return f
 }
 
-// What uninstalling takes out of the cluster's DNS comes after the region was removed for
-// good, which is too late to hear that it is not allowed.
-func TestUninstallingAsksBeforeWhetherItMayChangeTheClustersDNS(t *testing.T) {
+// The DNS rule is removed after the region has been removed permanently. That is too late to discover a missing permission.
+func TestUninstallChecksDNSPermissionsFirst(t *testing.T) {
 	provider := DNSFacts{Corefile: plainCorefile + "import custom/*.server\n", Includes: "custom/*.server"}
-	mixed := zoned(t, provider)
+	mixed := dnsWithRule(t, provider)
 	mixed.Custom["mine.server"] = "example.org {\n errors\n}\n"
 	for name, test := range map[string]struct {
 		f    DNSFacts
 		want []string
 	}{
-		"the zone is in the Corefile":          {zoned(t, DNSFacts{Corefile: plainCorefile}), []string{"get", "update"}},
-		"it is in the provider's ConfigMap":    {zoned(t, provider), []string{"get", "update", "delete"}},
+		"the zone is in the Corefile":          {dnsWithRule(t, DNSFacts{Corefile: plainCorefile}), []string{"get", "update"}},
+		"it is in the provider's ConfigMap":    {dnsWithRule(t, provider), []string{"get", "update", "delete"}},
 		"others have something there, too":     {mixed, []string{"get", "update", "delete"}},
 		"the zone is not there":                {DNSFacts{Corefile: plainCorefile}, []string{"get"}},
 		"the cluster's DNS is none that we do": {DNSFacts{Missing: true, Other: "kube-dns"}, []string{"get"}},
@@ -72,13 +71,13 @@ func TestUninstallingAsksBeforeWhetherItMayChangeTheClustersDNS(t *testing.T) {
 	}
 }
 
-// What a change of the DNS asks of the API server is what is said that it needs.
-func TestAChangeOfTheClustersDNSNeedsTheRightsThatAreListedAndNoMore(t *testing.T) {
+// The test compares the listed permissions with the requests that the change really makes.
+func TestDNSChangeNeedsExactlyTheListedPermissions(t *testing.T) {
 	provider := DNSFacts{Corefile: plainCorefile + "import custom/*.server\n", Includes: "custom/*.server"}
 	for name, f := range map[string]DNSFacts{"in the Corefile": {Corefile: plainCorefile}, "in the provider's ConfigMap": provider} {
 		core := fake.NewClientset(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: dnsName, Namespace: metav1.NamespaceSystem}, Data: map[string]string{dnsKey: f.Corefile}})
 		c := &laptop.Cluster{Context: "c", Namespace: laptop.DefaultNamespace, Core: core}
-		done := zoned(t, f)
+		done := dnsWithRule(t, f)
 		f.Service = done.Service
 		in, err := PlanDNS(f, DefaultZone)
 		if err != nil {
@@ -107,7 +106,7 @@ func TestAChangeOfTheClustersDNSNeedsTheRightsThatAreListedAndNoMore(t *testing.
 					t.Errorf("%s: it does %q, listed are %q", name, asked, listed)
 				}
 			}
-			if len(listed) > len(asked)+1 { // the last key of a ConfigMap goes by delete, another by update
+			if len(listed) > len(asked)+1 { // removing a key needs either delete or update, and both are listed
 				t.Errorf("%s: listed are %q, it does %q", name, listed, asked)
 			}
 		}
@@ -122,7 +121,7 @@ func forbid(f *clienttesting.Fake, verb, group, resource string) {
 	})
 }
 
-func TestWhoMayNotHearsWhatWasExpectedWhatWasFoundAndWhatToDo(t *testing.T) {
+func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 	const system = "configmaps -n kube-system"
 	change := func(change Change) func(context.Context, *laptop.Cluster) error {
 		return func(ctx context.Context, c *laptop.Cluster) error { return ChangeDNS(ctx, c, change) }

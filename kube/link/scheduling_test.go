@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// clusterOf is a cluster with these objects, which are YAML.
+// clusterOf returns a fake cluster with the given YAML objects.
 func clusterOf(t *testing.T, texts ...string) *laptop.Cluster {
 	t.Helper()
 	var objects []runtime.Object
@@ -39,7 +39,7 @@ func nodeYAML(name, spec string) string {
 	return "{apiVersion: v1, kind: Node, metadata: {name: " + name + ", labels: {kubernetes.io/os: linux}}, spec: {" + spec + "}, status: {allocatable: {cpu: 1, memory: 4Gi, pods: 110}}}"
 }
 
-func TestAnInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
+func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
 	const (
 		class     = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: ssd, annotations: {storageclass.kubernetes.io/is-default-class: 'true'}}, provisioner: "
 		ssd       = class + "csi.example}"

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/internal/sidecar/sidecarcheck"
 )
 
-func TestASidecarThatDoesNotRunIsReported(t *testing.T) {
+func TestSidecarThatDoesNotRunIsReported(t *testing.T) {
 	const crashLoop = "state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: "
 	const killed = "ready: true, lastState: {terminated: {reason: OOMKilled, finishedAt: "
 	for status, want := range map[string]string{

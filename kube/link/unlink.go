@@ -248,11 +248,11 @@ func (u *Unlink) uninstall(ctx context.Context) error {
 			return fmt.Errorf("ServiceImport %s/%s in %s: %w", o.Namespace, o.Name, c.Context, err)
 		}
 	}
-	said, err := writtenStatuses(ctx, c)
+	statuses, err := writtenStatuses(ctx, c)
 	if err != nil {
 		return err
 	}
-	for _, x := range said {
+	for _, x := range statuses {
 		if err := x.withdraw(ctx, c); err != nil {
 			return err
 		}

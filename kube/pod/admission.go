@@ -103,9 +103,9 @@ func (p *Pod) Founded(ctx context.Context) error {
 // It replaces the ConfigMap of an earlier pod with the same name.
 func (p *Pod) Waiting(ctx context.Context) error {
 	name := WaitingName(p.Self.Name)
-	said, err := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Get(ctx, name, metav1.GetOptions{})
+	configMap, err := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err == nil {
-		if len(said.OwnerReferences) == 1 && string(said.OwnerReferences[0].UID) == p.Self.UID {
+		if len(configMap.OwnerReferences) == 1 && string(configMap.OwnerReferences[0].UID) == p.Self.UID {
 			return nil
 		}
 		if err := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Delete(ctx, name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {

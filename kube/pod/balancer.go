@@ -129,14 +129,14 @@ func Outside(s *corev1.Service, protocol corev1.Protocol) (hosts []string, lacks
 			hosts = append(hosts, i.Hostname)
 		}
 	}
-	var said []string
+	var messages []string
 	for _, c := range s.Status.Conditions {
-		if trouble := strings.HasSuffix(c.Type, "Error"); trouble == (c.Status == metav1.ConditionTrue) && c.Status != metav1.ConditionUnknown {
-			said = append(said, strings.TrimSuffix(fmt.Sprintf("%s %s: %s", c.Type, c.Reason, c.Message), ": "))
+		if isErrorType := strings.HasSuffix(c.Type, "Error"); isErrorType == (c.Status == metav1.ConditionTrue) && c.Status != metav1.ConditionUnknown {
+			messages = append(messages, strings.TrimSuffix(fmt.Sprintf("%s %s: %s", c.Type, c.Reason, c.Message), ": "))
 		}
 	}
-	if len(said) > 0 {
-		return hosts, fmt.Sprintf("%s (%s)", lacks, brief.Clip(strings.Join(said, "; "), maxQuoted, "..."))
+	if len(messages) > 0 {
+		return hosts, fmt.Sprintf("%s (%s)", lacks, brief.Clip(strings.Join(messages, "; "), maxQuoted, "..."))
 	}
 	return hosts, lacks
 }

@@ -51,8 +51,8 @@ type Inviter struct {
 	unreachableSince map[string]time.Time // by member name
 }
 
-// defaultPatience is the default of [Inviter.Patience].
-const defaultPatience = time.Minute
+// defaultRemoveAfter is the default of [Inviter.Patience].
+const defaultRemoveAfter = time.Minute
 
 // Run reconciles the cluster's members with the pods of its StatefulSet until ctx ends.
 func (i *Inviter) Run(ctx context.Context) error {
@@ -61,9 +61,9 @@ func (i *Inviter) Run(ctx context.Context) error {
 	last := ""
 	for pod.pause(ctx) == nil {
 		err := i.reconcile(ctx)
-		if said := fmt.Sprint(err); err != nil && said != last && ctx.Err() == nil {
+		if message := fmt.Sprint(err); err != nil && message != last && ctx.Err() == nil {
 			i.Log.Warn("could not reconcile the StatefulSet's pods with the region's members; retrying", "error", err)
-			last = said
+			last = message
 		} else if err == nil {
 			last = ""
 		}
@@ -82,7 +82,7 @@ func (i *Inviter) reconcile(ctx context.Context) error {
 	if err != nil || actingMember(set, members) != i.Self.Name {
 		return err
 	}
-	s := planInput{set: set, members: members, now: i.Now(), unreachableSince: i.unreachableSince, patience: cmp.Or(i.Patience, defaultPatience)}
+	s := planInput{set: set, members: members, now: i.Now(), unreachableSince: i.unreachableSince, removeAfter: cmp.Or(i.Patience, defaultRemoveAfter)}
 	if s.replicas, err = replicasOf(ctx, i.Core, i.Self.Namespace, set); err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ type planInput struct {
 	waiting          []waiter
 	members          []Member
 	now              time.Time
-	patience         time.Duration
+	removeAfter      time.Duration
 	unreachableSince map[string]time.Time
 }
 
@@ -250,7 +250,7 @@ func plan(s planInput) []step {
 	var steps []step
 	removing := false
 	takeOut := func(name, why string) {
-		if since, ok := s.unreachableSince[name]; ok && s.now.Sub(since) >= s.patience && !removing {
+		if since, ok := s.unreachableSince[name]; ok && s.now.Sub(since) >= s.removeAfter && !removing {
 			steps, removing = append(steps, step{what: remove, pod: name, why: why}), true
 		}
 	}

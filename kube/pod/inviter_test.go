@@ -17,7 +17,7 @@ import (
 
 var noon = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-func TestWhatIsToBeDoneAboutThePodsOfASet(t *testing.T) {
+func TestInviterPlan(t *testing.T) {
 	alive := func(names ...string) (out []Member) {
 		for _, n := range names {
 			out = append(out, Member{n, true})
@@ -66,14 +66,14 @@ func TestWhatIsToBeDoneAboutThePodsOfASet(t *testing.T) {
 		"a member that is no pod":           {planInput{replicas: 1, members: append(alive("federator-0"), dead("host-7", "other-3")...), unreachableSince: since("host-7", "other-3")}, nil},
 		"a pod that died and comes back":    {planInput{replicas: 3, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: since("federator-1")}, nil},
 	} {
-		test.seen.set, test.seen.now, test.seen.patience = "federator", noon, time.Minute
+		test.seen.set, test.seen.now, test.seen.removeAfter = "federator", noon, time.Minute
 		if found := plan(test.seen); !reflect.DeepEqual(found, test.want) {
 			t.Errorf("%s: expected %+v, found %+v", name, test.want, found)
 		}
 	}
 }
 
-func TestTheLivingMemberOfTheLowestOrdinalActs(t *testing.T) {
+func TestActingMemberHasLowestLiveOrdinal(t *testing.T) {
 	for _, test := range []struct {
 		want    string
 		members []Member
@@ -89,37 +89,37 @@ func TestTheLivingMemberOfTheLowestOrdinalActs(t *testing.T) {
 	}
 }
 
-// region is a membership that remembers what it was asked.
-type region struct {
+// fakeMembership is a fake Membership that records its calls.
+type fakeMembership struct {
 	members []Member
 	tokens  int
 	removed []string
 	refuses error
 }
 
-func (r *region) Members(context.Context) ([]Member, error) { return r.members, nil }
+func (r *fakeMembership) Members(context.Context) ([]Member, error) { return r.members, nil }
 
-func (r *region) Invite(_ context.Context, pod string) (string, time.Time, error) {
+func (r *fakeMembership) Invite(_ context.Context, pod string) (string, time.Time, error) {
 	r.tokens++
 	return fmt.Sprintf("token %d for %s", r.tokens, pod), noon.Add(time.Hour), nil
 }
 
-func (r *region) Remove(_ context.Context, name string) error {
+func (r *fakeMembership) Remove(_ context.Context, name string) error {
 	if r.refuses == nil {
 		r.removed = append(r.removed, name)
 	}
 	return r.refuses
 }
 
-// inviterOf is that of a pod.
-func inviterOf(core kubernetes.Interface, pod string, r *region, now *time.Time) *Inviter {
+// inviterOf returns the inviter that runs in a pod.
+func inviterOf(core kubernetes.Interface, pod string, r *fakeMembership, now *time.Time) *Inviter {
 	return &Inviter{Core: core, Self: Self{Name: pod, Namespace: space}, Membership: r, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return *now }}
 }
 
-func TestAPodThatWaitsIsInvitedOnceAndAnewWhenItsTokenHasExpired(t *testing.T) {
+func TestInviterInvitesOnceAndAgainAfterExpiry(t *testing.T) {
 	ctx, now := t.Context(), noon
 	p := podOf("federator-1", setOf(3))
-	r := &region{members: []Member{{"federator-0", true}, {"federator-2", true}}}
+	r := &fakeMembership{members: []Member{{"federator-0", true}, {"federator-2", true}}}
 	first, second := inviterOf(p.Core, "federator-0", r, &now), inviterOf(p.Core, "federator-2", r, &now)
 	both := func() {
 		t.Helper()
@@ -151,7 +151,7 @@ func TestAPodThatWaitsIsInvitedOnceAndAnewWhenItsTokenHasExpired(t *testing.T) {
 		t.Fatalf("found %q, %d tokens", found, r.tokens)
 	}
 	now = now.Add(time.Hour)
-	both() // withdrawn and made anew
+	both() // the expired token is replaced
 	if found := token(); found != "token 2 for federator-1" || r.tokens != 2 {
 		t.Fatalf("found %q, %d tokens", found, r.tokens)
 	}
@@ -164,10 +164,10 @@ func TestAPodThatWaitsIsInvitedOnceAndAnewWhenItsTokenHasExpired(t *testing.T) {
 	}
 }
 
-func TestTheOneThatLosesARaceToInviteLeavesTheOthersToken(t *testing.T) {
+func TestInviterKeepsTokenOfRaceWinner(t *testing.T) {
 	now := noon
 	core := fake.NewClientset(&corev1.Secret{ObjectMeta: meta(JoinSecret("federator-1")), Data: map[string][]byte{TokenKey: []byte("other")}})
-	i := inviterOf(core, "federator-0", &region{}, &now)
+	i := inviterOf(core, "federator-0", &fakeMembership{}, &now)
 	if err := i.do(t.Context(), step{what: invite, pod: "federator-1"}); err != nil {
 		t.Fatal(err)
 	}
@@ -177,10 +177,10 @@ func TestTheOneThatLosesARaceToInviteLeavesTheOthersToken(t *testing.T) {
 	}
 }
 
-func TestAMemberThatIsGoneIsTakenOutAfterAWhileUnlessTheRegionRefuses(t *testing.T) {
+func TestInviterRemovesLostMemberUnlessRegionRefuses(t *testing.T) {
 	now := noon
 	core := fake.NewClientset(setOf(1))
-	r := &region{members: []Member{{"federator-0", true}, {"federator-1", false}}, refuses: errors.New("no quorum would be left")}
+	r := &fakeMembership{members: []Member{{"federator-0", true}, {"federator-1", false}}, refuses: errors.New("no quorum would be left")}
 	i := inviterOf(core, "federator-0", r, &now)
 	for _, after := range []time.Duration{0, 59 * time.Second} {
 		now = noon.Add(after)
@@ -206,7 +206,7 @@ func TestAMemberThatIsGoneIsTakenOutAfterAWhileUnlessTheRegionRefuses(t *testing
 	}
 }
 
-func TestAConfigMapThatNoPodWroteInvitesNobody(t *testing.T) {
+func TestInviterIgnoresForeignConfigMap(t *testing.T) {
 	now := noon
 	labels := map[string]string{WaitingLabel: "true"}
 	owner := []metav1.OwnerReference{ownedBy("federator-1", "u")}
@@ -215,7 +215,7 @@ func TestAConfigMapThatNoPodWroteInvitesNobody(t *testing.T) {
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: WaitingName("mine-1"), Namespace: space, Labels: labels, OwnerReferences: owner}, Data: map[string]string{"pod": "mine-1"}},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: WaitingName("federator-2"), Namespace: space, Labels: labels}, Data: map[string]string{"pod": "federator-2"}},
 	)
-	r := &region{members: []Member{{"federator-0", true}}}
+	r := &fakeMembership{members: []Member{{"federator-0", true}}}
 	if err := inviterOf(core, "federator-0", r, &now).reconcile(t.Context()); err != nil || r.tokens > 0 {
 		t.Errorf("found %d tokens, %v", r.tokens, err)
 	}

@@ -20,7 +20,7 @@ import (
 
 const space = "federator-system"
 
-// podOf is a pod of a cluster with some objects.
+// podOf returns a Pod in a fake cluster with the given objects.
 func podOf(name string, objects ...runtime.Object) *Pod {
 	return &Pod{Core: fake.NewClientset(objects...), Self: Self{
 		Name: name, Namespace: space, UID: "uid-" + name, Node: "node-1", IP: netip.MustParseAddr("10.0.0.7"), HostIP: netip.MustParseAddr("192.0.2.1"),
@@ -31,7 +31,7 @@ func meta(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: name, Namespace: space}
 }
 
-func TestAPodKnowsItselfFromItsEnvironment(t *testing.T) {
+func TestFromEnvironment(t *testing.T) {
 	whole := map[string]string{"POD_NAME": "federator-12", "POD_NAMESPACE": space, "POD_UID": "u", "NODE_NAME": "n", "POD_IP": "fd00::7", "HOST_IP": "192.0.2.1"}
 	self, err := FromEnvironment(func(k string) string { return whole[k] })
 	if err != nil {
@@ -56,7 +56,7 @@ func TestAPodKnowsItselfFromItsEnvironment(t *testing.T) {
 	}
 }
 
-func TestOnlyTheFirstPodFoundsATrustDomainAndOnlyOnce(t *testing.T) {
+func TestFoundingIsOnlyForFirstPodAndOnlyOnce(t *testing.T) {
 	good := map[string]string{TrustDomainKey: "acme.example", RecipientKey: "age1xyz\n"}
 	before := func(end string) *corev1.ConfigMap {
 		return &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: map[string]string{TrustDomainKey: "a", RecipientKey: "b", "createBefore": end}}
@@ -101,10 +101,10 @@ func TestOnlyTheFirstPodFoundsATrustDomainAndOnlyOnce(t *testing.T) {
 	}
 }
 
-func TestAPodWaitsForItsTokenAndSaysSo(t *testing.T) {
+func TestAdmitWaitsForTokenAndReportsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := podOf("federator-1")
-		var said []string
+		var message []string
 		time.AfterFunc(time.Minute, func() {
 			secret := &corev1.Secret{ObjectMeta: meta("federator-join-federator-1")}
 			if _, err := p.Core.CoreV1().Secrets(space).Create(context.Background(), secret, metav1.CreateOptions{}); err != nil {
@@ -118,21 +118,21 @@ func TestAPodWaitsForItsTokenAndSaysSo(t *testing.T) {
 			}
 		})
 		admission, err := p.Admit(t.Context(), func(what string) {
-			if len(said) == 0 || said[len(said)-1] != what {
-				said = append(said, what)
+			if len(message) == 0 || message[len(message)-1] != what {
+				message = append(message, what)
 			}
 		})
 		if err != nil || admission.Token != "t0ken" || admission.Founding != nil {
 			t.Fatalf("found %+v, %v", admission, err)
 		}
-		if len(said) != 2 || !strings.Contains(said[0], "Secret federator-join-federator-1") || !strings.Contains(said[1], `key "token"`) {
-			t.Errorf("expected to hear of the Secret, then of its key, found %q", said)
+		if len(message) != 2 || !strings.Contains(message[0], "Secret federator-join-federator-1") || !strings.Contains(message[1], `key "token"`) {
+			t.Errorf("expected to hear of the Secret, then of its key, found %q", message)
 		}
 		waiting, err := p.Core.CoreV1().ConfigMaps(space).Get(t.Context(), "federator-waiting-federator-1", metav1.GetOptions{})
 		if err != nil || waiting.Labels[WaitingLabel] == "" || waiting.OwnerReferences[0].UID != "uid-federator-1" {
 			t.Errorf("expected the word of the pod that it waits, found %v, %v", waiting, err)
 		}
-		again := *p // a new pod of the name
+		again := *p // a new pod with the same name
 		again.Self.UID = "another"
 		if err := again.Waiting(t.Context()); err != nil {
 			t.Error(err)
@@ -140,7 +140,7 @@ func TestAPodWaitsForItsTokenAndSaysSo(t *testing.T) {
 		if waiting, err = p.Core.CoreV1().ConfigMaps(space).Get(t.Context(), "federator-waiting-federator-1", metav1.GetOptions{}); err != nil || waiting.OwnerReferences[0].UID != "another" {
 			t.Errorf("expected the word of the new pod, found %v, %v", waiting, err)
 		}
-		for range 2 { // the second time nothing is there
+		for range 2 { // the second call finds nothing to delete
 			if err := p.Settled(t.Context()); err != nil {
 				t.Error(err)
 			}
@@ -152,7 +152,7 @@ func TestAPodWaitsForItsTokenAndSaysSo(t *testing.T) {
 	})
 }
 
-func TestAPodThatIsToldToEndStopsWaiting(t *testing.T) {
+func TestAdmitStopsWhenCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -162,7 +162,7 @@ func TestAPodThatIsToldToEndStopsWaiting(t *testing.T) {
 	})
 }
 
-func TestAPodIsReachedWhereItIsExposed(t *testing.T) {
+func TestAddressFollowsExposure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := podOf("federator-1")
 		var known atomic.Bool
@@ -197,8 +197,8 @@ func TestAPodIsReachedWhereItIsExposed(t *testing.T) {
 	})
 }
 
-// balanced is a Service with ports of these protocols, and addresses outside.
-func balanced(name string, protocols []corev1.Protocol, hosts ...string) *corev1.Service {
+// balancerService returns a Service with ports for the given protocols, and with external addresses.
+func balancerService(name string, protocols []corev1.Protocol, hosts ...string) *corev1.Service {
 	s := &corev1.Service{ObjectMeta: meta(name)}
 	for _, p := range protocols {
 		s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{Protocol: p})
@@ -216,9 +216,9 @@ func TestGossipMayHaveALoadBalancerOfItsOwn(t *testing.T) {
 		services     []runtime.Object
 		peer, gossip string
 	}{
-		"two addresses":   {[]runtime.Object{balanced("federator-1", tcp, "192.0.2.5"), balanced("federator-1-gossip", udp, "192.0.2.6")}, "192.0.2.5", "192.0.2.6"},
-		"one address":     {[]runtime.Object{balanced("federator-1", tcp, "192.0.2.5"), balanced("federator-1-gossip", udp, "192.0.2.5")}, "192.0.2.5", "192.0.2.5"},
-		"older manifests": {[]runtime.Object{balanced("federator-1", slices.Concat(tcp, udp), "192.0.2.5")}, "192.0.2.5", "192.0.2.5"},
+		"two addresses":   {[]runtime.Object{balancerService("federator-1", tcp, "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.6")}, "192.0.2.5", "192.0.2.6"},
+		"one address":     {[]runtime.Object{balancerService("federator-1", tcp, "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.5")}, "192.0.2.5", "192.0.2.5"},
+		"older manifests": {[]runtime.Object{balancerService("federator-1", slices.Concat(tcp, udp), "192.0.2.5")}, "192.0.2.5", "192.0.2.5"},
 	} {
 		p := podOf("federator-1", test.services...)
 		unexpected := func(what string) { t.Errorf("%s: waits for %s", name, what) }
@@ -236,12 +236,12 @@ func TestGossipMayHaveALoadBalancerOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestAPodSaysWhatItsLoadBalancerWaitsFor(t *testing.T) {
+func TestAddressReportsPendingLoadBalancer(t *testing.T) {
 	refusal := "MixedProtocol"
-	refused := balanced("federator-1", tcp, "192.0.2.5")
+	refused := balancerService("federator-1", tcp, "192.0.2.5")
 	refused.Status.LoadBalancer.Ingress[0].Ports = []corev1.PortStatus{{Port: 7443, Protocol: corev1.ProtocolTCP, Error: &refusal}}
 	condition := func(kind string, status metav1.ConditionStatus) *corev1.Service {
-		s := balanced("federator-1", tcp)
+		s := balancerService("federator-1", tcp)
 		s.Status.Conditions = []metav1.Condition{{Type: kind, Status: status, Reason: "Because", Message: "of this"}}
 		return s
 	}
@@ -249,29 +249,29 @@ func TestAPodSaysWhatItsLoadBalancerWaitsFor(t *testing.T) {
 		service *corev1.Service
 		want    string
 	}{
-		"nothing is known":       {balanced("federator-1", tcp), "the load balancer of Service federator-1 to get an address"},
+		"nothing is known":       {balancerService("federator-1", tcp), "the load balancer of Service federator-1 to get an address"},
 		"an error":               {condition(corev1.LoadBalancerPortsError, metav1.ConditionTrue), "to get an address (LoadBalancerPortsError Because: of this)"},
 		"no error":               {condition(corev1.LoadBalancerPortsError, metav1.ConditionFalse), "the load balancer of Service federator-1 to get an address"},
 		"a demand that failed":   {condition("cilium.io/IPAMRequestSatisfied", metav1.ConditionFalse), "(cilium.io/IPAMRequestSatisfied Because: of this)"},
 		"a port that is refused": {refused, "to accept TCP, which it reports as failed: MixedProtocol"},
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
-		var said string
-		_, err := podOf("federator-1", test.service).Address(ctx, ByLoadBalancer, func(what string) { said = what; cancel() })
-		if err == nil || !strings.HasSuffix(said, test.want+"; for the provider's Events, run kubectl -n "+space+" describe service federator-1") {
-			t.Errorf("%s: expected to wait for %q, found %q, %v", name, test.want, said, err)
+		var message string
+		_, err := podOf("federator-1", test.service).Address(ctx, ByLoadBalancer, func(what string) { message = what; cancel() })
+		if err == nil || !strings.HasSuffix(message, test.want+"; for the provider's Events, run kubectl -n "+space+" describe service federator-1") {
+			t.Errorf("%s: expected to wait for %q, found %q, %v", name, test.want, message, err)
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	var said string
-	_, _ = podOf("federator-1", balanced("federator-1", tcp, "192.0.2.5")).GossipAddress(ctx, ByLoadBalancer, func(what string) { said = what; cancel() })
-	if !strings.HasPrefix(said, "the Service federator-1-gossip of type LoadBalancer") {
-		t.Errorf("without a Service for gossip: found %q", said)
+	var message string
+	_, _ = podOf("federator-1", balancerService("federator-1", tcp, "192.0.2.5")).GossipAddress(ctx, ByLoadBalancer, func(what string) { message = what; cancel() })
+	if !strings.HasPrefix(message, "the Service federator-1-gossip of type LoadBalancer") {
+		t.Errorf("without a Service for gossip: found %q", message)
 	}
 }
 
-func TestLoadBalancersMoveOnlyWhenTheyNoLongerHaveTheirAddress(t *testing.T) {
-	p := podOf("federator-1", balanced("federator-1", tcp, "192.0.2.8", "192.0.2.5"), balanced("federator-1-gossip", udp, "192.0.2.6"))
+func TestMovedOnlyWhenAddressIsLost(t *testing.T) {
+	p := podOf("federator-1", balancerService("federator-1", tcp, "192.0.2.8", "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.6"))
 	for _, test := range [][4]string{
 		{"192.0.2.5", "192.0.2.6", "", ""},
 		{"192.0.2.4", "192.0.2.6", "192.0.2.8", ""},
@@ -286,7 +286,7 @@ func TestLoadBalancersMoveOnlyWhenTheyNoLongerHaveTheirAddress(t *testing.T) {
 	}
 }
 
-func TestTheZoneIsThatOfTheNode(t *testing.T) {
+func TestZoneComesFromNode(t *testing.T) {
 	for label, want := range map[string]string{"us-west-2a": "us-west-2a", "": "", "Zone_A!": ""} {
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1", Labels: map[string]string{corev1.LabelTopologyZone: label}}}
 		if zone, err := podOf("federator-0", node).Zone(t.Context()); zone != want || err != nil {
@@ -298,12 +298,12 @@ func TestTheZoneIsThatOfTheNode(t *testing.T) {
 	}
 }
 
-// setOf is a StatefulSet that is to have so many pods.
+// setOf returns a StatefulSet with the given number of replicas.
 func setOf(replicas int32) *appsv1.StatefulSet {
 	return &appsv1.StatefulSet{ObjectMeta: meta("federator"), Spec: appsv1.StatefulSetSpec{Replicas: &replicas}}
 }
 
-func TestAPodKnowsAScaleDownFromARestart(t *testing.T) {
+func TestScaledDownIsFalseForRestart(t *testing.T) {
 	deleted := setOf(0)
 	now := metav1.Now()
 	deleted.DeletionTimestamp, deleted.Finalizers = &now, []string{"foregroundDeletion"}

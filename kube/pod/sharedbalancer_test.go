@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
-func TestAPodFindsItsPortOfTheSharedLoadBalancer(t *testing.T) {
+func TestPodFindsItsPortOfTheSharedLoadBalancer(t *testing.T) {
 	two := []corev1.LoadBalancerIngress{{IP: "192.0.2.5"}, {IP: "192.0.2.6"}}
 	for _, c := range []struct {
 		pod, current string
@@ -37,7 +37,7 @@ func TestAPodFindsItsPortOfTheSharedLoadBalancer(t *testing.T) {
 	}
 }
 
-func TestAPodWritesItsEndpointSliceOnlyWhenItDiffers(t *testing.T) {
+func TestPodWritesItsEndpointSliceOnlyWhenItDiffers(t *testing.T) {
 	p := podOf("federator-1")
 	publish := func() (writes int) {
 		t.Helper()

@@ -50,7 +50,7 @@ name: shop/plain
 spec: {}
 `
 
-func TestAPoliciesFileIsRead(t *testing.T) {
+func TestParsePolicies(t *testing.T) {
 	ramp, threshold := catalog.Duration(90*time.Second), uint32(0)
 	want := []NamedPolicy{
 		{Name: "default", Line: 2, Spec: catalog.Policy{RegionOrder: []string{"us-west", "eu-central"}, FixedOrder: true}},
@@ -74,7 +74,7 @@ func TestAPoliciesFileIsRead(t *testing.T) {
 	}
 }
 
-func TestEveryFieldOfAPolicyCanBeWritten(t *testing.T) {
+func TestParsePoliciesCoversEveryField(t *testing.T) {
 	policies, err := ParsePolicies([]byte(everything))
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func TestEveryFieldOfAPolicyCanBeWritten(t *testing.T) {
 
 const label = "expected a DNS label (1 to 63 of a-z, 0-9 and '-', beginning and ending with a letter or digit)"
 
-func TestMistakesAreReportedWithTheirLines(t *testing.T) {
+func TestParsePoliciesReportsErrorLines(t *testing.T) {
 	for _, tt := range []struct {
 		name, file string
 		want       []string
@@ -216,7 +216,7 @@ spec:
 	}
 }
 
-func TestAPoliciesFileIsBounded(t *testing.T) {
+func TestParsePoliciesLimitsSize(t *testing.T) {
 	var many strings.Builder
 	for i := range strictyaml.MaxDocuments + 1 {
 		fmt.Fprintf(&many, "---\nkind: Policy\nname: shop/s%d\nspec: {}\n", i)

@@ -93,7 +93,7 @@ func once(conn *tls.Conn) rpc.Connect {
 	}
 }
 
-// dialError classifies a connection error. [Joiner.each] adds the address.
+// dialError classifies a connection error. [Joiner.tryAddresses] adds the address.
 func dialError(err error) error {
 	if dial, ok := errors.AsType[*port.DialError](err); ok {
 		err = dial.Err

@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-func TestAReplicaJoinsAnExistingRegion(t *testing.T) {
+func TestJoinExistingRegion(t *testing.T) {
 	w := newWorld(t)
 	tok := w.issue(w.address)
 	r := request(t, "us-west", "west-1", "b")
@@ -36,7 +36,7 @@ func TestAReplicaJoinsAnExistingRegion(t *testing.T) {
 	}
 }
 
-func TestAReplicaFoundsANewRegion(t *testing.T) {
+func TestJoinCreatesNewRegion(t *testing.T) {
 	w := newWorld(t)
 	r := request(t, "eu-central", "eu-1", "a")
 	got, err := joiner().Join(t.Context(), w.issue(w.address), r)
@@ -53,7 +53,7 @@ func TestAReplicaFoundsANewRegion(t *testing.T) {
 	}
 }
 
-func TestARetryWithTheSameKeyGetsTheSameAdmission(t *testing.T) {
+func TestJoinRetryGetsSameAdmission(t *testing.T) {
 	w := newWorld(t)
 	tok, r := w.issue(w.address), request(t, "us-west", "west-1", "b")
 	w.lose = 2
@@ -69,12 +69,12 @@ func TestARetryWithTheSameKeyGetsTheSameAdmission(t *testing.T) {
 	}
 }
 
-func TestEachRefusalHasItsOwnErrorAndChangesNothing(t *testing.T) {
+func TestJoinRefusalsHaveDistinctErrorsAndChangeNothing(t *testing.T) {
 	tests := []struct {
-		name string
-		want error
-		says string
-		set  func(*world, *token.Token, *enroll.Request)
+		name      string
+		want      error
+		wantError string
+		set       func(*world, *token.Token, *enroll.Request)
 	}{
 		{"unknown token", enroll.ErrUnknownToken, "does not know", func(_ *world, tok *token.Token, _ *enroll.Request) { tok.ID = "0123456789abcdef" }},
 		{"wrong secret", enroll.ErrUnknownToken, "does not know", func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Secret[0] ^= 1 }},
@@ -106,8 +106,8 @@ func TestEachRefusalHasItsOwnErrorAndChangesNothing(t *testing.T) {
 			tt.set(w, &tok, &r)
 			before := w.tokens[tok.ID].UsedBy
 			_, err := joiner().Join(t.Context(), tok, r)
-			if !errors.Is(err, tt.want) || !strings.Contains(err.Error(), tt.says) {
-				t.Fatalf("expected %q that says %q, found %v", tt.want, tt.says, err)
+			if !errors.Is(err, tt.want) || !strings.Contains(err.Error(), tt.wantError) {
+				t.Fatalf("expected %q that says %q, found %v", tt.want, tt.wantError, err)
 			}
 			if w.admits != 0 || w.tokens[tok.ID].UsedBy != before {
 				t.Error("the refusal changed something")
@@ -116,8 +116,8 @@ func TestEachRefusalHasItsOwnErrorAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestAServerThatIsNotProvenNeverSeesTheSecret(t *testing.T) {
-	evil := newWorld(t) // its own root, same names
+func TestJoinSendsNoSecretToUnverifiedServer(t *testing.T) {
+	evil := newWorld(t) // a federation with the same names and another root
 	honest := newWorld(t)
 	tok := honest.issue(evil.address)
 	// The evil region knows the token's id, and would take any secret.
@@ -131,7 +131,7 @@ func TestAServerThatIsNotProvenNeverSeesTheSecret(t *testing.T) {
 	}
 }
 
-func TestTheTokensAddressesAreTriedInTurn(t *testing.T) {
+func TestJoinTriesAddressesInTurn(t *testing.T) {
 	w, evil := newWorld(t), newWorld(t)
 	tok := w.issue(closedPort(t), evil.address, notFederator(t), w.address)
 	got, err := joiner().Join(t.Context(), tok, request(t, "us-west", "west-1", "b"))
@@ -140,7 +140,7 @@ func TestTheTokensAddressesAreTriedInTurn(t *testing.T) {
 	}
 }
 
-func TestWhenNoAddressWorksEachSaysWhy(t *testing.T) {
+func TestJoinReportsErrorOfEachAddress(t *testing.T) {
 	w, evil := newWorld(t), newWorld(t)
 	closed, other := closedPort(t), notFederator(t)
 	_, err := joiner().Join(t.Context(), w.issue(closed, evil.address, other), request(t, "us-west", "west-1", "b"))
@@ -164,7 +164,7 @@ func closedPort(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// notFederator is a server that speaks something else.
+// notFederator is a server that uses another protocol.
 func notFederator(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -185,7 +185,7 @@ func notFederator(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func TestClocksTooFarApartAreNamedBeforeTheSecretIsSent(t *testing.T) {
+func TestJoinReportsClockSkewBeforeSendingSecret(t *testing.T) {
 	for _, skew := range []time.Duration{time.Hour, -time.Hour, 48 * time.Hour} {
 		w := newWorld(t)
 		j := joiner()
@@ -200,7 +200,7 @@ func TestClocksTooFarApartAreNamedBeforeTheSecretIsSent(t *testing.T) {
 	}
 }
 
-func TestAServerThatMissedItsRenewalIsNamedAsSuch(t *testing.T) {
+func TestJoinReportsExpiredServerCertificate(t *testing.T) {
 	later := func() time.Time { return time.Now().Add(72 * time.Hour) }
 	w := newWorld(t, later)
 	j := joiner()
@@ -211,7 +211,7 @@ func TestAServerThatMissedItsRenewalIsNamedAsSuch(t *testing.T) {
 	}
 }
 
-func TestAnAnswerThatDoesNotVerifyIsRefused(t *testing.T) {
+func TestJoinRejectsInvalidResponse(t *testing.T) {
 	other := peertest.New(t)
 	other.Region("us-west")
 	tests := map[string]func(*world, *pb.EnrollResponse){
@@ -241,7 +241,7 @@ func TestAnAnswerThatDoesNotVerifyIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnExpiredReplicaRenewsByItsRecordedKey(t *testing.T) {
+func TestRenewExpiredCertificateWithRecordedKey(t *testing.T) {
 	w := newWorld(t)
 	r := request(t, "us-west", "west-1", "b")
 	if _, err := joiner().Join(t.Context(), w.issue(w.address), r); err != nil {
@@ -261,7 +261,7 @@ func TestAnExpiredReplicaRenewsByItsRecordedKey(t *testing.T) {
 	}
 }
 
-func TestNeitherLogsNorErrorsHoldASecret(t *testing.T) {
+func TestLogsAndErrorsContainNoSecret(t *testing.T) {
 	w := newWorld(t)
 	tok := w.issue(w.address)
 	copy(tok.Secret[:], "very-secret-very-secret-very-sec")
@@ -283,7 +283,7 @@ func TestNeitherLogsNorErrorsHoldASecret(t *testing.T) {
 	}
 }
 
-func TestEveryErrorKeepsItsMeaningAcrossTheWire(t *testing.T) {
+func TestErrorStatusRoundTrip(t *testing.T) {
 	for _, err := range []error{
 		enroll.ErrUnknownToken, enroll.ErrExpired, enroll.ErrReused, enroll.ErrRestricted, enroll.ErrNameTaken, enroll.ErrClusterOwned,
 		enroll.ErrRegionRemoved, enroll.ErrRegionFounded, enroll.ErrIncompatible, enroll.ErrRevoked, enroll.ErrUnknownReplica,
@@ -307,13 +307,13 @@ func TestEveryErrorKeepsItsMeaningAcrossTheWire(t *testing.T) {
 	}
 }
 
-// What ends a join is often a machine that runs, or a directory that is not mounted.
-func TestNoRefusalAdvisesToLoseDataFirst(t *testing.T) {
+// A join often fails for a harmless reason, such as a replica that is still running or a directory that is not mounted.
+func TestErrorsDoNotSuggestDataLossFirst(t *testing.T) {
 	for _, err := range []error{
 		enroll.ErrWrongPin, enroll.ErrNotOurs, enroll.ErrUnreachable, enroll.ErrClockSkew, enroll.ErrAnswer, enroll.ErrUnknownToken, enroll.ErrExpired,
 		enroll.ErrReused, enroll.ErrRestricted, enroll.ErrNameTaken, enroll.ErrClusterOwned, enroll.ErrRegionFounded, enroll.ErrIncompatible,
 		enroll.ErrUnknownReplica, enroll.ErrInvalid, enroll.ErrTooMany, enroll.ErrUnavailable,
-	} { // ErrRegionRemoved and ErrRevoked are for good
+	} { // ErrRegionRemoved and ErrRevoked are permanent
 		for _, loses := range []string{"federator leave", "empty data directory", "empty the data directory"} {
 			if before, _, advised := strings.Cut(err.Error(), loses); advised && !strings.Contains(before, "only if") {
 				t.Errorf("%q is advised before anything harmless: %v", loses, err)

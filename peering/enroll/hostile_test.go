@@ -65,8 +65,8 @@ func TestHostileRequestsAreRefusedBeforeTheBackendSeesThem(t *testing.T) {
 	}
 }
 
-func TestAnAddressThatAsksTooOftenIsSlowedDown(t *testing.T) {
-	now := time.Now() // stands still
+func TestServerRateLimitsEachAddress(t *testing.T) {
+	now := time.Now() // the clock does not advance
 	w := newWorld(t, func() time.Time { return now })
 	client := w.client(t)
 	for range 200 {
@@ -80,7 +80,7 @@ func TestAnAddressThatAsksTooOftenIsSlowedDown(t *testing.T) {
 	t.Error("expected 200 calls at once to be too many")
 }
 
-// FuzzEnroll feeds the server any message, for a token that nobody has.
+// FuzzEnroll sends arbitrary messages without a valid token.
 func FuzzEnroll(f *testing.F) {
 	d := peertest.New(f)
 	backend := &region{t: f, domain: d, tokens: map[string]enroll.TokenRecord{}}

@@ -91,7 +91,7 @@ func (j *Joiner) Join(ctx context.Context, t token.Token, r Request) (*Result, e
 		return nil, err
 	}
 	var result *Result
-	err = j.each(ctx, t.Addresses, func(ctx context.Context, address string) (err error) {
+	err = j.tryAddresses(ctx, t.Addresses, func(ctx context.Context, address string) (err error) {
 		result, err = j.joinAt(ctx, address, t, req, r)
 		return err
 	})
@@ -119,9 +119,9 @@ func enrollRequest(t token.Token, r Request) (*pb.EnrollRequest, error) {
 	return req, nil
 }
 
-// each calls try for the addresses in turn until one succeeds or fails permanently. It starts
+// tryAddresses calls try for the addresses in turn until one succeeds or fails permanently. It starts
 // over while any failure is temporary.
-func (j *Joiner) each(ctx context.Context, addresses []string, try func(context.Context, string) error) error {
+func (j *Joiner) tryAddresses(ctx context.Context, addresses []string, try func(context.Context, string) error) error {
 	for round := 1; ; round++ {
 		var errs []error
 		for _, a := range addresses {
@@ -130,13 +130,13 @@ func (j *Joiner) each(ctx context.Context, addresses []string, try func(context.
 				return nil
 			}
 			errs = append(errs, fmt.Errorf("%s: %w", a, err))
-			if !elsewhere(err) {
+			if !mayRetryElsewhere(err) {
 				return errs[len(errs)-1]
 			}
 			j.say(a + " did not work")
 		}
 		err := summary(errs)
-		if round == rounds || !later(err) {
+		if round == rounds || !isTemporary(err) {
 			return err
 		}
 		j.say("the region cannot process the request now; trying again")
@@ -154,8 +154,8 @@ func (j *Joiner) attempt(ctx context.Context, address string, try func(context.C
 	return try(ctx, address)
 }
 
-// elsewhere reports whether the request may succeed at another address.
-func elsewhere(err error) bool {
+// mayRetryElsewhere reports whether the request may succeed at another address.
+func mayRetryElsewhere(err error) bool {
 	for _, e := range []error{ErrUnreachable, ErrWrongPin, ErrNotOurs, ErrClockSkew, ErrNoCluster, ErrUnavailable, ErrTooMany} {
 		if errors.Is(err, e) {
 			return true
@@ -164,8 +164,8 @@ func elsewhere(err error) bool {
 	return false
 }
 
-// later reports whether the error is temporary.
-func later(err error) bool {
+// isTemporary reports whether the error is temporary.
+func isTemporary(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrTooMany)
 }
 

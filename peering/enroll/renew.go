@@ -42,7 +42,7 @@ func (j *Joiner) Renew(ctx context.Context, r RenewRequest) (*Renewed, error) {
 	}
 	req := &pb.RenewRequest{Region: r.ID.Region, Name: r.ID.Name, Csr: csr}
 	var result *Renewed
-	err = j.each(ctx, r.Addresses, func(ctx context.Context, address string) (err error) {
+	err = j.tryAddresses(ctx, r.Addresses, func(ctx context.Context, address string) (err error) {
 		result, err = j.renewAt(ctx, address, r, req)
 		return err
 	})

@@ -33,7 +33,7 @@ func (j *Joiner) Ask(ctx context.Context, to Replicas, call func(context.Context
 }
 
 func (j *Joiner) ask(ctx context.Context, to Replicas, call func(context.Context, pb.EnrollmentClient, *serverVerifier, string) error) error {
-	return j.each(ctx, to.Addresses, func(ctx context.Context, address string) error {
+	return j.tryAddresses(ctx, to.Addresses, func(ctx context.Context, address string) error {
 		proof := &serverVerifier{pins: identity.Pins{TrustDomain: to.TrustDomain, Roots: to.Pins}, region: to.Region, now: j.Now}
 		client, done, err := j.connect(ctx, address, proof)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-func TestAMachineKeepsTheRegionsOrderAndTheAddressThatWorked(t *testing.T) {
+func TestMachineKeepsTheRegionsOrderAndTheAddressThatWorked(t *testing.T) {
 	var many []string
 	for i := range token.MaxAddresses + 1 {
 		many = append(many, fmt.Sprint("replica", i))

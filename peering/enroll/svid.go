@@ -57,7 +57,7 @@ func (j *Joiner) FetchSVID(ctx context.Context, r SVIDRequest) (*SVID, error) {
 		r.Pins = r.Learned
 	}
 	var result *SVID
-	err = j.each(ctx, r.Addresses, func(ctx context.Context, address string) (err error) {
+	err = j.tryAddresses(ctx, r.Addresses, func(ctx context.Context, address string) (err error) {
 		result, err = j.fetchAt(ctx, address, r, req)
 		return err
 	})

@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// podOf is a pod that asks for shop/web at the given addresses.
-func podOf(t *testing.T, w *world, addresses ...string) enroll.SVIDRequest {
+// podRequest returns a pod's request for the identity shop/web at the given addresses.
+func podRequest(t *testing.T, w *world, addresses ...string) enroll.SVIDRequest {
 	t.Helper()
 	return enroll.SVIDRequest{
 		ID: identity.WorkloadID(peertest.TrustDomain, "shop", "web"), Region: "us-west", Cluster: "west-1",
@@ -22,9 +22,9 @@ func podOf(t *testing.T, w *world, addresses ...string) enroll.SVIDRequest {
 	}
 }
 
-func TestAPodGetsTheCertificateOfItsServiceAccount(t *testing.T) {
+func TestPodGetsTheCertificateOfItsServiceAccount(t *testing.T) {
 	w := newWorld(t)
-	got, err := joiner().FetchSVID(t.Context(), podOf(t, w, closedPort(t), w.address))
+	got, err := joiner().FetchSVID(t.Context(), podRequest(t, w, closedPort(t), w.address))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,11 +37,11 @@ func TestAPodGetsTheCertificateOfItsServiceAccount(t *testing.T) {
 	}
 }
 
-func TestATokenIsSentToNobodyButAReplicaOfThePodsCluster(t *testing.T) {
+func TestFetchSVIDSendsTokenOnlyToOwnCluster(t *testing.T) {
 	w, evil := newWorld(t), newWorld(t)
 	for name, tt := range map[string]struct {
-		change func(*enroll.SVIDRequest)
-		says   string
+		change    func(*enroll.SVIDRequest)
+		wantError string
 	}{
 		"another federation":   {func(r *enroll.SVIDRequest) { r.Addresses = []string{evil.address} }, "pinned"},
 		"another pin":          {func(r *enroll.SVIDRequest) { r.Pins = []identity.KeyID{{1}} }, "pinned"},
@@ -51,11 +51,11 @@ func TestATokenIsSentToNobodyButAReplicaOfThePodsCluster(t *testing.T) {
 		"no cluster":           {func(r *enroll.SVIDRequest) { r.Cluster = "" }, "expected a replica of cluster"},
 		"another trust domain": {func(r *enroll.SVIDRequest) { r.ID.TrustDomain = "b.example" }, "b.example"},
 	} {
-		r := podOf(t, w, w.address)
+		r := podRequest(t, w, w.address)
 		tt.change(&r)
 		_, err := joiner().FetchSVID(t.Context(), r)
-		if !errors.Is(err, enroll.ErrNotOurs) || !strings.Contains(err.Error(), tt.says) || !strings.Contains(err.Error(), "token was not sent") {
-			t.Errorf("%s: expected to be told %q, found %v", name, tt.says, err)
+		if !errors.Is(err, enroll.ErrNotOurs) || !strings.Contains(err.Error(), tt.wantError) || !strings.Contains(err.Error(), "token was not sent") {
+			t.Errorf("%s: expected to be told %q, found %v", name, tt.wantError, err)
 		}
 	}
 	if n := len(w.tokensSeen) + len(evil.tokensSeen); n > 0 {
@@ -63,9 +63,9 @@ func TestATokenIsSentToNobodyButAReplicaOfThePodsCluster(t *testing.T) {
 	}
 }
 
-func TestARefusedPodIsNotAskedForAgainAndAnUnansweredOneIs(t *testing.T) {
+func TestFetchSVIDRetriesOutageButNotRefusal(t *testing.T) {
 	w := newWorld(t)
-	r := podOf(t, w, w.address)
+	r := podRequest(t, w, w.address)
 	r.Token = "stolen"
 	if _, err := joiner().FetchSVID(t.Context(), r); !errors.Is(err, enroll.ErrNotAttested) || !strings.Contains(err.Error(), "does not know it") {
 		t.Errorf("found %v", err)
@@ -75,20 +75,20 @@ func TestARefusedPodIsNotAskedForAgainAndAnUnansweredOneIs(t *testing.T) {
 	}
 	w.failSVID = fmt.Errorf("%w: the API server is away", enroll.ErrUnavailable)
 	w.tokensSeen = nil
-	if _, err := joiner().FetchSVID(t.Context(), podOf(t, w, w.address)); !errors.Is(err, enroll.ErrUnavailable) || len(w.tokensSeen) < 2 {
+	if _, err := joiner().FetchSVID(t.Context(), podRequest(t, w, w.address)); !errors.Is(err, enroll.ErrUnavailable) || len(w.tokensSeen) < 2 {
 		t.Errorf("expected it to be tried again, found %d attempts, %v", len(w.tokensSeen), err)
 	}
 	w.failSVID = enroll.ErrNoCluster
 	other := newWorld(t)
-	if _, err := joiner().FetchSVID(t.Context(), podOf(t, w, w.address, other.address)); !errors.Is(err, enroll.ErrNoCluster) || !errors.Is(err, enroll.ErrNotOurs) {
+	if _, err := joiner().FetchSVID(t.Context(), podRequest(t, w, w.address, other.address)); !errors.Is(err, enroll.ErrNoCluster) || !errors.Is(err, enroll.ErrNotOurs) {
 		t.Errorf("expected each address to say why, found %v", err)
 	}
 }
 
-func TestAPodVerifiesItsCertificateAgainstThePins(t *testing.T) {
+func TestPodVerifiesItsCertificateAgainstThePins(t *testing.T) {
 	other := peertest.New(t)
 	other.Region("us-west")
-	stranger := func(namespace string) [][]byte {
+	foreignChain := func(namespace string) [][]byte {
 		chain, err := other.Region("us-west").SignWorkload(identity.WorkloadRequest{Namespace: namespace, ServiceAccount: "web", PublicKey: key(t).Public()}, time.Now())
 		if err != nil {
 			t.Fatal(err)
@@ -99,7 +99,7 @@ func TestAPodVerifiesItsCertificateAgainstThePins(t *testing.T) {
 		"no chain":             func(_ *world, r *pb.IssueSVIDResponse) { r.SvidChain = nil },
 		"no trust list":        func(_ *world, r *pb.IssueSVIDResponse) { r.TrustList = nil },
 		"another's trust list": func(_ *world, r *pb.IssueSVIDResponse) { r.TrustList = other.List() },
-		"another's signature":  func(_ *world, r *pb.IssueSVIDResponse) { r.SvidChain = stranger("shop") },
+		"another's signature":  func(_ *world, r *pb.IssueSVIDResponse) { r.SvidChain = foreignChain("shop") },
 		"a replica's": func(w *world, r *pb.IssueSVIDResponse) {
 			r.SvidChain = w.domain.Replica("us-west", "b", time.Now()).Source.Chain()
 		},
@@ -109,13 +109,13 @@ func TestAPodVerifiesItsCertificateAgainstThePins(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.answerSVID = func(r *pb.IssueSVIDResponse) { change(w, r) }
-		if _, err := joiner().FetchSVID(t.Context(), podOf(t, w, w.address)); !errors.Is(err, enroll.ErrAnswer) {
+		if _, err := joiner().FetchSVID(t.Context(), podRequest(t, w, w.address)); !errors.Is(err, enroll.ErrAnswer) {
 			t.Errorf("%s: expected ErrAnswer, found %v", name, err)
 		}
 	}
 }
 
-func TestBadRequestsOfPodsAreRefusedBeforeAnybodyIsAsked(t *testing.T) {
+func TestIssueSVIDRejectsInvalidRequestsEarly(t *testing.T) {
 	w := newWorld(t)
 	c := w.client(t)
 	csr := func(id identity.ID) []byte {

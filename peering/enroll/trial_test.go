@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// free returns an address of this machine at which nobody listens for TCP or UDP.
-func free(t *testing.T) string {
+// freeAddress returns a local address whose TCP and UDP ports are unused.
+func freeAddress(t *testing.T) string {
 	t.Helper()
 	for range 100 {
 		tcp, err := net.Listen("tcp", "127.0.0.1:0")
@@ -28,10 +28,10 @@ func free(t *testing.T) string {
 	return ""
 }
 
-func TestWhoLetsAReplicaInTriesItsAddresses(t *testing.T) {
+func TestTrialTestsTheJoinersAddresses(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		peer, gossip, listens bool // whether each is where the replica says, and whether it listens at all
+		peer, gossip, listens bool // whether each advertised address is correct, and whether the joiner listens
 		want                  []string
 		arrived, known        bool // what the joiner sees of UDP
 	}{
@@ -45,7 +45,7 @@ func TestWhoLetsAReplicaInTriesItsAddresses(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t)
 			r := request(t, "us-west", "west-1", "b")
-			r.Replica.PeerAddress, r.Replica.GossipAddress = free(t), free(t)
+			r.Replica.PeerAddress, r.Replica.GossipAddress = freeAddress(t), freeAddress(t)
 			if tt.listens {
 				peer, gossip := r.Replica.PeerAddress, r.Replica.GossipAddress
 				if !tt.peer {
@@ -82,12 +82,11 @@ func TestWhoLetsAReplicaInTriesItsAddresses(t *testing.T) {
 	}
 }
 
-// A region that was founded with a loopback address works, until somebody joins from
-// another machine.
-func TestATokenThatLeadsToTheJoinerItselfSaysSo(t *testing.T) {
+// A region that was created with a loopback address works until a replica joins from another machine.
+func TestJoinExplainsLoopbackAddressInToken(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	_, err := joiner().Join(t.Context(), w.issue(free(t)), request(t, "us-west", "west-1", "b"))
+	_, err := joiner().Join(t.Context(), w.issue(freeAddress(t)), request(t, "us-west", "west-1", "b"))
 	if err == nil || !strings.Contains(err.Error(), "127.0.0.1 is this machine itself") || !strings.Contains(err.Error(), "--peer-address") {
 		t.Errorf("expected to hear what is wrong with the address, found %v", err)
 	}

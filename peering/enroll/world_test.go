@@ -28,8 +28,7 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// region is a small but real backend: one region that admits replicas to itself
-// and lets new regions be founded.
+// region is a small but real backend: one region that admits replicas to itself and registers new regions.
 type region struct {
 	t      testing.TB
 	domain *peertest.Domain
@@ -39,11 +38,11 @@ type region struct {
 	replicas map[string]catalog.Replica // by region/name
 	clusters map[string]string          // cluster -> region
 	admits   int
-	fail     error // of Check, once set
-	lose     int   // answers to lose after admission
+	fail     error // if set, Check returns it
+	lose     int   // the number of responses to drop after admission
 	answer   func(*pb.EnrollResponse)
 
-	tokensSeen []string // of pods
+	tokensSeen []string // the pod tokens that were received
 	failSVID   error
 	answerSVID func(*pb.IssueSVIDResponse)
 }
@@ -143,7 +142,7 @@ func (r *region) Renew(_ context.Context, n enroll.Renewal) (*pb.RenewResponse, 
 	return &pb.RenewResponse{SvidChain: chain, TrustList: r.domain.List()}, err
 }
 
-// IssueSVID takes the word of a token "for NAMESPACE/ACCOUNT".
+// IssueSVID accepts any token of the form "for NAMESPACE/ACCOUNT".
 func (r *region) IssueSVID(_ context.Context, a enroll.SVIDAttempt) (*pb.IssueSVIDResponse, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -272,7 +271,7 @@ func joiner() *enroll.Joiner {
 	return &enroll.Joiner{Now: time.Now, Pause: time.Millisecond, Timeout: 5 * time.Second}
 }
 
-// client speaks to the server as a stranger does.
+// client connects to the server without a client certificate.
 func (w *world) client(t *testing.T) pb.EnrollmentClient {
 	t.Helper()
 	pins := identity.Pins{TrustDomain: peertest.TrustDomain, Roots: w.domain.Pins()}

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/peering/port"
 )
 
-func TestAShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
+func TestShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
 	d := peertest.New(t)
 	a, sibling, foreign := d.Replica("us-west", "a", time.Now()), d.Replica("us-west", "b", time.Now()), d.Replica("eu-central", "c", time.Now())
 	gate := &port.Gate{}
@@ -54,7 +54,7 @@ func TestAShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
 	}
 }
 
-func TestAShutGateLetsNobodyOut(t *testing.T) {
+func TestShutGateBlocksOutgoingConnections(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("eu-central", "c", time.Now()).Port(nil)
 	echo(t, p.Listener(port.GRPC))

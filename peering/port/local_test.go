@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/peering/port"
 )
 
-func TestALocalSocketTellsWhoCalls(t *testing.T) {
+func TestLocalSocketIdentifiesCaller(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	l, err := port.ListenLocal(path)
 	if err != nil {
@@ -32,7 +32,7 @@ func TestALocalSocketTellsWhoCalls(t *testing.T) {
 	}
 }
 
-func TestASocketInUseIsKeptAndAStaleOneReplaced(t *testing.T) {
+func TestSocketInUseIsKeptAndAStaleOneReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	l, err := port.ListenLocal(path)
 	if err != nil {

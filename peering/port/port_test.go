@@ -20,8 +20,8 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// patience is how long what is to happen may take.
-const patience = 30 * time.Second
+// waitTimeout limits the wait for an expected event.
+const waitTimeout = 30 * time.Second
 
 var anyReplica = identity.AllowReplica(peertest.TrustDomain)
 
@@ -51,7 +51,7 @@ func echo(t *testing.T, l net.Listener) <-chan identity.ID {
 }
 
 func roundTrip(c net.Conn) error {
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(waitTimeout))
 	if _, err := c.Write([]byte("hello")); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func roundTrip(c net.Conn) error {
 	return err
 }
 
-func TestEachProtocolReachesItsOwnListener(t *testing.T) {
+func TestPortRoutesEachProtocolToItsListener(t *testing.T) {
 	d := peertest.New(t)
 	server, client := d.Replica("us-west", "a", time.Now()), d.Replica("us-west", "b", time.Now())
 	p := server.Port(nil)
@@ -82,7 +82,7 @@ func TestEachProtocolReachesItsOwnListener(t *testing.T) {
 	}
 }
 
-func TestAReplicaOfAnotherRegionCannotSpeakRaft(t *testing.T) {
+func TestReplicaOfAnotherRegionCannotSpeakRaft(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(nil)
 	echo(t, p.Listener(port.Raft))
@@ -96,7 +96,7 @@ func TestAReplicaOfAnotherRegionCannotSpeakRaft(t *testing.T) {
 	}
 }
 
-func TestAClientWithoutACertificateReachesEnrolmentOnly(t *testing.T) {
+func TestClientWithoutACertificateReachesEnrolmentOnly(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(nil)
 	for _, protocol := range []string{port.Raft, port.Gossip, port.GRPC, port.Enroll} {
@@ -121,7 +121,7 @@ func TestAClientWithoutACertificateReachesEnrolmentOnly(t *testing.T) {
 	}
 }
 
-func TestAClientHasToNameExactlyOneKnownProtocol(t *testing.T) {
+func TestClientHasToNameExactlyOneKnownProtocol(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(nil)
 	client := d.Replica("us-west", "b", time.Now())
@@ -147,15 +147,15 @@ func TestTLS12IsRefused(t *testing.T) {
 	}
 }
 
-func TestAReplicaOfAnotherTrustDomainIsRefusedBothWays(t *testing.T) {
+func TestReplicaOfAnotherTrustDomainIsRefusedBothWays(t *testing.T) {
 	p := peertest.New(t).Replica("us-west", "a", time.Now()).Port(nil)
 	echo(t, p.Listener(port.GRPC))
-	stranger := peertest.New(t).Replica("us-west", "b", time.Now())
-	if c, err := stranger.Dialer().Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica); err == nil {
+	foreign := peertest.New(t).Replica("us-west", "b", time.Now())
+	if c, err := foreign.Dialer().Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica); err == nil {
 		_ = c.Close()
 		t.Error("the client: expected to refuse the server")
 	}
-	config := stranger.TLS().Client(port.GRPC, anyReplica)
+	config := foreign.TLS().Client(port.GRPC, anyReplica)
 	config.VerifyConnection = nil
 	c, err := port.DialTLS(t.Context(), p.Addr().String(), config, 0)
 	if err == nil {
@@ -167,7 +167,7 @@ func TestAReplicaOfAnotherTrustDomainIsRefusedBothWays(t *testing.T) {
 	}
 }
 
-func TestAnOpenConnectionIsClosedWhenItsPeerIsRevoked(t *testing.T) {
+func TestOpenConnectionIsClosedWhenItsPeerIsRevoked(t *testing.T) {
 	d := peertest.New(t)
 	server, client, other := d.Replica("us-west", "a", time.Now()), d.Replica("us-west", "b", time.Now()), d.Replica("us-west", "c", time.Now())
 	p := server.Port(nil)
@@ -186,7 +186,7 @@ func TestAnOpenConnectionIsClosedWhenItsPeerIsRevoked(t *testing.T) {
 	bad, good := dial(client), dial(other)
 
 	d.Revoke(client)
-	_ = bad.SetDeadline(time.Now().Add(patience))
+	_ = bad.SetDeadline(time.Now().Add(waitTimeout))
 	if _, err := bad.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("expected the revoked peer's connection to be closed, found %v", err)
 	}
@@ -201,7 +201,7 @@ func TestAnOpenConnectionIsClosedWhenItsPeerIsRevoked(t *testing.T) {
 	}
 }
 
-func TestADialledConnectionIsClosedWhenTheServerIsRevoked(t *testing.T) {
+func TestDialledConnectionIsClosedWhenTheServerIsRevoked(t *testing.T) {
 	d := peertest.New(t)
 	server, client := d.Replica("us-west", "a", time.Now()), d.Replica("us-west", "b", time.Now())
 	p := server.Port(nil)
@@ -217,7 +217,7 @@ func TestADialledConnectionIsClosedWhenTheServerIsRevoked(t *testing.T) {
 	}
 }
 
-func TestASilentClientIsDroppedAndItsPlaceFreed(t *testing.T) {
+func TestIdleHandshakeTimesOutAndFreesItsSlot(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) {
 		o.HandshakeTimeout, o.MaxHandshakes = 500*time.Millisecond, 2
@@ -228,24 +228,24 @@ func TestASilentClientIsDroppedAndItsPlaceFreed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	_ = silent.SetDeadline(time.Now().Add(patience))
+	_ = silent.SetDeadline(time.Now().Add(waitTimeout))
 	if _, err := silent.Read(make([]byte, 1)); !errors.Is(err, io.EOF) && !strings.Contains(err.Error(), "reset") {
 		t.Errorf("expected the silent client to be dropped, found %v", err)
 	}
 	other := d.Replica("us-west", "b", time.Now()).Dialer()
-	await.True(t, patience, "the silent client's place is free", func() bool {
+	await.True(t, waitTimeout, "the silent client's place is free", func() bool {
 		c, err := other.Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica)
 		if err != nil {
 			return false
 		}
 		defer c.Close()
-		// That it is connected the client knows before the server has seen who it is.
+		// The client's handshake ends before the server has verified the client, so exchange data too.
 		return roundTrip(c) == nil
 	})
 	<-peers
 }
 
-func TestAKnownReplicaGetsInWhileStrangersHoldAllHandshakes(t *testing.T) {
+func TestReserveAdmitsKnownReplicaWhenHandshakeSlotsAreFull(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs more loopback addresses than 127.0.0.1")
 	}
@@ -269,7 +269,7 @@ func TestAKnownReplicaGetsInWhileStrangersHoldAllHandshakes(t *testing.T) {
 	}
 	call()
 
-	var stranger net.Conn
+	var foreign net.Conn
 	for host := range byte(2 + 16 + 1) { // the handshakes, the backlog, and one more
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2+host)}}
 		c, err := dialer.Dial("tcp", p.Addr().String())
@@ -277,16 +277,16 @@ func TestAKnownReplicaGetsInWhileStrangersHoldAllHandshakes(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		stranger = c
+		foreign = c
 	}
-	_ = stranger.SetDeadline(time.Now().Add(patience))
-	if _, err := stranger.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+	_ = foreign.SetDeadline(time.Now().Add(waitTimeout))
+	if _, err := foreign.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("expected the last stranger to be dropped, found %v", err)
 	}
 	call()
 }
 
-func TestTheNewestWaitingClientGetsTheNextHandshake(t *testing.T) {
+func TestNewestWaitingClientGetsTheNextHandshake(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs more loopback addresses than 127.0.0.1")
 	}
@@ -301,14 +301,14 @@ func TestTheNewestWaitingClientGetsTheNextHandshake(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = c.Close() })
-		_ = c.SetDeadline(time.Now().Add(patience))
+		_ = c.SetDeadline(time.Now().Add(waitTimeout))
 		return c
 	}
 	silent := dial(2)
 	dial(3)
-	dial(5) // it would hold the next place for ever
+	dial(5) // this idle client would hold the next slot indefinitely
 	waiting := dial(4)
-	// The port takes connections in order, so the others are in their places when it drops these.
+	// The port accepts connections in order, so the others have their slots by the time that it drops these.
 	for host, c := range map[int]net.Conn{2: dial(2), 4: dial(4)} {
 		if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("expected the second connection of host %d to be dropped, found %v", host, err)
@@ -339,7 +339,7 @@ func TestGarbageNeverReachesAListener(t *testing.T) {
 	}
 }
 
-func TestOneAddressCannotHoldManyEnrolments(t *testing.T) {
+func TestEnrollConnectionsAreLimitedPerAddress(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) { o.MaxEnroll, o.EnrollBurst = 2, 100_000 })
 	echo(t, p.Listener(port.Enroll))
@@ -362,13 +362,13 @@ func TestOneAddressCannotHoldManyEnrolments(t *testing.T) {
 		t.Fatal("the third: expected a refusal")
 	}
 	_ = first.Close()
-	await.True(t, patience, "a closed enrolment gives its place back", func() bool {
+	await.True(t, waitTimeout, "a closed enrolment gives its place back", func() bool {
 		_, err := dial()
 		return err == nil
 	})
 }
 
-func TestOneAddressCannotEnrolTooOften(t *testing.T) {
+func TestEnrollRateIsLimitedPerAddress(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(func(o *port.Options) { o.EnrollRate, o.EnrollBurst = 0.001, 3 })
 	echo(t, p.Listener(port.Enroll))
@@ -386,7 +386,7 @@ func TestOneAddressCannotEnrolTooOften(t *testing.T) {
 	}
 }
 
-func TestDiallingTellsWhatIsWrong(t *testing.T) {
+func TestDialErrors(t *testing.T) {
 	dialer := peertest.New(t).Replica("us-west", "a", time.Now()).Dialer()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -400,7 +400,7 @@ func TestDiallingTellsWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestAListenerEndsWithItsPort(t *testing.T) {
+func TestListenerEndsWithItsPort(t *testing.T) {
 	p := peertest.New(t).Replica("us-west", "a", time.Now()).Port(nil)
 	l := p.Listener(port.Raft)
 	if err := p.Close(); err != nil {

@@ -11,19 +11,18 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// wired hands each event to a receiver as if it had crossed the wire.
-type wired struct {
-	tape
+// receiverStream hands each event to a receiver as if it had crossed the wire.
+type receiverStream struct {
+	recordingStream
 	b  *testing.B
 	to *follower
 }
 
-func (w *wired) Send(e *pb.WatchEvent) error {
-	return w.to.take(overWire(w.b, e))
+func (w *receiverStream) Send(e *pb.WatchEvent) error {
+	return w.to.handle(overWire(w.b, e))
 }
 
-// A complete resync of 100,000 names with 10 endpoints each: served, encoded,
-// decoded, checked and taken over.
+// The benchmark serves, encodes, decodes, validates and applies a snapshot of 100,000 names with 10 endpoints each.
 func BenchmarkResyncOf100000Names(b *testing.B) {
 	o := newOrigin("eu", 1)
 	records := make([]catalog.Record, 100_000)
@@ -42,7 +41,7 @@ func BenchmarkResyncOf100000Names(b *testing.B) {
 		to := newFollower()
 		to.connect("eu")
 		w, _ := newWatch(b, o, catalog.Version{}, false)
-		w.stream = &wired{b: b, to: to}
+		w.stream = &receiverStream{b: b, to: to}
 		must(w.hello())
 		must(w.catchUp(context.Background()))
 		if to.Version("eu") != o.Version("eu") {
@@ -51,7 +50,7 @@ func BenchmarkResyncOf100000Names(b *testing.B) {
 	}
 }
 
-// The same taken into the cache on disk.
+// The benchmark writes the same snapshot to the cache on disk.
 func BenchmarkCacheOf100000Names(b *testing.B) {
 	records := make([]catalog.Record, 100_000)
 	for i := range records {

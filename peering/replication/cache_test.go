@@ -45,7 +45,7 @@ func sorted(all []catalog.Snapshot) []catalog.Snapshot {
 	return all
 }
 
-func TestAfterAnyChangesAndRestartsTheCacheHoldsWhatWasFlushed(t *testing.T) {
+func TestCacheKeepsFlushedStateAcrossRestarts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "cache")
 		if err != nil {
@@ -61,7 +61,7 @@ func TestAfterAnyChangesAndRestartsTheCacheHoldsWhatWasFlushed(t *testing.T) {
 			o := newOrigin(region, 1)
 			origins[region] = o
 			o.Tee = &Tee{View: tee.View, Feed: o.Feed, Cache: c, Now: time.Now}
-			o.found(1)
+			o.startEpoch(1)
 		}
 		for range rapid.IntRange(0, 20).Draw(t, "steps") {
 			o := origins[rapid.SampledFrom([]string{"eu", "us"}).Draw(t, "region")]
@@ -75,7 +75,7 @@ func TestAfterAnyChangesAndRestartsTheCacheHoldsWhatWasFlushed(t *testing.T) {
 			case 2:
 				epoch := o.Version(o.region).Epoch
 				o.Forget(o.region)
-				o.found(epoch + 1)
+				o.startEpoch(epoch + 1)
 			default:
 				mutate(t, o)
 			}
@@ -96,7 +96,7 @@ func TestAfterAnyChangesAndRestartsTheCacheHoldsWhatWasFlushed(t *testing.T) {
 	})
 }
 
-func TestACrashLosesOnlyWhatWasNotFlushedAndNeverMixesVersions(t *testing.T) {
+func TestCacheStaysConsistentAfterCrash(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "imports.db")
 	c := openTestCache(t, path, nil)
 	o := newOrigin("eu", 1)
@@ -127,8 +127,8 @@ func copyFile(t *testing.T, from, to string) {
 	}
 }
 
-// filled makes a cache file with two regions.
-func filled(t *testing.T) string {
+// populatedCache makes a cache file with two regions.
+func populatedCache(t *testing.T) string {
 	path := filepath.Join(t.TempDir(), "imports.db")
 	c := openTestCache(t, path, nil)
 	for _, region := range []string{"eu", "us"} {
@@ -142,7 +142,7 @@ func filled(t *testing.T) string {
 	return path
 }
 
-func TestADamagedCacheIsSetAsideWithAWarningAndWhatIsWholeIsKept(t *testing.T) {
+func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 	for name, c := range map[string]struct {
 		damage func(t *testing.T, path string)
 		whole  int
@@ -153,7 +153,7 @@ func TestADamagedCacheIsSetAsideWithAWarningAndWhatIsWholeIsKept(t *testing.T) {
 		"a rotten record": {func(t *testing.T, p string) {
 			b, err := os.ReadFile(p)
 			must(err)
-			// every copy of the text, also those in free pages
+			// Corrupt every copy of the text, including those in free pages.
 			must(os.WriteFile(p, bytes.ReplaceAll(b, []byte("usaa"), []byte("usab")), 0o600))
 		}, 1},
 		"a lost record": {func(t *testing.T, p string) {
@@ -179,7 +179,7 @@ func TestADamagedCacheIsSetAsideWithAWarningAndWhatIsWholeIsKept(t *testing.T) {
 		"it crashed three times": {func(t *testing.T, p string) { must(os.WriteFile(p+".opening", []byte("3"), 0o600)) }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			path := filled(t)
+			path := populatedCache(t)
 			c.damage(t, path)
 			var log bytes.Buffer
 			cache := openTestCache(t, path, &log)
@@ -211,8 +211,8 @@ func edit(t *testing.T, path string, change func(regions *bolt.Bucket) error) {
 	must(db.Update(func(tx *bolt.Tx) error { return change(tx.Bucket(regionsBucket())) }))
 }
 
-func TestACacheInUseIsAnErrorAndIsLeftAlone(t *testing.T) {
-	path := filled(t)
+func TestCacheInUseIsAnErrorAndIsLeftAlone(t *testing.T) {
+	path := populatedCache(t)
 	c := openTestCache(t, path, nil)
 	defer c.Close()
 	if _, err := OpenCache(path, CacheConfig{}); err == nil {
@@ -223,8 +223,8 @@ func TestACacheInUseIsAnErrorAndIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestOnlyTheLatestDamagedFilesAreKept(t *testing.T) {
-	path := filled(t)
+func TestCacheKeepsOnlyLatestDamagedFiles(t *testing.T) {
+	path := populatedCache(t)
 	now := time.Unix(1700000000, 0)
 	for range 6 {
 		must(os.WriteFile(path, []byte("broken"), 0o600))
@@ -238,7 +238,7 @@ func TestOnlyTheLatestDamagedFilesAreKept(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeWrittenIsKeptAndWrittenLater(t *testing.T) {
+func TestCacheRetriesFailedWrites(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "imports.db")
 	c := openTestCache(t, path, nil)
 	c.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{set("web", 1)}})
@@ -258,7 +258,7 @@ func TestWhatCannotBeWrittenIsKeptAndWrittenLater(t *testing.T) {
 	}
 }
 
-func TestTheCacheWritesByItselfWhileItRuns(t *testing.T) {
+func TestCacheFlushesWhileRunning(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "imports.db")
 	c := openTestCache(t, path, nil)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -288,7 +288,7 @@ func FuzzCacheEntries(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key string, b []byte) {
 		_, _ = parseHead("eu", b)
 		_, _ = parseRecord("eu", key, b)
-		// and with a checksum that holds
+		// Also try the input with a valid checksum.
 		_, _ = parseHead("eu", seal("eu", "head", b))
 		if r, err := parseRecord("eu", key, seal("eu", key, b)); err == nil && string(r.Key()) != key {
 			t.Fatalf("record %q under key %q", r.Key(), key)

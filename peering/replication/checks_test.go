@@ -7,9 +7,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// A region of the released build refuses a kind of check that it does not know, and its
-// stream stays broken; fields that it does not know it drops.
-func TestOtherBuildsReadAsMuchOfACheckAsTheyCanMake(t *testing.T) {
+// Older releases drop unknown fields, but an unknown kind of check would break their stream permanently.
+func TestHealthChecksAreCompatibleAcrossReleases(t *testing.T) {
 	r := set("web", 1)
 	r.Set.Check = &catalog.Check{Interval: 1e9, Timeout: 1e9, HealthyThreshold: 1, UnhealthyThreshold: 1}
 	r.Set.Check.Ask(catalog.CheckHTTP, catalog.CheckDetail{TLS: true, Status: "401"})

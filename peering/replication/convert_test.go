@@ -168,7 +168,7 @@ func genRecord() *rapid.Generator[catalog.Record] {
 	})
 }
 
-func TestEveryRecordSurvivesTheWire(t *testing.T) {
+func TestRecordRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := genRecord().Draw(t, "record")
 		got, err := RecordFromPB(overWire(t, RecordToPB(&want)))
@@ -193,7 +193,7 @@ func overWire[M proto.Message](t interface{ Fatal(...any) }, m M) M {
 	return out
 }
 
-func TestEveryHealthDeltaSurvivesTheWire(t *testing.T) {
+func TestHealthDeltaRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := catalog.HealthDelta{Cluster: genLabel().Draw(t, "cluster")}
 		for range rapid.IntRange(1, 5).Draw(t, "n") {
@@ -207,8 +207,8 @@ func TestEveryHealthDeltaSurvivesTheWire(t *testing.T) {
 	})
 }
 
-func TestAViolationNamesItsField(t *testing.T) {
-	aSet := func(change func(*pb.EndpointSet)) *pb.Record {
+func TestFieldErrorNamesItsField(t *testing.T) {
+	validSet := func(change func(*pb.EndpointSet)) *pb.Record {
 		r := set("web", 1)
 		r.Set.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
 		p := SetToPB(r.Set)
@@ -216,48 +216,48 @@ func TestAViolationNamesItsField(t *testing.T) {
 		return &pb.Record{Fact: &pb.Record_Set{Set: p}}
 	}
 	properties := func(change func(*pb.Properties)) *pb.Record {
-		return aSet(func(s *pb.EndpointSet) { s.Properties = &pb.Properties{}; change(s.Properties) })
+		return validSet(func(s *pb.EndpointSet) { s.Properties = &pb.Properties{}; change(s.Properties) })
 	}
 	endpoint := func(change func(*pb.Endpoint)) *pb.Record {
-		return aSet(func(s *pb.EndpointSet) { change(s.Endpoints[0]) })
+		return validSet(func(s *pb.EndpointSet) { change(s.Endpoints[0]) })
 	}
-	aReplica := func(change func(*pb.Replica)) *pb.Record {
+	validReplica := func(change func(*pb.Replica)) *pb.Record {
 		p := &pb.Replica{Name: "r1", Region: "eu", Cluster: "c1", PeerAddress: "h:1", GossipAddress: "h:1"}
 		change(p)
 		return &pb.Record{Fact: &pb.Record_Replica{Replica: p}}
 	}
-	anObject := func(change func(*pb.Object)) *pb.Record {
+	validObject := func(change func(*pb.Object)) *pb.Record {
 		p := &pb.Object{Kind: "policy", Name: "default", Version: &pb.ObjectVersion{Region: "eu"}, Spec: []byte("{}")}
 		change(p)
 		return &pb.Record{Fact: &pb.Record_Object{Object: p}}
 	}
-	aCluster := func(p *pb.Cluster) *pb.Record { return &pb.Record{Fact: &pb.Record_Cluster{Cluster: p}} }
+	validCluster := func(p *pb.Cluster) *pb.Record { return &pb.Record{Fact: &pb.Record_Cluster{Cluster: p}} }
 	for name, c := range map[string]struct {
 		record *pb.Record
 		field  string
 	}{
 		"empty record":       {&pb.Record{}, "record"},
 		"nil fact":           {&pb.Record{Fact: &pb.Record_Set{}}, "set.cluster"},
-		"cluster":            {aSet(func(s *pb.EndpointSet) { s.Cluster = "a.b.c" }), "set.cluster"},
-		"no service":         {aSet(func(s *pb.EndpointSet) { s.Service = nil }), "set.service.namespace"},
-		"source":             {aSet(func(s *pb.EndpointSet) { s.Source = "" }), "set.source"},
-		"time":               {aSet(func(s *pb.EndpointSet) { s.CreatedAt = &timestamppb.Timestamp{Seconds: 1 << 60} }), "set.created_at"},
-		"port number":        {aSet(func(s *pb.EndpointSet) { s.Ports[0].Number = 65536 }), "set.ports[0].number"},
-		"protocol":           {aSet(func(s *pb.EndpointSet) { s.Ports[0].Protocol = 9 }), "set.ports[0].protocol"},
-		"too many ports":     {aSet(func(s *pb.EndpointSet) { s.Ports = make([]*pb.Port, maxPorts+1) }), "set.ports"},
-		"check kind":         {aSet(func(s *pb.EndpointSet) { s.Check.Kind = 0 }), "set.check.kind"},
-		"check interval":     {aSet(func(s *pb.EndpointSet) { s.Check.Interval = durationpb.New(0) }), "set.check.interval"},
-		"check timeout":      {aSet(func(s *pb.EndpointSet) { s.Check.Timeout = nil }), "set.check.timeout"},
-		"check threshold":    {aSet(func(s *pb.EndpointSet) { s.Check.HealthyThreshold = 11 }), "set.check.healthy_threshold"},
-		"too many endpoints": {aSet(func(s *pb.EndpointSet) { s.Endpoints = make([]*pb.Endpoint, maxEndpoints+1) }), "set.endpoints"},
-		"identities":         {aSet(func(s *pb.EndpointSet) { s.Identities = []string{"shop/*"} }), "set.identities"},
-		"affinity":           {aSet(func(s *pb.EndpointSet) { s.AffinitySeconds = 86401 }), "set.affinity_seconds"},
+		"cluster":            {validSet(func(s *pb.EndpointSet) { s.Cluster = "a.b.c" }), "set.cluster"},
+		"no service":         {validSet(func(s *pb.EndpointSet) { s.Service = nil }), "set.service.namespace"},
+		"source":             {validSet(func(s *pb.EndpointSet) { s.Source = "" }), "set.source"},
+		"time":               {validSet(func(s *pb.EndpointSet) { s.CreatedAt = &timestamppb.Timestamp{Seconds: 1 << 60} }), "set.created_at"},
+		"port number":        {validSet(func(s *pb.EndpointSet) { s.Ports[0].Number = 65536 }), "set.ports[0].number"},
+		"protocol":           {validSet(func(s *pb.EndpointSet) { s.Ports[0].Protocol = 9 }), "set.ports[0].protocol"},
+		"too many ports":     {validSet(func(s *pb.EndpointSet) { s.Ports = make([]*pb.Port, maxPorts+1) }), "set.ports"},
+		"check kind":         {validSet(func(s *pb.EndpointSet) { s.Check.Kind = 0 }), "set.check.kind"},
+		"check interval":     {validSet(func(s *pb.EndpointSet) { s.Check.Interval = durationpb.New(0) }), "set.check.interval"},
+		"check timeout":      {validSet(func(s *pb.EndpointSet) { s.Check.Timeout = nil }), "set.check.timeout"},
+		"check threshold":    {validSet(func(s *pb.EndpointSet) { s.Check.HealthyThreshold = 11 }), "set.check.healthy_threshold"},
+		"too many endpoints": {validSet(func(s *pb.EndpointSet) { s.Endpoints = make([]*pb.Endpoint, maxEndpoints+1) }), "set.endpoints"},
+		"identities":         {validSet(func(s *pb.EndpointSet) { s.Identities = []string{"shop/*"} }), "set.identities"},
+		"affinity":           {validSet(func(s *pb.EndpointSet) { s.AffinitySeconds = 86401 }), "set.affinity_seconds"},
 		"no key":             {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a b": "c"} }), "set.properties"},
 		"no label":           {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a": "b c"} }), "set.properties"},
 		"escape in text":     {properties(func(p *pb.Properties) { p.Annotations = map[string]string{"a": "\x1b[2J"} }), "set.properties"},
 		"properties' size":   {properties(func(p *pb.Properties) { p.Annotations = map[string]string{"a": strings.Repeat("x", 4096)} }), "set.properties"},
 		"distribution":       {properties(func(p *pb.Properties) { p.TrafficDistribution = "\n" }), "set.properties"},
-		"id twice":           {aSet(func(s *pb.EndpointSet) { s.Endpoints = append(s.Endpoints, s.Endpoints[0]) }), "set.endpoints[1].id"},
+		"id twice":           {validSet(func(s *pb.EndpointSet) { s.Endpoints = append(s.Endpoints, s.Endpoints[0]) }), "set.endpoints[1].id"},
 		"no id":              {endpoint(func(e *pb.Endpoint) { e.Id = "" }), "set.endpoints[0].id"},
 		"escape in id":       {endpoint(func(e *pb.Endpoint) { e.Id = "\x1b[2J" }), "set.endpoints[0].id"},
 		"long id":            {endpoint(func(e *pb.Endpoint) { e.Id = strings.Repeat("x", maxName+1) }), "set.endpoints[0].id"},
@@ -279,17 +279,17 @@ func TestAViolationNamesItsField(t *testing.T) {
 		}), "set.endpoints[0].address"},
 		"health table": {&pb.Record{Fact: &pb.Record_Health{Health: &pb.HealthTable{Cluster: "c",
 			Service: &pb.ServiceName{Namespace: "a", Name: "b"}, Health: map[string]pb.Health{"e": 77}}}}, "health.health"},
-		"prefix bits":     {aCluster(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 1}, Length: 8}}}), "cluster.prefixes[0].address"},
-		"prefix length":   {aCluster(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 0}, Length: 33}}}), "cluster.prefixes[0].length"},
-		"peer address":    {aReplica(func(r *pb.Replica) { r.PeerAddress = "nowhere" }), "replica.peer_address"},
-		"gossip port":     {aReplica(func(r *pb.Replica) { r.GossipAddress = "h:0" }), "replica.gossip_address"},
-		"protocols":       {aReplica(func(r *pb.Replica) { r.MinProtocol = 3 }), "replica.max_protocol"},
-		"public key":      {aReplica(func(r *pb.Replica) { r.PublicKey = make([]byte, maxDERBytes+1) }), "replica.public_key"},
-		"spec not JSON":   {anObject(func(o *pb.Object) { o.Spec = []byte("{") }), "object.spec"},
-		"spec too large":  {anObject(func(o *pb.Object) { o.Spec = make([]byte, catalog.MaxSpec+1) }), "object.spec"},
-		"object kind":     {anObject(func(o *pb.Object) { o.Kind = "Policy/x" }), "object.kind"},
-		"object region":   {anObject(func(o *pb.Object) { o.Version = nil }), "object.version.region"},
-		"acks":            {anObject(func(o *pb.Object) { o.Acks = []string{""} }), "object.acks"},
+		"prefix bits":     {validCluster(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 1}, Length: 8}}}), "cluster.prefixes[0].address"},
+		"prefix length":   {validCluster(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 0}, Length: 33}}}), "cluster.prefixes[0].length"},
+		"peer address":    {validReplica(func(r *pb.Replica) { r.PeerAddress = "nowhere" }), "replica.peer_address"},
+		"gossip port":     {validReplica(func(r *pb.Replica) { r.GossipAddress = "h:0" }), "replica.gossip_address"},
+		"protocols":       {validReplica(func(r *pb.Replica) { r.MinProtocol = 3 }), "replica.max_protocol"},
+		"public key":      {validReplica(func(r *pb.Replica) { r.PublicKey = make([]byte, maxDERBytes+1) }), "replica.public_key"},
+		"spec not JSON":   {validObject(func(o *pb.Object) { o.Spec = []byte("{") }), "object.spec"},
+		"spec too large":  {validObject(func(o *pb.Object) { o.Spec = make([]byte, catalog.MaxSpec+1) }), "object.spec"},
+		"object kind":     {validObject(func(o *pb.Object) { o.Kind = "Policy/x" }), "object.kind"},
+		"object region":   {validObject(func(o *pb.Object) { o.Version = nil }), "object.version.region"},
+		"acks":            {validObject(func(o *pb.Object) { o.Acks = []string{""} }), "object.acks"},
 		"region epoch":    {&pb.Record{Fact: &pb.Record_Region{Region: &pb.Region{Name: "eu"}}}, "region.epoch"},
 		"region founder":  {&pb.Record{Fact: &pb.Record_Region{Region: &pb.Region{Name: "eu", Epoch: 1, Founder: "zz"}}}, "region.founder"},
 		"trust too large": {&pb.Record{Fact: &pb.Record_Trust{Trust: &pb.Trust{List: make([]byte, maxListBytes+1)}}}, "trust.list"},
@@ -304,7 +304,7 @@ func TestAViolationNamesItsField(t *testing.T) {
 	}
 }
 
-func TestADeltaIsHeldToItsRegionAndItsKeys(t *testing.T) {
+func TestDeltaRegionAndKeysAreValidated(t *testing.T) {
 	web := set("web", 1)
 	ok := catalog.Delta{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{web}}
 	if _, err := DeltaFromPB("eu", DeltaToPB(ok)); err != nil {
@@ -328,7 +328,7 @@ func TestADeltaIsHeldToItsRegionAndItsKeys(t *testing.T) {
 	}
 }
 
-func TestTextsForPeopleAreMadePrintableBeforeTheyTravel(t *testing.T) {
+func TestEncodingSanitizesFreeText(t *testing.T) {
 	c := &catalog.Cluster{Name: "c1", SourceError: "dial: \x1b[31m\nrefused \xff" + strings.Repeat("ä", maxText)}
 	r, err := RecordFromPB(RecordToPB(&catalog.Record{Cluster: c}))
 	if err != nil || !strings.HasPrefix(r.Cluster.SourceError, "dial:  [31m refused ?ä") {
@@ -357,8 +357,8 @@ func FuzzRecordFromPB(f *testing.F) {
 	})
 }
 
-// An actor is made printable when it is sent, and its region has signed the object before.
-func TestAnObjectArrivesWithTheDigestThatWasSigned(t *testing.T) {
+// The actor is sanitized when it is sent, which is after its region has signed the object.
+func TestObjectArrivesWithTheDigestThatWasSigned(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sent := &catalog.Object{
 			ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy},

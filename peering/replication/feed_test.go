@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestAFeedResumesWhileItRemembersAndAsksForASnapshotBeyond(t *testing.T) {
+func TestFeedResumesWithinHistoryAndOtherwiseRequiresSnapshot(t *testing.T) {
 	o := newOrigin("eu", 3)
 	for i := range feedDeltas + 10 {
 		o.publish([]catalog.Record{set("web", i)})
@@ -42,7 +42,7 @@ func TestAFeedResumesWhileItRemembersAndAsksForASnapshotBeyond(t *testing.T) {
 	}
 }
 
-func TestAFeedBoundsTheMemoryItHoldsOnTo(t *testing.T) {
+func TestFeedLimitsMemory(t *testing.T) {
 	large := set("web", 0)
 	large.Set.Endpoints = slices.Repeat(large.Set.Endpoints, 10_000)
 	for name, upserts := range map[string][]catalog.Record{
@@ -61,11 +61,11 @@ func TestAFeedBoundsTheMemoryItHoldsOnTo(t *testing.T) {
 	}
 }
 
-func TestAFeedWakesWhoeverWaitsForAChange(t *testing.T) {
+func TestFeedNotifiesSubscribers(t *testing.T) {
 	o := newOrigin("eu", 1)
 	for name, change := range map[string]func(){
 		"delta":  func() { o.publish(nil) },
-		"epoch":  func() { o.found(2) },
+		"epoch":  func() { o.startEpoch(2) },
 		"forget": func() { o.Forget("eu") },
 	} {
 		changed := o.Feed.Changed("eu")
@@ -76,13 +76,13 @@ func TestAFeedWakesWhoeverWaitsForAChange(t *testing.T) {
 			t.Errorf("%s: nobody woke", name)
 		}
 		if name == "forget" {
-			o.found(1)
+			o.startEpoch(1)
 		}
 		o.Feed.Changed("eu")
 	}
 }
 
-func TestAllRegionsOfAFeedShareOneMemoryLimit(t *testing.T) {
+func TestFeedSharesMemoryLimitAmongRegions(t *testing.T) {
 	large := set("web", 0)
 	large.Set.Endpoints = slices.Repeat(large.Set.Endpoints, 10_000)
 	feed := NewFeed(newModel())

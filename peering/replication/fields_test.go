@@ -11,9 +11,9 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-// older makes the cached eu what a build would have written that knows no properties:
-// at a version, without the fields, and with the note of an earlier build or none.
-func older(t *testing.T, path string, v catalog.Version, note func(*bolt.Bucket) error) {
+// rewriteAsOlderRelease rewrites the cached region eu as a release without properties would have stored it. The entry for knownFields is
+// outdated or missing.
+func rewriteAsOlderRelease(t *testing.T, path string, v catalog.Version, note func(*bolt.Bucket) error) {
 	t.Helper()
 	edit(t, path, func(regions *bolt.Bucket) error {
 		b := regions.Bucket([]byte("eu"))
@@ -29,8 +29,8 @@ func older(t *testing.T, path string, v catalog.Version, note func(*bolt.Bucket)
 	})
 }
 
-// said is a set with properties.
-func said() catalog.Record {
+// setWithProperties returns a set with properties.
+func setWithProperties() catalog.Record {
 	r := set("web", 1)
 	r.Set.Properties = &catalog.Properties{Labels: map[string]string{"team": "checkout"}}
 	return r
@@ -44,10 +44,10 @@ func (r *replica) properties(region string) *catalog.Properties {
 	return nil
 }
 
-func TestWhatAnOlderBuildTookOverWithoutSomeFieldsIsFetchedAgain(t *testing.T) {
+func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
 	for name, note := range map[string]func(*bolt.Bucket) error{
 		"it wrote all of it": func(b *bolt.Bucket) error { return b.Delete(fieldsKey()) },
-		// Rolled back for a while: the note is of what was there before.
+		// After a temporary downgrade, the entry for knownFields applies to an earlier version.
 		"it wrote the end of it": func(b *bolt.Bucket) error {
 			return b.Put(fieldsKey(), seal("eu", string(fieldsKey()), fieldsOf(catalog.Version{Epoch: 1, Seq: 1})))
 		},
@@ -55,32 +55,32 @@ func TestWhatAnOlderBuildTookOverWithoutSomeFieldsIsFetchedAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNetwork(t)
-			eu := n.region("eu", 1, said())[0]
+			eu := n.region("eu", 1, setWithProperties())[0]
 			eu.publish(set("api", 1))
 			path := cachePath(t)
 			us := n.start("us", "us-0", options{epoch: 1, cache: path})
-			us.found(1)
+			us.startEpoch(1)
 			await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) && us.properties("eu") != nil })
 			us.stop()
-			older(t, path, eu.Version("eu"), note)
+			rewriteAsOlderRelease(t, path, eu.Version("eu"), note)
 
 			n.cut("us-0", "eu-0", true)
 			us = n.start("us", "us-0", options{epoch: 1, cache: path})
-			us.found(1)
+			us.startEpoch(1)
 			if us.catalog.Service(set("web", 1).Set.Service) == nil || us.Version("eu") != eu.Version("eu") || us.properties("eu") != nil {
 				t.Fatalf("expected what is there to serve meanwhile, without properties, found version %v", us.Version("eu"))
 			}
 			n.cut("us-1", "eu-0", true)
 			late := n.start("us", "us-1", options{epoch: 1})
-			late.found(1)
+			late.startEpoch(1)
 			await.True(t, time.Minute, "another replica has it, too", func() bool {
 				return late.Version("eu") == eu.Version("eu") && late.Partial("eu")
 			})
 			n.cut("us-0", "eu-0", false)
-			await.True(t, time.Minute, "all of it", func() bool { return us.holds(eu) && us.properties("eu").Equal(said().Set.Properties) })
+			await.True(t, time.Minute, "all of it", func() bool { return us.holds(eu) && us.properties("eu").Equal(setWithProperties().Set.Properties) })
 			n.cut("us-1", "eu-0", false)
 			await.True(t, time.Minute, "all of it there", func() bool {
-				return late.holds(eu) && late.properties("eu").Equal(said().Set.Properties)
+				return late.holds(eu) && late.properties("eu").Equal(setWithProperties().Set.Properties)
 			})
 			late.stop()
 			eu.publish(set("api", 2))
@@ -99,15 +99,15 @@ func TestWhatAnOlderBuildTookOverWithoutSomeFieldsIsFetchedAgain(t *testing.T) {
 	}
 }
 
-func TestASiblingOfAnOlderBuildRelaysNothing(t *testing.T) {
+func TestRelayOfOlderReleaseIsNotUsed(t *testing.T) {
 	n := newNetwork(t)
-	eu := n.region("eu", 1, said())[0]
+	eu := n.region("eu", 1, setWithProperties())[0]
 	old := n.start("us", "us-old", options{epoch: 1, protocol: 3})
-	old.found(1)
+	old.startEpoch(1)
 	await.True(t, time.Minute, "the older one is synced", func() bool { return old.holds(eu) })
 	n.cut("us-new", "eu-0", true)
 	current := n.start("us", "us-new", options{epoch: 1, protocol: 4})
-	current.found(1)
+	current.startEpoch(1)
 	for range 3 {
 		before := current.dials.Load()
 		await.True(t, time.Minute, "it looks for somebody to ask", func() bool { return current.dials.Load() > before })
@@ -122,11 +122,11 @@ func TestASiblingOfAnOlderBuildRelaysNothing(t *testing.T) {
 	}
 }
 
-func TestARegionInTheCacheIsPartialUntilAllOfItIsReplaced(t *testing.T) {
+func TestRegionInTheCacheIsPartialUntilAllOfItIsReplaced(t *testing.T) {
 	path := cachePath(t)
 	v := func(seq uint64) catalog.Version { return catalog.Version{Epoch: 1, Seq: seq} }
 	snapshot := func(seq uint64, partial bool) catalog.Snapshot {
-		return catalog.Snapshot{Region: "eu", Version: v(seq), Partial: partial, Records: []catalog.Record{said(), set("api", 1)}}
+		return catalog.Snapshot{Region: "eu", Version: v(seq), Partial: partial, Records: []catalog.Record{setWithProperties(), set("api", 1)}}
 	}
 	for _, step := range []struct {
 		name string

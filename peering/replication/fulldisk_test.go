@@ -12,8 +12,8 @@ import (
 	"github.com/federator/federator/internal/test/smalldisk"
 )
 
-// many is a region with n services.
-func many(region string, n int) catalog.Snapshot {
+// largeSnapshot is a region with n services.
+func largeSnapshot(region string, n int) catalog.Snapshot {
 	s := catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}}
 	for i := range n {
 		s.Records = append(s.Records, set(fmt.Sprint("web-", i), 1))
@@ -22,7 +22,7 @@ func many(region string, n int) catalog.Snapshot {
 }
 
 // A replica whose disk is full has to start and answer with what it knows.
-func TestTheCacheOpensOnAFullDisk(t *testing.T) {
+func TestCacheOpensOnAFullDisk(t *testing.T) {
 	for name, known := range map[string]bool{"with what it held": true, "and holds nothing yet": false} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "small")
@@ -38,7 +38,7 @@ func TestTheCacheOpensOnAFullDisk(t *testing.T) {
 			want := 0
 			if known {
 				c := openTestCache(t, path, nil)
-				c.Reset(many("us", 3))
+				c.Reset(largeSnapshot("us", 3))
 				if err := c.Close(); err != nil {
 					t.Fatal(err)
 				}
@@ -54,7 +54,7 @@ func TestTheCacheOpensOnAFullDisk(t *testing.T) {
 			if got := len(c.Load()); got != want {
 				t.Errorf("expected %d regions, found %d", want, got)
 			}
-			c.Reset(many("eu", 500))
+			c.Reset(largeSnapshot("eu", 500))
 			if err := c.Flush(); !files.NoRoom(err) {
 				t.Errorf("expected that there is no room, found %v", err)
 			}

@@ -94,12 +94,12 @@ type origin struct {
 func newOrigin(region string, epoch uint64) *origin {
 	m := newModel()
 	o := &origin{region: region, Tee: &Tee{View: m, Feed: NewFeed(m), Now: time.Now}}
-	o.found(epoch)
+	o.startEpoch(epoch)
 	return o
 }
 
-// found begins an epoch with an empty state.
-func (o *origin) found(epoch uint64) {
+// startEpoch begins an epoch with an empty state.
+func (o *origin) startEpoch(epoch uint64) {
 	must(o.Reset(catalog.Snapshot{Region: o.region, Version: catalog.Version{Epoch: epoch, Seq: 1}}))
 }
 

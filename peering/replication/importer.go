@@ -178,7 +178,7 @@ func (im *Importer) update(ctx context.Context, running *sync.WaitGroup) {
 	}
 	for region := range dir.Regions {
 		if l, ok := im.links[region]; ok {
-			l.nudge()
+			l.directoryChanged()
 		} else if region != im.cfg.Region {
 			l := newLink(im, region)
 			linkCtx, stop := context.WithCancelCause(ctx)

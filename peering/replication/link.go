@@ -55,8 +55,8 @@ func newLink(im *Importer, region string) *link {
 	}
 }
 
-// nudge tells the link that the directory changed.
-func (l *link) nudge() {
+// directoryChanged tells the link that the directory changed.
+func (l *link) directoryChanged() {
 	wait.Wake(l.wake)
 }
 
@@ -198,7 +198,7 @@ func (l *link) drain(s *session) error {
 		if err != nil {
 			return err
 		}
-		e, err := s.core.take(ev)
+		e, err := s.core.handle(ev)
 		if err == nil {
 			err = l.apply(s, e)
 		}
@@ -332,9 +332,9 @@ func (l *link) failed(up upstream, err error) {
 	l.err = err
 }
 
-// patience returns how long the next session may be idle. It grows while sessions stall before
+// stallTimeout returns how long the next session may be idle. It grows while sessions stall before
 // catching up, because one message can take long on a slow link.
-func (l *link) patience() time.Duration {
+func (l *link) stallTimeout() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.im.cfg.Stall << min(l.stalls, 3)
@@ -371,13 +371,13 @@ func (l *link) status() LinkStatus {
 	}
 	st.Synced = l.caughtUp && version.Compare(l.target) >= 0 && now.Sub(l.heard) <= l.im.cfg.Stall
 	if !st.Synced {
-		st.Error = l.why()
+		st.Error = l.unsyncedReason()
 	}
 	return st
 }
 
-// why explains why the link is not synced.
-func (l *link) why() string {
+// unsyncedReason explains why the link is not synced.
+func (l *link) unsyncedReason() string {
 	switch {
 	case l.err != nil:
 		return l.err.Error()

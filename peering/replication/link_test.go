@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestARegionIsImportedAndFollowed(t *testing.T) {
+func TestRegionIsImportedAndFollowed(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
@@ -53,7 +53,7 @@ func byKey(s catalog.Snapshot) map[catalog.RecordKey]catalog.Record {
 	return out
 }
 
-func TestAReconnectResumesWithDeltasAndAfterTooLongWithASnapshot(t *testing.T) {
+func TestLinkResumesWithDeltasOrSnapshot(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
@@ -77,7 +77,7 @@ func TestAReconnectResumesWithDeltasAndAfterTooLongWithASnapshot(t *testing.T) {
 	}
 }
 
-func TestWhenAnUpstreamIsLostAnotherReplicaOfTheRegionIsAsked(t *testing.T) {
+func TestLinkFailsOverToAnotherUpstream(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 3, set("web", 1))
 	us := n.region("us", 1)[0]
@@ -93,7 +93,7 @@ func TestWhenAnUpstreamIsLostAnotherReplicaOfTheRegionIsAsked(t *testing.T) {
 	}
 }
 
-func TestASilentUpstreamIsLeft(t *testing.T) {
+func TestLinkLeavesStalledUpstream(t *testing.T) {
 	t.Parallel() // it waits out a stall
 	n := newNetwork(t)
 	eu := n.region("eu", 2, set("web", 1))
@@ -104,7 +104,7 @@ func TestASilentUpstreamIsLeft(t *testing.T) {
 	await.True(t, time.Minute, "another upstream", func() bool { s := us.link("eu"); return s.Synced && s.Upstream != silent })
 }
 
-func TestASiblingRelaysWhileTheRegionCannotBeReachedAndIsLeftAfter(t *testing.T) {
+func TestLinkUsesRelayOnlyWhileRegionIsUnreachable(t *testing.T) {
 	t.Parallel() // it waits out a stall
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
@@ -130,7 +130,7 @@ func TestASiblingRelaysWhileTheRegionCannotBeReachedAndIsLeftAfter(t *testing.T)
 	})
 }
 
-func TestAReplicaThatStartsEmptyFillsFromASiblingAndThenGoesDirect(t *testing.T) {
+func TestLinkFillsFromRelayAndThenGoesDirect(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
@@ -138,7 +138,7 @@ func TestAReplicaThatStartsEmptyFillsFromASiblingAndThenGoesDirect(t *testing.T)
 	served := func(r *replica) float64 { return r.metric("served_snapshots_total", "eu") }
 	await.True(t, time.Minute, "the region has served one snapshot", func() bool { return served(eu) == 1 })
 	late := n.start("us", "us-late", options{epoch: 1})
-	late.found(1)
+	late.startEpoch(1)
 	await.True(t, time.Minute, "direct", func() bool { return late.holds(eu) && late.link("eu").Direct })
 	await.True(t, time.Minute, "the first replica has relayed one snapshot", func() bool { return served(us) == 1 })
 	if served(eu) != 1 {
@@ -146,7 +146,7 @@ func TestAReplicaThatStartsEmptyFillsFromASiblingAndThenGoesDirect(t *testing.T)
 	}
 }
 
-func TestARegionThatWasRestoredIsTakenOverWithItsNewEpoch(t *testing.T) {
+func TestLinkFollowsNewEpochAfterRestore(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 2, set("web", 1))
 	us := n.region("us", 1)[0]
@@ -159,7 +159,7 @@ func TestARegionThatWasRestoredIsTakenOverWithItsNewEpoch(t *testing.T) {
 	upstream := us.link("eu").Upstream
 	for _, r := range eu {
 		if r.self.Name == upstream {
-			r.found(2, set("api", 1)) // the other one is not restored yet
+			r.startEpoch(2, set("api", 1)) // the other replica is not restored yet
 		}
 	}
 	await.True(t, time.Minute, "the new epoch", func() bool { return us.Version("eu") == catalog.Version{Epoch: 2, Seq: 1} })
@@ -172,13 +172,13 @@ func TestARegionThatWasRestoredIsTakenOverWithItsNewEpoch(t *testing.T) {
 	}
 }
 
-func TestARemovedRegionIsTold(t *testing.T) {
+func TestLinkReportsRemovalOfOwnRegion(t *testing.T) {
 	n := newNetwork(t)
 	var removed atomic.Bool
 	eu := n.start("eu", "eu-0", options{epoch: 1, removed: func(region string, epoch uint64) bool {
 		return removed.Load() && region == "us" && epoch == 1
 	}})
-	eu.found(1, set("web", 1))
+	eu.startEpoch(1, set("web", 1))
 	us := n.region("us", 1)[0]
 	await.True(t, time.Minute, "both synced", func() bool { return us.holds(eu) && eu.holds(us) })
 	removed.Store(true)
@@ -193,12 +193,12 @@ func TestARemovedRegionIsTold(t *testing.T) {
 	})
 }
 
-func TestARegionThatRestartsCutOffAnswersFromItsCache(t *testing.T) {
+func TestCacheServesAfterRestartDuringPartition(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1), set("api", 1))[0]
 	path := cachePath(t)
 	us := n.start("us", "us-0", options{epoch: 1, cache: path})
-	us.found(1)
+	us.startEpoch(1)
 	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
 	eu.publish(set("web", 2))
 	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
@@ -226,7 +226,7 @@ func TestARegionThatRestartsCutOffAnswersFromItsCache(t *testing.T) {
 	}
 }
 
-// slowSink takes nothing while it is held.
+// slowSink blocks until the test releases it.
 type slowSink struct {
 	Sink
 	held chan struct{}
@@ -237,12 +237,12 @@ func (s *slowSink) Apply(d catalog.Delta) error {
 	return s.Sink.Apply(d)
 }
 
-func TestASlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
+func TestSlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	slow := &slowSink{held: make(chan struct{})}
 	us := n.start("us", "us-0", options{epoch: 1, sink: func(t *Tee) Sink { slow.Sink = t; return slow }})
-	us.found(1)
+	us.startEpoch(1)
 	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
 	// The stream buffers as many deltas as its flow-control window allows, and that varies.
 	published := 0
@@ -278,7 +278,7 @@ func (s *forgetfulSink) Apply(d catalog.Delta) error {
 	return s.Sink.Apply(d)
 }
 
-func TestAGapIsHealedByACompleteSnapshot(t *testing.T) {
+func TestGapIsHealedByACompleteSnapshot(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	sink := &forgetfulSink{}
@@ -292,7 +292,7 @@ func TestAGapIsHealedByACompleteSnapshot(t *testing.T) {
 	}
 }
 
-func TestRegionsComeAndGoWithTheDirectory(t *testing.T) {
+func TestImporterFollowsDirectory(t *testing.T) {
 	n := newNetwork(t)
 	us := n.region("us", 1)[0]
 	if len(us.importer.Status()) != 0 {
@@ -311,7 +311,7 @@ func TestRegionsComeAndGoWithTheDirectory(t *testing.T) {
 	}
 }
 
-func TestWhoMayAskForWhat(t *testing.T) {
+func TestServerAuthorization(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 2)

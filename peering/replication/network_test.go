@@ -32,8 +32,7 @@ type network struct {
 	conns     map[*wire]bool
 }
 
-// wire is one connection of the network; a frozen one carries nothing, and
-// nobody is told.
+// wire is one connection of the network. A frozen one stops carrying data without an error.
 type wire struct {
 	net.Conn
 	from, to string
@@ -70,7 +69,7 @@ func newNetwork(t *testing.T) *network {
 	return &network{t: t, listeners: map[string]*bufconn.Listener{}, cuts: map[[2]string]bool{}, conns: map[*wire]bool{}}
 }
 
-// cut cuts a from b, or mends them; names may be regions.
+// cut disconnects a from b, or reconnects them. The names may be regions.
 func (n *network) cut(from, to string, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -135,12 +134,12 @@ type options struct {
 	sink    func(*Tee) Sink
 	epoch   uint64
 	noServe bool
-	// protocol is what the replica understands.
+	// protocol is the newest Raft protocol that the replica supports.
 	protocol int
 }
 
-// stall is long beside the 20 ms between two heartbeats, and beside what a busy machine
-// may take to connect and answer: who does not within it is left.
+// stall is the links' stall timeout. It is much longer than the heartbeat interval of 20 ms, so that a busy machine does not
+// trigger it.
 const stall = 2 * time.Second
 
 // start starts a replica. It publishes its own region only through publish.
@@ -236,7 +235,7 @@ func (r *replica) stop() {
 	n.mu.Unlock()
 }
 
-// signal tells all that the directory changed.
+// signal notifies all replicas that the directory has changed.
 func (n *network) signal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -277,14 +276,14 @@ func (r *replica) dial(_ context.Context, to catalog.Replica) (grpc.ClientConnIn
 	return cc, cc, err
 }
 
-// publish makes one change of the own region, found begins an epoch of it.
+// publish makes one change in the replica's own region.
 func (r *replica) publish(upserts ...catalog.Record) {
 	v := r.Version(r.self.Region)
 	v.Seq++
 	must(r.Apply(catalog.Delta{Region: r.self.Region, Version: v, Upserts: upserts}))
 }
 
-func (r *replica) found(epoch uint64, records ...catalog.Record) {
+func (r *replica) startEpoch(epoch uint64, records ...catalog.Record) {
 	r.epoch.Store(epoch)
 	must(r.Reset(catalog.Snapshot{Region: r.self.Region, Version: catalog.Version{Epoch: epoch, Seq: 1}, Records: records}))
 }
@@ -299,7 +298,7 @@ func (r *replica) link(region string) LinkStatus {
 	return LinkStatus{}
 }
 
-// holds reports whether a replica is synced with a region as a replica of that has it.
+// holds reports whether a replica is synced with a region, and has the same state as a replica of that region.
 func (r *replica) holds(o *replica) bool {
 	return r.importer.Synced(o.self.Region) && r.Version(o.self.Region) == o.Version(o.self.Region)
 }
@@ -309,7 +308,7 @@ func (n *network) region(name string, count int, records ...catalog.Record) []*r
 	var out []*replica
 	for i := range count {
 		r := n.start(name, fmt.Sprintf("%s-%d", name, i), options{epoch: 1})
-		r.found(1, records...)
+		r.startEpoch(1, records...)
 		out = append(out, r)
 	}
 	return out

@@ -14,10 +14,9 @@ func unknown() []byte {
 	return protowire.AppendBytes(protowire.AppendTag(nil, 1000, protowire.BytesType), []byte("novelty"))
 }
 
-// TestWhatANewerRegionMaySend tells what a region of this build takes from one of
-// a newer build. Whoever adds to the protocol can send the first kind at once, and
-// the second only to regions that are known to understand it.
-func TestWhatANewerRegionMaySend(t *testing.T) {
+// The test lists which messages of a newer release this one accepts. A protocol change that it rejects may be sent only to
+// regions that are known to support it.
+func TestMessagesFromNewerRelease(t *testing.T) {
 	object := func(kind string) *pb.Record {
 		return &pb.Record{Fact: &pb.Record_Object{Object: &pb.Object{
 			Kind: kind, Name: "x", Version: &pb.ObjectVersion{Generation: 1, Hlc: 1, Region: "north"}, Spec: []byte(`{"new":{"to":"us"}}`),
@@ -55,7 +54,7 @@ func TestWhatANewerRegionMaySend(t *testing.T) {
 	core := &receiver{region: "north", removed: func(uint64) bool { return false }, greeted: true}
 	event := &pb.WatchEvent{}
 	event.ProtoReflect().SetUnknown(unknown())
-	if e, err := core.take(event); err != nil || e != (effect{}) {
+	if e, err := core.handle(event); err != nil || e != (effect{}) {
 		t.Errorf("an event that is new: expected it to be passed over, found %v, %v", e, err)
 	}
 }

@@ -60,7 +60,7 @@ func TestImportedSetsShareEqualPorts(t *testing.T) {
 	f := newFollower()
 	f.connect("eu")
 	for _, event := range sent.events {
-		must(f.take(event))
+		must(f.handle(event))
 	}
 	streamed, _ := f.Snapshot("eu")
 	check("the stream", streamed)
@@ -74,7 +74,7 @@ func TestImportedSetsShareEqualPorts(t *testing.T) {
 	check("the cache", opened.Load()[0])
 }
 
-func TestThePoolOfPortsIsBounded(t *testing.T) {
+func TestPoolOfPortsIsBounded(t *testing.T) {
 	var pool portPool
 	for number := range uint16(3 * maxPooledPorts) {
 		r := setWithPorts("web", number+1)
@@ -88,7 +88,7 @@ func TestThePoolOfPortsIsBounded(t *testing.T) {
 	}
 }
 
-func TestARecordThatIsTooLargeIsRefusedInASnapshot(t *testing.T) {
+func TestRecordThatIsTooLargeIsRefusedInASnapshot(t *testing.T) {
 	large := setWithPorts("web", make([]uint16, maxEndpoints)...)
 	for i := range large.Set.Endpoints {
 		large.Set.Endpoints[i].ID = fmt.Sprintf("%0*d", maxName, i)
@@ -96,10 +96,10 @@ func TestARecordThatIsTooLargeIsRefusedInASnapshot(t *testing.T) {
 	f := newFollower()
 	f.connect("eu")
 	version := &pb.Version{Epoch: 1, Seq: 1}
-	must(f.take(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: version}}}))
-	must(f.take(&pb.WatchEvent{Event: &pb.WatchEvent_SnapshotBegin{SnapshotBegin: &pb.SnapshotBegin{Version: version, Records: 1}}}))
+	must(f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: version}}}))
+	must(f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_SnapshotBegin{SnapshotBegin: &pb.SnapshotBegin{Version: version, Records: 1}}}))
 	chunk := &pb.SnapshotChunk{Records: []*pb.Record{RecordToPB(&large)}}
-	err := f.take(&pb.WatchEvent{Event: &pb.WatchEvent_SnapshotChunk{SnapshotChunk: chunk}})
+	err := f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_SnapshotChunk{SnapshotChunk: chunk}})
 	if want := fmt.Sprint("bytes, expected at most ", maxRecordBytes); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got the error %v, want one with %q", err, want)
 	}

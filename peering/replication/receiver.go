@@ -59,9 +59,9 @@ func (e *RemovedError) Error() string {
 	return fmt.Sprintf("this region's epoch %d was removed from the federation: %s", e.Epoch, e.Message)
 }
 
-// take processes one event. Any error ends the stream. After catalog.ErrGap, the caller must request a snapshot. A
+// handle processes one event. Any error ends the stream. After catalog.ErrGap, the caller must request a snapshot. A
 // [*RemovedError] means that the local region was removed. Other errors are protocol violations.
-func (r *receiver) take(ev *pb.WatchEvent) (effect, error) {
+func (r *receiver) handle(ev *pb.WatchEvent) (effect, error) {
 	r.eventBytes = proto.Size(ev)
 	if removed := ev.GetRemoved(); removed != nil {
 		return effect{}, &RemovedError{removed.GetEpoch(), printable(removed.GetMessage(), maxText)}

@@ -18,26 +18,26 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// tape is a stream that writes down what the server sends.
-type tape struct {
+// recordingStream is a stream that records what the server sends.
+type recordingStream struct {
 	grpc.ServerStream
 	events []*pb.WatchEvent
 }
 
-func (t *tape) Send(e *pb.WatchEvent) error {
+func (t *recordingStream) Send(e *pb.WatchEvent) error {
 	t.events = append(t.events, e)
 	return nil
 }
 
-func (t *tape) Context() context.Context { return context.Background() }
+func (t *recordingStream) Context() context.Context { return context.Background() }
 
-// newWatch begins a stream on a tape.
-func newWatch(t interface{ Fatal(...any) }, o *origin, from catalog.Version, full bool) (*watch, *tape) {
+// newWatch starts a watch on a recording stream.
+func newWatch(t interface{ Fatal(...any) }, o *origin, from catalog.Version, full bool) (*watch, *recordingStream) {
 	s, err := NewServer(ServerConfig{Region: o.region, Replica: "r1", Exports: o.Feed})
 	if err != nil {
 		t.Fatal(err)
 	}
-	out := &tape{}
+	out := &recordingStream{}
 	return &watch{server: s, region: o.region, stream: out, held: from, full: full}, out
 }
 
@@ -54,9 +54,9 @@ func (f *follower) connect(region string) {
 	f.core = &receiver{region: region, held: f.Version(region), removed: func(uint64) bool { return false }}
 }
 
-// take handles one event as a link does.
-func (f *follower) take(ev *pb.WatchEvent) error {
-	e, err := f.core.take(ev)
+// handle handles one event as a link does.
+func (f *follower) handle(ev *pb.WatchEvent) error {
+	e, err := f.core.handle(ev)
 	switch {
 	case err != nil:
 	case e.reset != nil:
@@ -102,7 +102,7 @@ func mutate(t *rapid.T, o *origin) {
 	}
 }
 
-func TestAnyOrderLossRepetitionAndReconnectConvergesToTheSource(t *testing.T) {
+func TestReceiverConvergesDespiteLossRepetitionAndReordering(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := newOrigin("eu", 1)
 		f := newFollower()
@@ -119,10 +119,10 @@ func TestAnyOrderLossRepetitionAndReconnectConvergesToTheSource(t *testing.T) {
 			}
 			before := f.Version("eu")
 			for _, e := range mangle(t, tape.events) {
-				if f.take(e) != nil {
-					break // as a link does: begin anew
+				if f.handle(e) != nil {
+					break // a link would reconnect here
 				}
-				contained(t, o, f, before)
+				checkConsistent(t, o, f, before)
 			}
 		}
 		f.connect("eu")
@@ -131,7 +131,7 @@ func TestAnyOrderLossRepetitionAndReconnectConvergesToTheSource(t *testing.T) {
 		must(w.catchUp(context.Background()))
 		must(w.heartbeat())
 		for _, e := range tape.events {
-			if err := f.take(e); err != nil {
+			if err := f.handle(e); err != nil {
 				t.Fatalf("a clean stream is refused: %v", err)
 			}
 		}
@@ -143,9 +143,9 @@ func TestAnyOrderLossRepetitionAndReconnectConvergesToTheSource(t *testing.T) {
 	})
 }
 
-// contained checks that versions never go back, and that at the version of the
+// checkConsistent checks that versions never go back, and that at the version of the
 // source the content is that of the source.
-func contained(t *rapid.T, o *origin, f *follower, before catalog.Version) {
+func checkConsistent(t *rapid.T, o *origin, f *follower, before catalog.Version) {
 	v := f.Version("eu")
 	if v.Compare(before) < 0 {
 		t.Fatalf("went back from %s to %s", before, v)
@@ -157,7 +157,7 @@ func contained(t *rapid.T, o *origin, f *follower, before catalog.Version) {
 	}
 }
 
-func TestAHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
+func TestHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 	o, f := newOrigin("eu", 1), newFollower()
 	o.publish([]catalog.Record{set("web", 1)})
 	replay := func(n int) {
@@ -166,14 +166,14 @@ func TestAHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 		must(w.hello())
 		must(w.catchUp(context.Background()))
 		for _, e := range tape.events[:min(n, len(tape.events))] {
-			if err := f.take(e); err != nil {
+			if err := f.handle(e); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	replay(99)
 	held := f.Version("eu")
-	o.found(2)
+	o.startEpoch(2)
 	o.publish([]catalog.Record{set("api", 1)})
 	for n := range 4 { // hello, begin, chunk, end
 		replay(n)
@@ -182,7 +182,7 @@ func TestAHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 		}
 	}
 	if d := (catalog.Delta{Region: "eu", Version: catalog.Version{Epoch: 2, Seq: held.Seq + 1}}); !errors.Is(
-		f.take(&pb.WatchEvent{Event: &pb.WatchEvent_Delta{Delta: DeltaToPB(d)}}), catalog.ErrGap) && f.core.part == nil {
+		f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Delta{Delta: DeltaToPB(d)}}), catalog.ErrGap) && f.core.part == nil {
 		t.Fatal("a delta of the new epoch was accepted before its snapshot")
 	}
 	replay(4)
@@ -191,7 +191,7 @@ func TestAHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 	}
 }
 
-func TestWhatBreaksTheProtocolEndsTheStream(t *testing.T) {
+func TestReceiverRejectsProtocolViolations(t *testing.T) {
 	v := &pb.Version{Epoch: 3, Seq: 4}
 	hello := &pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: v, Replica: "r"}}}
 	begin := func(n uint64) *pb.WatchEvent {
@@ -245,7 +245,7 @@ func TestWhatBreaksTheProtocolEndsTheStream(t *testing.T) {
 				if err != nil {
 					t.Fatalf("too early: %v", err)
 				}
-				_, err = core.take(e)
+				_, err = core.handle(e)
 			}
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("got %v, want %q", err, c.want)
@@ -254,15 +254,15 @@ func TestWhatBreaksTheProtocolEndsTheStream(t *testing.T) {
 	}
 }
 
-func TestNothingIsImportedFromARemovedEpoch(t *testing.T) {
+func TestReceiverRejectsRemovedEpoch(t *testing.T) {
 	core := &receiver{region: "eu", removed: func(e uint64) bool { return e == 3 }}
-	_, err := core.take(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: &pb.Version{Epoch: 3, Seq: 1}}}})
+	_, err := core.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: &pb.Version{Epoch: 3, Seq: 1}}}})
 	if err == nil || !strings.Contains(err.Error(), "must join again") {
 		t.Fatalf("got %v", err)
 	}
 }
 
-func TestARecordThatOthersWouldRefuseIsLeftOutAndTheRestTravels(t *testing.T) {
+func TestWatchOmitsOnlyInvalidRecords(t *testing.T) {
 	o, f := newOrigin("eu", 1), newFollower()
 	bad := set("bad", 1)
 	bad.Set.Endpoints[0].Weight = 0
@@ -273,7 +273,7 @@ func TestARecordThatOthersWouldRefuseIsLeftOutAndTheRestTravels(t *testing.T) {
 		must(w.hello())
 		must(w.catchUp(context.Background()))
 		for _, e := range tape.events {
-			must(f.take(e))
+			must(f.handle(e))
 		}
 		if got, _ := f.Snapshot("eu"); len(got.Records) != 1 {
 			t.Fatalf("got %d records, expected the one that is valid", len(got.Records))
@@ -282,7 +282,7 @@ func TestARecordThatOthersWouldRefuseIsLeftOutAndTheRestTravels(t *testing.T) {
 	}
 }
 
-func TestADeltaTooLargeForAMessageTravelsAsSnapshot(t *testing.T) {
+func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
 	o, f := newOrigin("eu", 1), newFollower()
 	var sets []catalog.Record
 	for i := range 40 {
@@ -302,7 +302,7 @@ func TestADeltaTooLargeForAMessageTravelsAsSnapshot(t *testing.T) {
 	f.connect("eu")
 	must(w.catchUp(context.Background()))
 	for _, e := range tape.events {
-		must(f.take(e))
+		must(f.handle(e))
 		if e.GetDelta() != nil {
 			t.Fatal("sent as a delta")
 		}
@@ -339,7 +339,7 @@ func FuzzReceiver(f *testing.F) {
 			b = b[n:]
 			var ev pb.WatchEvent
 			before := to.Version("eu")
-			if proto.Unmarshal(one, &ev) != nil || to.take(&ev) != nil {
+			if proto.Unmarshal(one, &ev) != nil || to.handle(&ev) != nil {
 				return
 			}
 			if to.Version("eu").Compare(before) < 0 {

@@ -26,9 +26,9 @@ func fieldsBelow(m protoreflect.MessageDescriptor, into map[string]bool) {
 	}
 }
 
-// TestTheCacheCountsTheFieldsOfRecords compares with the list of the fields that were
-// known at this count, so that nobody adds one and leaves readers without it.
-func TestTheCacheCountsTheFieldsOfRecords(t *testing.T) {
+// A new field requires a higher knownFields, or cached records would lack it permanently. The test compares the fields with
+// the list for the current number.
+func TestKnownFieldsCoversAllRecordFields(t *testing.T) {
 	path := fmt.Sprintf("testdata/record-fields-%d.txt", knownFields)
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -35,7 +35,7 @@ func snapshotOf(seq int, contents ...int) catalog.Snapshot {
 	return s
 }
 
-func TestAResyncLeavesTheSameStateAsAReset(t *testing.T) {
+func TestResyncLeavesTheSameStateAsAReset(t *testing.T) {
 	fast, plain := cachedTee(cachePath(t)), cachedTee(cachePath(t))
 	defer fast.Cache.Close()
 	defer plain.Cache.Close()
@@ -68,7 +68,7 @@ func TestAResyncLeavesTheSameStateAsAReset(t *testing.T) {
 	})
 }
 
-func TestAResyncKeepsAndDoesNotRewriteUnchangedRecords(t *testing.T) {
+func TestResyncKeepsAndDoesNotRewriteUnchangedRecords(t *testing.T) {
 	tee := cachedTee(cachePath(t))
 	defer tee.Cache.Close()
 	first := snapshotOf(1, 1, 1, 1, 1)
@@ -143,9 +143,9 @@ func (s queuedStream) Recv() (*pb.WatchEvent, error) {
 	}
 }
 
-func TestTheTimeToApplyASnapshotIsNotAStall(t *testing.T) {
+func TestTimeToApplyASnapshotIsNotAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, events := &session{patience: stall}, make(chan *pb.WatchEvent, 1)
+		s, events := &session{stallTimeout: stall}, make(chan *pb.WatchEvent, 1)
 		s.ctx, s.cancel = context.WithCancelCause(t.Context())
 		s.stream, s.timer = queuedStream{ctx: s.ctx, events: events}, time.AfterFunc(stall, func() { s.cancel(errStalled) })
 		for range 2 {

@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestTheUpstreamIsTheBestThatMayBeTriedNow(t *testing.T) {
+func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 	direct := func(name string) upstream { return upstream{Replica: catalog.Replica{Name: name, Region: "eu"}} }
 	sibling := func(name string) upstream {
 		return upstream{Replica: catalog.Replica{Name: name, Region: "us"}, relays: true}
@@ -50,7 +50,7 @@ func TestTheUpstreamIsTheBestThatMayBeTriedNow(t *testing.T) {
 	}
 }
 
-func TestTheDelayAfterFailuresDoublesUpToItsLimit(t *testing.T) {
+func TestSelectorBackoffDoublesUpToLimit(t *testing.T) {
 	u := upstream{Replica: catalog.Replica{Name: "d1", Region: "eu"}}
 	l := newUpstreamSelector(100*time.Millisecond, time.Second)
 	l.keep([]upstream{u}, func() float64 { return 0 })

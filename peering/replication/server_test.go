@@ -14,16 +14,16 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// stuck is a stream whose consumer takes nothing.
-type stuck struct {
+// blockedStream is a stream whose consumer does not read.
+type blockedStream struct {
 	grpc.ServerStream
 	ctx     context.Context
 	started chan struct{}
 }
 
-func (s *stuck) Context() context.Context { return s.ctx }
+func (s *blockedStream) Context() context.Context { return s.ctx }
 
-func (s *stuck) Send(*pb.WatchEvent) error {
+func (s *blockedStream) Send(*pb.WatchEvent) error {
 	close(s.started)
 	<-s.ctx.Done()
 	return s.ctx.Err()
@@ -41,20 +41,20 @@ func testServer(t *testing.T, change func(*ServerConfig)) *Server {
 	return s
 }
 
-func TestAConsumerThatTakesNothingLosesItsStream(t *testing.T) {
+func TestServerClosesStreamOfBlockedConsumer(t *testing.T) {
 	s := testServer(t, func(c *ServerConfig) { c.SendTimeout = 10 * time.Millisecond })
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	err := s.Watch(&pb.WatchRequest{Region: "eu"}, &stuck{ctx: ctx, started: make(chan struct{})})
+	err := s.Watch(&pb.WatchRequest{Region: "eu"}, &blockedStream{ctx: ctx, started: make(chan struct{})})
 	if status.Code(err) != codes.DeadlineExceeded {
 		t.Fatalf("got %v", err)
 	}
 }
 
-func TestAStreamEndsWhenItsConsumerFallsSilentButNotWhileItComesBack(t *testing.T) {
+func TestServerClosesStreamWhenRegionBecomesUnreachable(t *testing.T) {
 	for name, c := range map[string]struct {
 		caller string
-		heard  []bool // look by look; the last stays
+		heard  []bool // the result of each reachability check; the last one repeats
 		want   codes.Code
 	}{
 		"falls silent":                         {"us", []bool{true, true, false}, codeUnheard},
@@ -68,7 +68,7 @@ func TestAStreamEndsWhenItsConsumerFallsSilentButNotWhileItComesBack(t *testing.
 			s := testServer(t, func(cfg *ServerConfig) {
 				cfg.SendTimeout = 4 * reachabilityCheckInterval
 				if c.want == codeUnheard {
-					cfg.SendTimeout = 100 * reachabilityCheckInterval // that ends it first, also when looks are late
+					cfg.SendTimeout = 100 * reachabilityCheckInterval // long enough that the reachability check comes first, even if it is late
 				}
 				cfg.Caller = func(context.Context) (Caller, error) { return Caller{c.caller, "r-0"}, nil }
 				cfg.Unheard = func(region string) bool {
@@ -81,7 +81,7 @@ func TestAStreamEndsWhenItsConsumerFallsSilentButNotWhileItComesBack(t *testing.
 			})
 			ctx, cancel := context.WithCancel(context.Background())
 			defer cancel()
-			err := s.Watch(&pb.WatchRequest{Region: "eu"}, &stuck{ctx: ctx, started: make(chan struct{})})
+			err := s.Watch(&pb.WatchRequest{Region: "eu"}, &blockedStream{ctx: ctx, started: make(chan struct{})})
 			if status.Code(err) != c.want {
 				t.Fatalf("got %v, want %v", err, c.want)
 			}
@@ -89,7 +89,7 @@ func TestAStreamEndsWhenItsConsumerFallsSilentButNotWhileItComesBack(t *testing.
 	}
 }
 
-func TestARegionThatDoesNotHearUsIsNoEvidenceOfTheWayThere(t *testing.T) {
+func TestEvidenceIsDiscardedInOneWayPartition(t *testing.T) {
 	im, err := NewImporter(ImporterConfig{Region: "us", Sink: newOrigin("us", 1).Tee})
 	if err != nil {
 		t.Fatal(err)
@@ -120,11 +120,11 @@ func TestARegionThatDoesNotHearUsIsNoEvidenceOfTheWayThere(t *testing.T) {
 func TestStreamsBeyondTheLimitAreRefused(t *testing.T) {
 	s := testServer(t, func(c *ServerConfig) { c.MaxStreams = 1 })
 	ctx, cancel := context.WithCancel(context.Background())
-	first := &stuck{ctx: ctx, started: make(chan struct{})}
+	first := &blockedStream{ctx: ctx, started: make(chan struct{})}
 	done := make(chan error, 1)
 	go func() { done <- s.Watch(&pb.WatchRequest{Region: "eu"}, first) }()
 	<-first.started
-	if err := s.Watch(&pb.WatchRequest{Region: "eu"}, &stuck{ctx: ctx}); status.Code(err) != codes.ResourceExhausted {
+	if err := s.Watch(&pb.WatchRequest{Region: "eu"}, &blockedStream{ctx: ctx}); status.Code(err) != codes.ResourceExhausted {
 		t.Fatalf("got %v", err)
 	}
 	cancel()
@@ -134,31 +134,31 @@ func TestStreamsBeyondTheLimitAreRefused(t *testing.T) {
 	}
 }
 
-func TestACallerWithoutAnIdentityIsRefused(t *testing.T) {
+func TestCallerWithoutAnIdentityIsRefused(t *testing.T) {
 	s := testServer(t, func(c *ServerConfig) {
 		c.Caller = func(context.Context) (Caller, error) { return Caller{}, errors.New("no certificate") }
 	})
-	err := s.Watch(&pb.WatchRequest{Region: "eu"}, &stuck{ctx: context.Background()})
+	err := s.Watch(&pb.WatchRequest{Region: "eu"}, &blockedStream{ctx: context.Background()})
 	if status.Code(err) != codes.Unauthenticated {
 		t.Fatalf("got %v", err)
 	}
 }
 
-func TestPatienceGrowsWhileStreamsStallBeforeTheyAreCaughtUp(t *testing.T) {
+func TestStallTimeoutGrowsUntilCaughtUp(t *testing.T) {
 	im, err := NewImporter(ImporterConfig{Region: "us", Sink: newOrigin("us", 1).Tee})
 	if err != nil {
 		t.Fatal(err)
 	}
 	l := newLink(im, "eu")
 	for i, want := range []time.Duration{3, 6, 12, 24, 24} {
-		if got := l.patience(); got != want*time.Second {
+		if got := l.stallTimeout(); got != want*time.Second {
 			t.Fatalf("after %d stalls: %s, want %ds", i, got, want)
 		}
 		l.failed(upstream{}, errStalled)
 	}
 }
 
-func TestLagCountsWhatIsAnnouncedAndNotHeld(t *testing.T) {
+func TestLagCountsMissingChanges(t *testing.T) {
 	v := func(epoch, seq uint64) catalog.Version { return catalog.Version{Epoch: epoch, Seq: seq} }
 	for _, c := range []struct {
 		held, announced catalog.Version

@@ -25,16 +25,16 @@ var (
 
 // session is one open stream from an upstream, whose hello has been received.
 type session struct {
-	up       upstream
-	core     *receiver
-	stream   grpc.ServerStreamingClient[pb.WatchEvent]
-	conn     io.Closer
-	ctx      context.Context
-	cancel   context.CancelCauseFunc
-	timer    *time.Timer
-	patience time.Duration
-	filled   chan struct{} // closed once caught up for the first time
-	filling  sync.Once
+	up           upstream
+	core         *receiver
+	stream       grpc.ServerStreamingClient[pb.WatchEvent]
+	conn         io.Closer
+	ctx          context.Context
+	cancel       context.CancelCauseFunc
+	timer        *time.Timer
+	stallTimeout time.Duration
+	filled       chan struct{} // closed once caught up for the first time
+	filling      sync.Once
 	// leaderless is true if the upstream's hello reported no Raft leader. leaderlessBeats counts the consecutive heartbeats
 	// that did.
 	leaderless      bool
@@ -85,20 +85,20 @@ func (l *link) open(ctx, life context.Context, up upstream, full bool) (_ *sessi
 	if err != nil {
 		return nil, err
 	}
-	if _, err = s.core.take(ev); err != nil {
+	if _, err = s.core.handle(ev); err != nil {
 		return nil, err
 	}
 	s.leaderless = ev.GetHello().GetLeaderless()
 	s.timer.Stop()
-	s.patience = l.patience()
-	s.timer = time.AfterFunc(s.patience, func() { s.cancel(errStalled) })
+	s.stallTimeout = l.stallTimeout()
+	s.timer = time.AfterFunc(s.stallTimeout, func() { s.cancel(errStalled) })
 	return s, nil
 }
 
 // recv waits for the next event. Only this wait counts as a stall, not the time that the replica needs to apply a large
 // snapshot.
 func (s *session) recv() (*pb.WatchEvent, error) {
-	s.timer.Reset(s.patience)
+	s.timer.Reset(s.stallTimeout)
 	ev, err := s.stream.Recv()
 	s.timer.Stop()
 	if err != nil {

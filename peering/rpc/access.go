@@ -50,12 +50,12 @@ func (a *Access) Authorise(ctx context.Context, method string) error {
 	if !ok {
 		return denied("the caller is not authenticated")
 	}
-	if (p.Protocol == port.Enroll) != (need == stranger) {
+	if (p.Protocol == port.Enroll) != (need == anonymous) {
 		return denied(fmt.Sprintf("%s is not served on this kind of connection (%s)", method, cmp.Or(p.Protocol, "socket")))
 	}
 	var err error
 	switch need {
-	case stranger:
+	case anonymous:
 		return nil
 	case sibling:
 		err = allow(identity.AllowRegion(a.TrustDomain, a.Region), p)

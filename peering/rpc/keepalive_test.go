@@ -25,7 +25,7 @@ const (
 	detectionTime = 15 * time.Second
 )
 
-func TestAShortPauseOfThePeerKeepsTheConnection(t *testing.T) {
+func TestKeepaliveToleratesShortPause(t *testing.T) {
 	atEveryPhase(t, func(t *testing.T, l *idleLink) {
 		l.pause()
 		time.Sleep(toleratedPause)
@@ -35,7 +35,7 @@ func TestAShortPauseOfThePeerKeepsTheConnection(t *testing.T) {
 	})
 }
 
-func TestBothEndsNoticeAPeerThatVanished(t *testing.T) {
+func TestKeepaliveDetectsLostPeerAtBothEnds(t *testing.T) {
 	atEveryPhase(t, func(t *testing.T, l *idleLink) {
 		l.pause()
 		defer l.resume()

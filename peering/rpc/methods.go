@@ -27,12 +27,12 @@ import (
 type need string
 
 const (
-	stranger need = "stranger" // a client without a certificate, on the protocol fed-enroll
-	sibling  need = "sibling"  // a replica of the same region
-	replica  need = "replica"  // a replica of the trust domain
-	viewer        = need(catalog.RoleViewer)
-	operator      = need(catalog.RoleOperator)
-	admin         = need(catalog.RoleAdmin)
+	anonymous need = "stranger" // a client without a certificate, on the protocol fed-enroll
+	sibling   need = "sibling"  // a replica of the same region
+	replica   need = "replica"  // a replica of the trust domain
+	viewer         = need(catalog.RoleViewer)
+	operator       = need(catalog.RoleOperator)
+	admin          = need(catalog.RoleAdmin)
 )
 
 // IsOperatorRead reports whether a method is one of the Operator service that only reads.
@@ -45,14 +45,14 @@ const StaleHeader = "federator-stale-bin"
 // methods lists every method of every service. Unlisted methods cannot be called, and a test
 // checks that the list is complete.
 var methods = map[string]need{
-	pb.Enrollment_Hello_FullMethodName:        stranger,
-	pb.Enrollment_Enroll_FullMethodName:       stranger,
-	pb.Enrollment_Renew_FullMethodName:        stranger,
-	pb.Enrollment_Report_FullMethodName:       stranger,
-	pb.Enrollment_IssueSVID_FullMethodName:    stranger,
-	pb.Enrollment_MachineSVID_FullMethodName:  stranger,
-	pb.Enrollment_FetchJWT_FullMethodName:     stranger,
-	pb.Enrollment_FetchBundles_FullMethodName: stranger,
+	pb.Enrollment_Hello_FullMethodName:        anonymous,
+	pb.Enrollment_Enroll_FullMethodName:       anonymous,
+	pb.Enrollment_Renew_FullMethodName:        anonymous,
+	pb.Enrollment_Report_FullMethodName:       anonymous,
+	pb.Enrollment_IssueSVID_FullMethodName:    anonymous,
+	pb.Enrollment_MachineSVID_FullMethodName:  anonymous,
+	pb.Enrollment_FetchJWT_FullMethodName:     anonymous,
+	pb.Enrollment_FetchBundles_FullMethodName: anonymous,
 
 	writespb.Writes_ListEdited_FullMethodName: replica,
 

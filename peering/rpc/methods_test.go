@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-func TestEveryMethodOfEveryServiceSaysWhoMayCallIt(t *testing.T) {
+func TestMethodTableIsComplete(t *testing.T) {
 	found := map[string]bool{}
 	protoregistry.GlobalFiles.RangeFiles(func(f protoreflect.FileDescriptor) bool {
 		if !strings.HasPrefix(string(f.Package()), "federator.") {
@@ -37,7 +37,7 @@ func TestEveryMethodOfEveryServiceSaysWhoMayCallIt(t *testing.T) {
 	}
 }
 
-func TestTheSocketServesRootAndTheAgentsOwnUserOnly(t *testing.T) {
+func TestSocketServesRootAndTheAgentsOwnUserOnly(t *testing.T) {
 	for _, uid := range []int{0, os.Geteuid()} {
 		if err := localAdmin(uid); err != nil {
 			t.Errorf("uid %d: %v", uid, err)

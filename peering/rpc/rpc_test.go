@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// services answers a few methods with who the caller is.
+// services answers a few methods with the caller's identity.
 type services struct {
 	pb.UnimplementedOperatorServer
 	pb.UnimplementedSiblingsServer
@@ -158,7 +158,7 @@ func (w *world) as(r *peertest.Party) *grpc.ClientConn {
 	})
 }
 
-func (w *world) stranger() *grpc.ClientConn {
+func (w *world) anonymous() *grpc.ClientConn {
 	w.t.Helper()
 	pins := identity.Pins{TrustDomain: peertest.TrustDomain, Roots: w.domain.Pins()}
 	return w.client(func(ctx context.Context) (net.Conn, error) {
@@ -176,7 +176,7 @@ func (w *world) local() *grpc.ClientConn {
 	return cc
 }
 
-func TestWhoMayCallWhat(t *testing.T) {
+func TestAuthorization(t *testing.T) {
 	w := newWorld(t)
 	callers := map[string]*grpc.ClientConn{
 		"sibling":  w.as(w.domain.Replica("us-west", "b", time.Now())),
@@ -186,7 +186,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 		"admin":    w.as(w.domain.Operator("us-west", "ada")),
 		"no role":  w.as(w.domain.Operator("us-west", "mallory")),
 		"odd role": w.as(w.domain.Operator("us-west", "odd")),
-		"stranger": w.stranger(),
+		"stranger": w.anonymous(),
 		"local":    w.local(),
 	}
 	methods := map[string]func(context.Context, *grpc.ClientConn) error{
@@ -239,7 +239,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 	}
 }
 
-func TestTheAuditTrailLearnsWhoAndFromWhere(t *testing.T) {
+func TestActorAndOriginIdentifyCaller(t *testing.T) {
 	w := newWorld(t)
 	vera := w.domain.Operator("us-west", "vera")
 	got, err := pb.NewOperatorClient(w.as(vera)).Version(t.Context(), &pb.VersionRequest{})
@@ -258,7 +258,7 @@ func TestTheAuditTrailLearnsWhoAndFromWhere(t *testing.T) {
 	}
 }
 
-func TestAPanicFailsOneCallAndIsLogged(t *testing.T) {
+func TestPanicFailsOneCallAndIsLogged(t *testing.T) {
 	w := newWorld(t)
 	c := pb.NewOperatorClient(w.local())
 	_, err := c.Check(t.Context(), &pb.CheckRequest{})
@@ -280,7 +280,7 @@ func TestAPanicFailsOneCallAndIsLogged(t *testing.T) {
 	}
 }
 
-func TestAFloodOfFailuresIsNotAFloodOfLogLines(t *testing.T) {
+func TestFailureLogIsRateLimited(t *testing.T) {
 	w := newWorld(t)
 	c := pb.NewOperatorClient(w.as(w.domain.Operator("us-west", "mallory")))
 	start := time.Now()
@@ -293,15 +293,15 @@ func TestAFloodOfFailuresIsNotAFloodOfLogLines(t *testing.T) {
 	}
 }
 
-func TestATooLargeMessageIsRefused(t *testing.T) {
+func TestOversizedMessageIsRefused(t *testing.T) {
 	w := newWorld(t)
-	_, err := pb.NewEnrollmentClient(w.stranger()).Hello(t.Context(), &pb.HelloRequest{Nonce: make([]byte, 1<<20)})
+	_, err := pb.NewEnrollmentClient(w.anonymous()).Hello(t.Context(), &pb.HelloRequest{Nonce: make([]byte, 1<<20)})
 	if status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("expected ResourceExhausted, found %v", err)
 	}
 }
 
-func TestALocalClientSaysThatNoAgentRuns(t *testing.T) {
+func TestLocalClientReportsMissingAgent(t *testing.T) {
 	cc, err := rpc.LocalClient(filepath.Join(t.TempDir(), "none"))
 	if err != nil {
 		t.Fatal(err)
@@ -313,7 +313,7 @@ func TestALocalClientSaysThatNoAgentRuns(t *testing.T) {
 	}
 }
 
-func TestAReasonCrossesAndForeignErrorsHaveNone(t *testing.T) {
+func TestReasonRoundTrip(t *testing.T) {
 	err := rpc.Error(codes.AlreadyExists, "NAME_TAKEN", "taken")
 	if rpc.Reason(err) != "NAME_TAKEN" || status.Convert(err).Message() != "taken" {
 		t.Errorf("found %v", err)

@@ -26,7 +26,7 @@ type discardingStream struct {
 func (s discardingStream) Context() context.Context { return s.ctx }
 func (discardingStream) SendMsg(any) error          { return nil }
 
-func TestABackupEndsWithinASecondOfItsOperatorsDeletion(t *testing.T) {
+func TestBackupEndsWithinASecondOfItsOperatorsDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		deletedAt := time.Now().Add(time.Minute)
 		access := &Access{TrustDomain: "test.example", Log: slog.New(slog.DiscardHandler), Role: func(string) (catalog.Role, bool) {

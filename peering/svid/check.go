@@ -54,7 +54,7 @@ func (o CheckOptions) Check(dir string, now time.Time) (*x509.Certificate, error
 	if err := verify(pair, version, now); err != nil {
 		return nil, fmt.Errorf("the certificate in %s does not verify against %s: %w; %s", dir, BundleFile, err, advice)
 	}
-	if mark, err := os.Stat(filepath.Join(version, unloaded)); err == nil && now.Sub(mark.ModTime()) > slowReload {
+	if mark, err := os.Stat(filepath.Join(version, reloadMarker)); err == nil && now.Sub(mark.ModTime()) > slowReload {
 		return nil, fmt.Errorf("no reload has succeeded since a certificate was written to %s at %s; %s", dir, mark.ModTime().UTC().Format(time.RFC3339), advice)
 	}
 	return leaf, nil

@@ -29,11 +29,11 @@ const (
 )
 
 const (
-	current  = "..data"     // the symbolic link to the version in use
-	next     = "..data-new" // the new link, until it is renamed to current
-	versions = "..svid-"    // the prefix of each version's directory
-	unloaded = "..reload"   // exists in a version until the workload has been reloaded
-	failure  = "..error"    // exists in a version while its renewal fails, and holds the last error
+	current      = "..data"     // the symbolic link to the version in use
+	next         = "..data-new" // the new link, until it is renamed to current
+	versions     = "..svid-"    // the prefix of each version's directory
+	reloadMarker = "..reload"   // exists in a version until the workload has been reloaded
+	failure      = "..error"    // exists in a version while its renewal fails, and holds the last error
 )
 
 // maxFile limits the size of a file that is read back from the directory, in bytes.

@@ -34,7 +34,7 @@ func names(t *testing.T, dir string) []string {
 	return out
 }
 
-func TestOtherSoftwareReadsTheFiles(t *testing.T) {
+func TestFilesAreReadableByOtherSoftware(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
 	a := newAuthority(t)
 	_, err := a.keeper(dir).Once(t.Context())
@@ -56,10 +56,10 @@ func TestOtherSoftwareReadsTheFiles(t *testing.T) {
 	}
 }
 
-func TestOnlyTheCurrentVersionAndTheOneBeforeStay(t *testing.T) {
+func TestWriteKeepsCurrentAndPreviousVersion(t *testing.T) {
 	dir := t.TempDir()
 	k := newAuthority(t).keeper(dir)
-	// What crashes leave.
+	// A crash can leave these behind.
 	must(t, os.Mkdir(filepath.Join(dir, versions+"half"), 0o700))
 	must(t, os.Symlink("nowhere", filepath.Join(dir, next)))
 	must(t, os.Symlink("nowhere", filepath.Join(dir, KeyFile+"-new")))
@@ -76,9 +76,8 @@ func TestOnlyTheCurrentVersionAndTheOneBeforeStay(t *testing.T) {
 	}
 }
 
-// Whoever reads while files are replaced never finds half of a file, nor none, nor a
-// certificate with another's key.
-func TestAReaderAlwaysFindsWholeFiles(t *testing.T) {
+// A concurrent reader must never find a partial or missing file, or a certificate with the wrong key.
+func TestWriteIsAtomicForReaders(t *testing.T) {
 	dir := t.TempDir()
 	k := newAuthority(t).keeper(dir)
 	_, err := k.Once(t.Context())
@@ -114,7 +113,7 @@ func TestAReaderAlwaysFindsWholeFiles(t *testing.T) {
 	for range 50 {
 		_, err := k.Once(t.Context())
 		must(t, err)
-		// As no two renewals are within a minute, nobody reads across two of them.
+		// Real renewals are far apart, so one read never spans two of them.
 		for before := reads.Load(); reads.Load() == before; {
 			runtime.Gosched()
 		}
@@ -123,7 +122,7 @@ func TestAReaderAlwaysFindsWholeFiles(t *testing.T) {
 	reader.Wait()
 }
 
-func TestFilesOfOthersAreLeftAlone(t *testing.T) {
+func TestWriteLeavesForeignFilesAlone(t *testing.T) {
 	for _, name := range []string{CertificateFile, KeyFile, BundleFile} {
 		dir := t.TempDir()
 		must(t, os.WriteFile(filepath.Join(dir, name), []byte("mine"), 0o600))
@@ -136,7 +135,7 @@ func TestFilesOfOthersAreLeftAlone(t *testing.T) {
 	}
 }
 
-func TestACertificateIsLoadedOnlyIfItIsOnesOwn(t *testing.T) {
+func TestLoadRequiresMatchingCertificate(t *testing.T) {
 	dir := t.TempDir()
 	if leaf, err := Load(dir, web()); leaf != nil || err != nil {
 		t.Errorf("an empty directory: %v, %v", leaf, err)

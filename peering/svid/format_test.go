@@ -11,7 +11,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-func TestANewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
+func TestNewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
 	dir, owner := t.TempDir(), &Owner{UID: os.Getuid()}
 	formats := []Format{{}, {PKCS12: true}}
 	if owner.UID == 0 {

@@ -17,12 +17,12 @@ const (
 	// firstPause and maxPause bound the backoff between attempts to renew.
 	firstPause = time.Second
 	maxPause   = time.Minute
-	// atLeast is the minimum time between two renewals, regardless of the clocks. It is lower
+	// minRenewalInterval is the minimum time between two renewals, regardless of the clocks. It is lower
 	// for very short lifetimes.
-	atLeast = time.Minute
-	// look is how often the clock and the directory are checked while nothing is due. The clock
+	minRenewalInterval = time.Minute
+	// pollInterval is how often the clock and the directory are checked while nothing is due. The clock
 	// may jump, as when a machine sleeps, and the files may be removed.
-	look = 5 * time.Second
+	pollInterval = 5 * time.Second
 )
 
 // Fetched is a verified certificate from a replica.
@@ -85,7 +85,7 @@ func (k *Keeper) replace(ctx context.Context) (Fetched, error) {
 	}
 	var mark []file
 	if k.Reload != nil {
-		mark = []file{{name: unloaded, mode: public}}
+		mark = []file{{name: reloadMarker, mode: public}}
 	}
 	if err = write(k.Dir, b, k.Format, mark...); errors.Is(err, errCleanup) {
 		k.Log.Warn("the new certificate is in place, but old files remain", "dir", k.Dir, "error", err)
@@ -123,7 +123,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	if !kept {
 		got, err := k.first(ctx)
 		if err != nil {
-			return ending(ctx, err)
+			return unlessCanceled(ctx, err)
 		}
 		leaf = got.Leaf
 		k.told(got)
@@ -132,9 +132,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 	if kept {
 		k.Log.Info("keeping the existing certificate", "id", k.ID.String(), "dir", k.Dir, "until", leaf.NotAfter.Format(time.RFC3339), "due", due.Format(time.RFC3339))
 	}
-	for patience := look; ; {
+	for gracePeriod := pollInterval; ; {
 		stopReloading := k.keepReloading(ctx)
-		got, ok := k.renew(ctx, leaf, due, patience)
+		got, ok := k.renew(ctx, leaf, due, gracePeriod)
 		stopReloading()
 		if !ok {
 			return nil
@@ -143,12 +143,12 @@ func (k *Keeper) Run(ctx context.Context) error {
 		k.told(got)
 		// If this machine's clock is behind, every new certificate appears not to be valid yet, so back off.
 		if k.Now().Before(leaf.NotBefore) {
-			patience = wait.Backoff(patience, look, identity.Life(leaf))
+			gracePeriod = wait.Backoff(gracePeriod, pollInterval, identity.Life(leaf))
 		} else {
-			patience = look
+			gracePeriod = pollInterval
 		}
 		// If the clocks are apart, a new certificate may look old.
-		earliest := k.Now().Add(min(atLeast, max(firstPause, identity.Life(leaf)/4)))
+		earliest := k.Now().Add(min(minRenewalInterval, max(firstPause, identity.Life(leaf)/4)))
 		if due = k.renewAt(leaf); due.Before(earliest) {
 			due = earliest
 		}
@@ -177,8 +177,8 @@ func (k *Keeper) usable() (*x509.Certificate, bool) {
 }
 
 // renew waits until the certificate is due, and retries until it is renewed. It returns false if ctx ends.
-func (k *Keeper) renew(ctx context.Context, old *x509.Certificate, due time.Time, patience time.Duration) (Fetched, bool) {
-	if !k.until(ctx, old, due, patience) {
+func (k *Keeper) renew(ctx context.Context, old *x509.Certificate, due time.Time, gracePeriod time.Duration) (Fetched, bool) {
+	if !k.waitUntil(ctx, old, due, gracePeriod) {
 		return Fetched{}, false
 	}
 	pause, since := firstPause, k.Now()
@@ -209,19 +209,19 @@ func (k *Keeper) told(got Fetched) {
 	k.Log.Info("installed a certificate", "id", k.ID.String(), "dir", k.Dir, "until", got.Leaf.NotAfter.Format(time.RFC3339), "from", got.From)
 }
 
-// until waits until the wall clock reaches at. It returns false if ctx ends first.
+// waitUntil waits until the wall clock reaches at. It returns false if ctx ends first.
 //
 // The certificate expires by the peers' clocks, so this machine's clock must not be able to delay the renewal. The wait is
 // split into short sleeps to notice a clock that jumps forward. It is also limited to its initial length, in case the clock
 // is set back. It ends early if the files are gone, or if the certificate is still not valid after gracePeriod, because the
 // issuer's clock may have been ahead.
-func (k *Keeper) until(ctx context.Context, leaf *x509.Certificate, at time.Time, patience time.Duration) bool {
+func (k *Keeper) waitUntil(ctx context.Context, leaf *x509.Certificate, at time.Time, gracePeriod time.Duration) bool {
 	for longest, waited := at.Sub(k.Now()), time.Duration(0); ; {
 		left := min(at.Sub(k.Now()), longest-waited)
 		if left <= 0 {
 			return ctx.Err() == nil
 		}
-		pause := min(left, look)
+		pause := min(left, pollInterval)
 		select {
 		case <-ctx.Done():
 			return false
@@ -230,7 +230,7 @@ func (k *Keeper) until(ctx context.Context, leaf *x509.Certificate, at time.Time
 		case <-time.After(pause):
 			waited += pause
 		}
-		if waited >= patience && k.Now().Before(leaf.NotBefore) {
+		if waited >= gracePeriod && k.Now().Before(leaf.NotBefore) {
 			k.Log.Warn("the certificate is not valid yet; fetching a new one. Check the clocks of this machine and of the replicas",
 				"id", k.ID.String(), "notBefore", leaf.NotBefore.Format(time.RFC3339))
 			return true
@@ -242,8 +242,8 @@ func (k *Keeper) until(ctx context.Context, leaf *x509.Certificate, at time.Time
 	}
 }
 
-// ending returns the result of Run after a failure, which is nil if ctx has ended.
-func ending(ctx context.Context, err error) error {
+// unlessCanceled returns the result of Run after a failure, which is nil if ctx has ended.
+func unlessCanceled(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-func TestRenewalIsHalfWayWithANewKey(t *testing.T) {
+func TestKeeperRenewsAtHalfLifeWithNewKey(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
@@ -63,7 +63,7 @@ func keyIDs(t *testing.T, a *authority) []string {
 	return out
 }
 
-func TestAFailedRenewalIsTriedAgainAndTheOldFilesStay(t *testing.T) {
+func TestKeeperRetriesAndKeepsOldFiles(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
@@ -71,7 +71,7 @@ func TestAFailedRenewalIsTriedAgainAndTheOldFilesStay(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- a.keeper(dir).Run(ctx) }()
 		synctest.Wait()
-		a.fail.Store(20) // some twelve minutes
+		a.fail.Store(20) // the retries take about twelve minutes
 		time.Sleep(35 * time.Minute)
 		synctest.Wait()
 		if leaf, err := Load(dir, web()); err != nil || leaf == nil || a.made.Load() != 1 || a.fail.Load() == 20 || a.fail.Load() < 10 {
@@ -89,7 +89,7 @@ func TestAFailedRenewalIsTriedAgainAndTheOldFilesStay(t *testing.T) {
 	})
 }
 
-func TestTheFirstFailureEndsIt(t *testing.T) {
+func TestKeeperExitsIfFirstFetchFails(t *testing.T) {
 	a := newAuthority(t)
 	a.fail.Store(1)
 	if err := a.keeper(t.TempDir()).Run(t.Context()); !errors.Is(err, errAway) {
@@ -103,7 +103,7 @@ func TestTheFirstFailureEndsIt(t *testing.T) {
 	}
 }
 
-func TestWhatAnInitContainerFetchedIsKeptUntilItIsDue(t *testing.T) {
+func TestKeeperReusesExistingCertificateUntilDue(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
@@ -112,9 +112,9 @@ func TestWhatAnInitContainerFetchedIsKeptUntilItIsDue(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		time.Sleep(10 * time.Minute)
-		var said bytes.Buffer
+		var logs bytes.Buffer
 		keeper := a.keeper(dir)
-		keeper.Log = slog.New(slog.NewTextHandler(&said, nil))
+		keeper.Log = slog.New(slog.NewTextHandler(&logs, nil))
 		go func() { done <- keeper.Run(ctx) }()
 		synctest.Wait()
 		if a.made.Load() != 1 {
@@ -128,11 +128,11 @@ func TestWhatAnInitContainerFetchedIsKeptUntilItIsDue(t *testing.T) {
 		}
 		cancel()
 		must(t, <-done)
-		if text := said.String(); !strings.Contains(text, "keeping the existing certificate") || !strings.Contains(text, web().String()) || !strings.Contains(text, "due="+due) {
+		if text := logs.String(); !strings.Contains(text, "keeping the existing certificate") || !strings.Contains(text, web().String()) || !strings.Contains(text, "due="+due) {
 			t.Errorf("expected to be told what is kept and that it is due at %s, found %q", due, text)
 		}
 
-		time.Sleep(2 * time.Hour) // and it expires
+		time.Sleep(2 * time.Hour) // the certificate expires
 		a.fail.Store(1)
 		if err := a.keeper(dir).Run(t.Context()); !errors.Is(err, errAway) {
 			t.Errorf("an expired certificate was kept: %v", err)
@@ -140,7 +140,7 @@ func TestWhatAnInitContainerFetchedIsKeptUntilItIsDue(t *testing.T) {
 	})
 }
 
-func TestAClockThatJumpsIsNoticed(t *testing.T) {
+func TestKeeperNoticesClockJump(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
@@ -152,7 +152,7 @@ func TestAClockThatJumpsIsNoticed(t *testing.T) {
 		go func() { done <- k.Run(ctx) }()
 		synctest.Wait()
 		asleep.Store(int64(31 * time.Minute))
-		time.Sleep(look)
+		time.Sleep(pollInterval)
 		synctest.Wait()
 		if a.made.Load() != 2 {
 			t.Errorf("%d certificates", a.made.Load())
@@ -168,7 +168,7 @@ func TestAClockThatJumpsIsNoticed(t *testing.T) {
 	})
 }
 
-func TestAClockThatIsSetBackDoesNotPutARenewalOff(t *testing.T) {
+func TestKeeperRenewsOnTimeWhenClockIsSetBack(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
@@ -190,7 +190,7 @@ func TestAClockThatIsSetBackDoesNotPutARenewalOff(t *testing.T) {
 	})
 }
 
-func TestAHeadlessServiceStandsForEveryReplica(t *testing.T) {
+func TestAgentsResolvesHeadlessService(t *testing.T) {
 	lookup := func(_ context.Context, host string) ([]string, error) {
 		if host != "peers.svc" {
 			return nil, errors.New("no such host")

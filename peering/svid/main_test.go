@@ -18,15 +18,15 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 
 func web() identity.ID { return identity.WorkloadID("acme.example", "shop", "web") }
 
-// authority signs for web, or for whom it is told, unless it is out of order.
+// authority is a fake issuer. It signs for the identity web by default, and can fail on demand.
 type authority struct {
 	t     *testing.T
 	ca    *identity.Intermediate
 	ttl   time.Duration
-	fail  atomic.Int64 // so many calls from now on
+	fail  atomic.Int64 // the number of calls that will fail
 	made  atomic.Int64
 	keys  []crypto.PublicKey
-	ahead atomic.Int64 // the error of its clock
+	ahead atomic.Int64 // how far its clock is ahead
 }
 
 func (a *authority) now() time.Time { return time.Now().Add(time.Duration(a.ahead.Load())) }

@@ -135,7 +135,7 @@ func TestRemovedFilesAreReplacedLongBeforeTheNextRenewal(t *testing.T) {
 		runInBackground(t, newAuthority(t).keeper(dir))
 		for _, path := range []string{dir, filepath.Join(dir, BundleFile), filepath.Join(dir, current)} {
 			must(t, os.RemoveAll(path))
-			advance(look)
+			advance(pollInterval)
 			if _, err := Check(dir, time.Now()); err != nil {
 				t.Errorf("after the removal of %s: %v", path, err)
 			}
@@ -143,7 +143,7 @@ func TestRemovedFilesAreReplacedLongBeforeTheNextRenewal(t *testing.T) {
 	})
 }
 
-func TestNoCertificateIsRequestedThatCannotBeStored(t *testing.T) {
+func TestKeeperRequestsNothingThatItCannotStore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "out")
 	must(t, os.WriteFile(dir, nil, secret))
 	synctest.Test(t, func(t *testing.T) {
@@ -159,7 +159,7 @@ func TestNoCertificateIsRequestedThatCannotBeStored(t *testing.T) {
 	})
 }
 
-func TestACertificateThatIsNotValidYetIsReplacedSoon(t *testing.T) {
+func TestCertificateThatIsNotValidYetIsReplacedSoon(t *testing.T) {
 	for name, tt := range map[string]struct{ sharedClock, foundAtStart, socket bool }{
 		"the signer's clock was ahead":          {},
 		"the clock of both was ahead":           {sharedClock: true},
@@ -193,7 +193,7 @@ func TestACertificateThatIsNotValidYetIsReplacedSoon(t *testing.T) {
 	}
 }
 
-func TestALookupThatHangsLeavesTimeForOtherAddresses(t *testing.T) {
+func TestLookupThatHangsLeavesTimeForOtherAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()

@@ -14,7 +14,7 @@ import (
 // reload notifies the workload of a new version once. A marker file records the pending reload, so a restart neither loses
 // nor repeats it.
 func (k *Keeper) reload(ctx context.Context, version string) error {
-	mark := filepath.Join(version, unloaded)
+	mark := filepath.Join(version, reloadMarker)
 	if _, err := os.Stat(mark); k.Reload == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -20,7 +20,7 @@ func runFor(t *testing.T, k *Keeper, while time.Duration) {
 	must(t, k.Run(ctx))
 }
 
-func TestEachCertificateIsReloadedOnce(t *testing.T) {
+func TestReloadRunsOncePerCertificate(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		k, failures, reloads := newAuthority(t).keeper(dir), 0, 0
@@ -49,7 +49,7 @@ func TestEachCertificateIsReloadedOnce(t *testing.T) {
 	})
 }
 
-func TestAReloadThatHangsDelaysNoRenewal(t *testing.T) {
+func TestReloadThatHangsDelaysNoRenewal(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
@@ -61,29 +61,29 @@ func TestAReloadThatHangsDelaysNoRenewal(t *testing.T) {
 	})
 }
 
-func TestCheckSaysWhyAWorkloadCannotDo(t *testing.T) {
+func TestCheckExplainsUnusableCertificate(t *testing.T) {
 	k := newAuthority(t).keeper(t.TempDir())
-	says := func(after time.Duration, want string) {
+	expectCheck := func(after time.Duration, want string) {
 		t.Helper()
 		if _, err := Check(k.Dir, time.Now().Add(after)); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("after %s: expected %q, found %v", after, want, err)
 		}
 	}
-	says(0, "no such file")
+	expectCheck(0, "no such file")
 	k.Reload = func(context.Context) error { return errAway }
 	if _, err := k.Once(t.Context()); !errors.Is(err, errAway) {
 		t.Fatalf("expected the error of the reload, found %v", err)
 	}
-	says(0, "<nil>")
-	says(2*time.Minute, "no reload has succeeded")
+	expectCheck(0, "<nil>")
+	expectCheck(2*time.Minute, "no reload has succeeded")
 	k.Reload = func(context.Context) error { return nil }
 	_, err := k.Once(t.Context())
 	must(t, err)
-	says(2*time.Minute, "<nil>")
-	says(2*time.Hour, "expired at")
+	expectCheck(2*time.Minute, "<nil>")
+	expectCheck(2*time.Hour, "expired at")
 }
 
-func TestARenewalDoesNotHideThatReloadsFail(t *testing.T) {
+func TestRenewalDoesNotHideThatReloadsFail(t *testing.T) {
 	k := newAuthority(t).keeper(t.TempDir())
 	renew := func(reloadErr error) {
 		t.Helper()
@@ -94,7 +94,7 @@ func TestARenewalDoesNotHideThatReloadsFail(t *testing.T) {
 	}
 	renew(errAway)
 	failingSince := time.Now().Add(-2 * slowReload)
-	must(t, os.Chtimes(filepath.Join(k.Dir, current, unloaded), failingSince, failingSince))
+	must(t, os.Chtimes(filepath.Join(k.Dir, current, reloadMarker), failingSince, failingSince))
 	for range 3 {
 		renew(errAway)
 		if _, err := Check(k.Dir, time.Now()); !strings.Contains(fmt.Sprint(err), "no reload has succeeded") {

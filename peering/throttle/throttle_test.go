@@ -13,7 +13,7 @@ func addr(n uint32) netip.Addr {
 	return netip.AddrFrom4([4]byte(binary.BigEndian.AppendUint32(nil, n)))
 }
 
-func TestAnAddressGetsItsBurstAndThenItsRate(t *testing.T) {
+func TestTableAllowsBurstAndThenRate(t *testing.T) {
 	now := time.Unix(0, 0)
 	table := throttle.New(1, 3, 100, func() time.Time { return now })
 	for i := range 3 {
@@ -33,7 +33,7 @@ func TestAnAddressGetsItsBurstAndThenItsRate(t *testing.T) {
 	}
 }
 
-func TestAnAddressThatKeepsAskingIsNotForgottenInAFlood(t *testing.T) {
+func TestTableKeepsActiveAddressDuringFlood(t *testing.T) {
 	now := time.Unix(0, 0)
 	table := throttle.New(0.001, 1, 100, func() time.Time { return now })
 	table.Allow(addr(0))

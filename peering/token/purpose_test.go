@@ -2,7 +2,7 @@ package token
 
 import "testing"
 
-func TestAPurposeSurvivesBeingWrittenAndRead(t *testing.T) {
+func TestPurposeRoundTrip(t *testing.T) {
 	for _, p := range []JoinPurpose{{}, {Region: "eu"}, {Cluster: "a.b"}, {Region: "eu", Cluster: "eu-1", Description: "rack 7 # left"}, {Description: "region=x"}} {
 		if err := p.Validate(); err != nil {
 			t.Errorf("%v: %v", p, err)
@@ -33,7 +33,7 @@ func FuzzParsePurpose(f *testing.F) {
 	})
 }
 
-func TestATokenAdmitsOnlyWhoItIsFor(t *testing.T) {
+func TestPurposeAllows(t *testing.T) {
 	p := JoinPurpose{Region: "eu", Cluster: "eu-1"}
 	if err := p.Allows("eu", "eu-1"); err != nil {
 		t.Error(err)

@@ -47,7 +47,7 @@ func text(t testing.TB, tok token.Token) string {
 	return s
 }
 
-func TestATokenSurvivesItsText(t *testing.T) {
+func TestTokenRoundTrip(t *testing.T) {
 	want := sample(t)
 	got, err := token.Parse(text(t, want))
 	if err != nil {
@@ -58,14 +58,14 @@ func TestATokenSurvivesItsText(t *testing.T) {
 	}
 }
 
-func TestWhiteSpaceOfAWrappedTerminalLineIsIgnored(t *testing.T) {
+func TestParseIgnoresWhiteSpace(t *testing.T) {
 	s := text(t, sample(t))
 	if _, err := token.Parse("\n " + s[:50] + "\r\n" + s[50:] + "\t\n"); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestEveryProperBeginningOfATokenIsCutShort(t *testing.T) {
+func TestParseDetectsEveryTruncation(t *testing.T) {
 	s := text(t, sample(t))
 	for n := 1; n < len(s); n++ {
 		if _, err := token.Parse(s[:n]); !errors.Is(err, token.ErrTruncated) {
@@ -74,7 +74,7 @@ func TestEveryProperBeginningOfATokenIsCutShort(t *testing.T) {
 	}
 }
 
-func TestEveryChangedCharacterIsNoticed(t *testing.T) {
+func TestParseDetectsEveryChangedCharacter(t *testing.T) {
 	s := text(t, sample(t))
 	for i := range len(s) {
 		b := []byte(s)
@@ -87,7 +87,7 @@ func TestEveryChangedCharacterIsNoticed(t *testing.T) {
 	}
 }
 
-func TestEachKindOfBadTextHasItsOwnError(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	good := text(t, sample(t))
 	tests := []struct {
 		name, text string
@@ -126,16 +126,16 @@ func reframe(t *testing.T, body []byte) string {
 	return token.Prefix + base64.RawURLEncoding.EncodeToString(append(framed, sum[:6]...))
 }
 
-func TestAWholeTokenWithUnusableContentIsRefused(t *testing.T) {
+func TestParseRejectsInvalidContent(t *testing.T) {
 	good := map[string]any{
 		"id": "0011223344556677", "secret": make([]byte, 32), "td": "acme.example", "pins": [][]byte{make([]byte, 32)},
 		"region": "us-west", "addrs": []string{"10.0.0.1:7443"}, "exp": 1,
 	}
 	good["secret"].([]byte)[0] = 1
 	tests := map[string]struct {
-		field string
-		value any
-		says  string
+		field     string
+		value     any
+		wantError string
 	}{
 		"no pin":               {"pins", nil, "none; without one"},
 		"a short pin":          {"pins", [][]byte{{1}}, "expected pins of 32 bytes"},
@@ -162,14 +162,14 @@ func TestAWholeTokenWithUnusableContentIsRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err = token.Parse(reframe(t, body))
-			if !errors.Is(err, token.ErrContent) || !strings.Contains(err.Error(), tt.says) {
-				t.Errorf("expected ErrContent that says %q, found %v", tt.says, err)
+			if !errors.Is(err, token.ErrContent) || !strings.Contains(err.Error(), tt.wantError) {
+				t.Errorf("expected ErrContent that says %q, found %v", tt.wantError, err)
 			}
 		})
 	}
 }
 
-func TestATokenWithoutAPinCannotBeMade(t *testing.T) {
+func TestTokenRequiresPin(t *testing.T) {
 	tok := sample(t)
 	tok.Pins = nil
 	if _, err := tok.Encode(); err == nil || !strings.Contains(err.Error(), "pins") {
@@ -177,7 +177,7 @@ func TestATokenWithoutAPinCannotBeMade(t *testing.T) {
 	}
 }
 
-func TestNoWayOfPrintingShowsTheSecret(t *testing.T) {
+func TestSecretIsRedactedInEveryFormat(t *testing.T) {
 	tok := sample(t)
 	var log bytes.Buffer
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("x", "token", tok, "secret", tok.Secret)
@@ -200,7 +200,7 @@ func TestNoWayOfPrintingShowsTheSecret(t *testing.T) {
 	}
 }
 
-func TestASecretMatchesOnlyItsHash(t *testing.T) {
+func TestSecretMatchesOnlyItsHash(t *testing.T) {
 	a := sample(t).Secret
 	b := a
 	b[31] ^= 1
@@ -210,7 +210,7 @@ func TestASecretMatchesOnlyItsHash(t *testing.T) {
 	}
 }
 
-func TestATokenLoadsFromArgumentFileAndStandardInput(t *testing.T) {
+func TestTokenLoadsFromArgumentFileAndStandardInput(t *testing.T) {
 	want := sample(t)
 	s := text(t, want)
 	file := filepath.Join(t.TempDir(), "token")

@@ -17,11 +17,11 @@ type FileReport struct {
 	File     string    `json:"file"`
 	Valid    bool      `json:"valid"`
 	Contents string    `json:"contents,omitempty"`
-	Mistakes []mistake `json:"mistakes,omitempty"`
+	Mistakes []problem `json:"mistakes,omitempty"`
 	Warnings []string  `json:"warnings,omitempty"`
 }
 
-type mistake struct {
+type problem struct {
 	Line   int    `json:"line,omitempty"`
 	Column int    `json:"column,omitempty"`
 	Reason string `json:"reason"`
@@ -51,7 +51,7 @@ func (a *App) CheckFile(path string, validator validator) error {
 	}
 	v := FileReport{File: path}
 	v.Contents, v.Warnings, err = validator(path, data)
-	v.Valid, v.Mistakes = err == nil, mistakesOf(err)
+	v.Valid, v.Mistakes = err == nil, errorsOf(err)
 	if a.MachineReadable() {
 		if err := a.PrintData(v); err != nil || v.Valid {
 			return err
@@ -72,8 +72,8 @@ func (a *App) CheckFile(path string, validator validator) error {
 	return nil
 }
 
-// mistakesOf returns all validation errors of a file, including those that the error's text omits.
-func mistakesOf(err error) (out []mistake) {
+// errorsOf returns all validation errors of a file, including those that the error's text omits.
+func errorsOf(err error) (out []problem) {
 	var ofServices file.Mistakes
 	var ofDocuments strictyaml.Mistakes
 	switch {
@@ -82,10 +82,10 @@ func mistakesOf(err error) (out []mistake) {
 	case errors.As(err, &ofServices):
 		ofDocuments = strictyaml.Mistakes(ofServices)
 	case !errors.As(err, &ofDocuments):
-		return []mistake{{Reason: err.Error()}}
+		return []problem{{Reason: err.Error()}}
 	}
 	for _, m := range ofDocuments {
-		out = append(out, mistake(m))
+		out = append(out, problem(m))
 	}
 	return out
 }

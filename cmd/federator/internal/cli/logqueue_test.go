@@ -45,7 +45,7 @@ func TestFlushWaitsForASlowDestination(t *testing.T) {
 	})
 }
 
-func TestABlockedDestinationLosesTheOldestLines(t *testing.T) {
+func TestLogQueueDropsOldestLinesWhenBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unblock := make(chan struct{})
 		d := &destination{before: func() error { <-unblock; return nil }}
@@ -68,7 +68,7 @@ func TestABlockedDestinationLosesTheOldestLines(t *testing.T) {
 	})
 }
 
-func TestRejectedLinesAreCountedAndReportedLater(t *testing.T) {
+func TestLogQueueReportsRejectedLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &destination{before: func() error { return syscall.ENOSPC }}
 		w := reportingWriter(d)

@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestWhatOthersWroteCannotGiveATerminalOrders(t *testing.T) {
+func TestOutputReplacesTerminalControlCharacters(t *testing.T) {
 	var out bytes.Buffer
 	a := &App{Stdio: Stdio{Out: &out}}
 	err := a.Print(&pb.DrillInfo{}, func(p *output.Printer) {

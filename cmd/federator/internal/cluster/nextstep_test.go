@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-func TestTheNextStepIsOneThatHasNotBeenTaken(t *testing.T) {
+func TestNextStepSkipsCompletedSteps(t *testing.T) {
 	west := &laptop.Cluster{Context: "west", Namespace: "federator-system"}
 	east := &laptop.Cluster{Context: "east", Namespace: "federator-system"}
 	for name, c := range map[string]struct {

@@ -50,7 +50,7 @@ func TestSidecarFlagsThatCannotApplyAreRefused(t *testing.T) {
 	}
 }
 
-func TestAJoiningClusterGetsTheSidecarsOfTheMember(t *testing.T) {
+func TestJoiningClusterGetsTheSidecarsOfTheMember(t *testing.T) {
 	const namespace = "federator-system"
 	member := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "federator"}}
 	member.Spec.Template.Spec.Containers = []corev1.Container{{Name: "federator", Image: "federator:1", Env: []corev1.EnvVar{

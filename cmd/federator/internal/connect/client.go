@@ -168,8 +168,8 @@ func (r *Flags) Explain(err error) error {
 // a usage error.
 func (r *Flags) ExplainFileError(err error) error {
 	err = r.Explain(err)
-	if mistake, ok := errors.AsType[usage.Error](err); ok {
-		return mistake.Unwrap()
+	if usageErr, ok := errors.AsType[usage.Error](err); ok {
+		return usageErr.Unwrap()
 	}
 	return err
 }

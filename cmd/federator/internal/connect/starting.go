@@ -22,7 +22,7 @@ func (r *Flags) AwaitStart(ctx context.Context) {
 	if len(r.Contexts) > 0 || r.address != "" {
 		return
 	}
-	for !listens(ctx, r.Socket) && starts(filepath.Dir(r.Socket)) {
+	for !listens(ctx, r.Socket) && isStarting(filepath.Dir(r.Socket)) {
 		if !wait.For(ctx, 20*time.Millisecond) {
 			return
 		}
@@ -38,9 +38,9 @@ func listens(ctx context.Context, socket string) bool {
 	return true
 }
 
-// starts reports whether an agent has just started in a data directory. An agent first writes its process ID to the lock
+// isStarting reports whether an agent has just started in a data directory. An agent first writes its process ID to the lock
 // file there.
-func starts(dir string) bool {
+func isStarting(dir string) bool {
 	path := filepath.Join(dir, "lock")
 	about, err := os.Stat(path)
 	if err != nil || time.Since(about.ModTime()) > StartTime {

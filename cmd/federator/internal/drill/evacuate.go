@@ -25,8 +25,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// planPatience is how long an evacuation waits for its plan, which it only prints.
-const planPatience = time.Second
+// planTimeout is how long an evacuation waits for its plan, which it only prints.
+const planTimeout = time.Second
 
 type evacuateFlags struct {
 	cluster, service, reason string
@@ -140,7 +140,7 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 	}
 	var plan *drill.Plan
 	if !a.MachineReadable() {
-		limited, cancel := context.WithTimeout(ctx, planPatience)
+		limited, cancel := context.WithTimeout(ctx, planTimeout)
 		plan, _, _ = planEvacuation(limited, client, request) // a missing plan must not block an evacuation
 		cancel()
 	}

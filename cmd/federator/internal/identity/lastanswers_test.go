@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestEachNameOfTheReplicasKeepsItsAddressesWhileItsLookupFails(t *testing.T) {
+func TestLastAnswersSurviveFailedLookups(t *testing.T) {
 	var answers map[string][]string
 	lookup := func(_ context.Context, host string) ([]string, error) {
 		if found, known := answers[host]; known {

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-func TestOnlyAnotherProcessIsNamed(t *testing.T) {
+func TestProcessIDAcceptsOnlyAnotherProcess(t *testing.T) {
 	for text, want := range map[string]int{
 		"5000000": 5000000, "\ufeff 5000000 \r\n": 5000000, "5000000\n/var/lib/postgresql\n5432\n": 5000000,
 		"": 0, "0": 0, "1": 0, "-1": 0, "4294967295": 0, "nginx": 0, fmt.Sprint(os.Getpid()): 0,
@@ -25,7 +25,7 @@ func TestOnlyAnotherProcessIsNamed(t *testing.T) {
 	}
 }
 
-func TestHangUpReachesTheProcessOfTheFile(t *testing.T) {
+func TestHangUpSignalsTheProcessInThePIDFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pid")
 	if err := hangUp(path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("expected a missing file to be told, found %v", err)
@@ -45,14 +45,14 @@ func TestHangUpReachesTheProcessOfTheFile(t *testing.T) {
 	}
 }
 
-func TestACommandThatFailsIsHeard(t *testing.T) {
-	var said strings.Builder
-	if err := runReloads(t.Context(), "echo no such unit >&2; exit 3", &said); !strings.Contains(fmt.Sprint(err), "exit status 3") || said.String() != "no such unit\n" {
-		t.Errorf("expected its status and its words, found %v and %q", err, &said)
+func TestReloadCommandFailureIsReported(t *testing.T) {
+	var output strings.Builder
+	if err := runReloads(t.Context(), "echo no such unit >&2; exit 3", &output); !strings.Contains(fmt.Sprint(err), "exit status 3") || output.String() != "no such unit\n" {
+		t.Errorf("expected its status and its words, found %v and %q", err, &output)
 	}
 }
 
-func TestACommandEndsWithItsChildren(t *testing.T) {
+func TestReloadCommandIsKilledWithItsChildren(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func TestACommandEndsWithItsChildren(t *testing.T) {
 	}
 }
 
-func TestAServerThatTheCommandStartsCanStillWrite(t *testing.T) {
+func TestReloadCommandKeepsOutputOpenForItsDaemon(t *testing.T) {
 	fifo := filepath.Join(t.TempDir(), "fifo")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)
@@ -79,9 +79,9 @@ func TestAServerThatTheCommandStartsCanStillWrite(t *testing.T) {
 	if err := errors.Join(runReloads(t.Context(), "(read line <"+fifo+"; echo $line) &", w), os.WriteFile(fifo, []byte("alive\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	var said string
-	_, err := fmt.Fscanln(r, &said)
-	if said != "alive" {
-		t.Errorf("found %q, %v", said, err)
+	var output string
+	_, err := fmt.Fscanln(r, &output)
+	if output != "alive" {
+		t.Errorf("found %q, %v", output, err)
 	}
 }

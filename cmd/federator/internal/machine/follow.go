@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// crashPatience is how long the command waits to withdraw the endpoint of a program that has exited by itself.
-	crashPatience = 2 * time.Second
+	// crashTimeout is how long the command waits to withdraw the endpoint of a program that has exited by itself.
+	crashTimeout = 2 * time.Second
 	// daemonStart is the time within which a server that exits successfully has probably started a daemon.
 	daemonStart = 10 * time.Second
 )
@@ -57,7 +57,7 @@ func (f *runFlags) afterExit(ctx context.Context, s *session, p *program.Program
 	if p.Exit().Code() == 0 && (hasOthers || isEarly && !f.mesh.wanted) { // without a cgroup, a daemon cannot be found
 		s.log.Warn("the program has exited, which ends this command; if it starts a daemon, make that stay in the foreground")
 	}
-	withdrawing, cancel := context.WithTimeout(ctx, crashPatience)
+	withdrawing, cancel := context.WithTimeout(ctx, crashTimeout)
 	defer cancel()
 	s.crash = p.Exit().Crash()
 	s.withdraw(withdrawing, 0)
@@ -134,7 +134,7 @@ func drainWhileRunning(ctx context.Context, s *session, drain time.Duration, p *
 		case <-exited:
 			exited = nil
 			s.log.Warn("the program exited before its clients had moved; under systemd, set KillMode=mixed")
-			defer time.AfterFunc(crashPatience, cancel).Stop() // the withdrawal may still be on its way
+			defer time.AfterFunc(crashTimeout, cancel).Stop() // the withdrawal may still be on its way
 		case signal := <-signals:
 			if program.IsStop(signal) {
 				cancel()

@@ -160,7 +160,7 @@ func (f *runFlags) flush(ctx context.Context, sidecar *mesh.Sidecar, exit progra
 	if terminated := (program.Exit{Signal: syscall.SIGTERM}); exit.Code() == 0 || exit.Code() == terminated.Code() {
 		return sidecar.Flush(ctx, f.stopTimeout)
 	}
-	if err := sidecar.Flush(ctx, min(f.stopTimeout, crashPatience)); err != nil {
+	if err := sidecar.Flush(ctx, min(f.stopTimeout, crashTimeout)); err != nil {
 		return ExitError{Code: exit.Code(), Cause: err}
 	}
 	return nil

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// replicaPatience is how long the start and the end of a program wait for the replicas.
-	replicaPatience = 5 * time.Second
+	// replicaTimeout is how long the start and the end of a program wait for the replicas.
+	replicaTimeout = 5 * time.Second
 	// drainMargin is added to the DNS TTL, for the withdrawal to reach other regions and xDS clients.
 	drainMargin = time.Second
 	// maxDefaultDrain keeps a long TTL from outlasting a service manager's stop timeout.
@@ -85,7 +85,7 @@ func (s *session) enroll(ctx context.Context) error {
 
 // verify fails if the token is refused, or does not allow the services. It does not fail if no replica answers soon.
 func (s *session) verify(ctx context.Context) error {
-	patient, cancel := context.WithTimeout(ctx, replicaPatience)
+	patient, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
 	if err := s.enroll(patient); err != nil {
 		if registrar.IsTemporary(err) {
@@ -128,7 +128,7 @@ func (s *session) start(ctx context.Context) {
 		return
 	}
 	s.report(registrar.Status{Unpublished: "a replica", Failing: s.failingAtFirst()})
-	patience := time.AfterFunc(replicaPatience, func() {
+	readyTimer := time.AfterFunc(replicaTimeout, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.impatient = true
@@ -136,7 +136,7 @@ func (s *session) start(ctx context.Context) {
 	})
 	stop := inBackground(ctx, func(checking context.Context) { s.register(ctx, checking) })
 	s.stopChecks = func() {
-		patience.Stop()
+		readyTimer.Stop()
 		stop()
 	}
 }
@@ -249,7 +249,7 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 		return
 	}
 	began := time.Now()
-	patient, cancel := context.WithTimeout(ctx, replicaPatience)
+	patient, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
 	err := errors.Join(s.leases.Set(nil), s.leases.Wait(patient))
 	if status, _ := s.leases.Status(); drain < 0 {

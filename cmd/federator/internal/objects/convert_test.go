@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 )
 
-func TestConvertSaysByItsExitCodeWhetherTheResultDiffers(t *testing.T) {
+func TestConvertExitCodeReportsDifferences(t *testing.T) {
 	const strict = "{apiVersion: security.istio.io/v1, kind: PeerAuthentication, metadata: {name: a}, spec: {mtls: {mode: STRICT}}}\n"
 	const filter = "{apiVersion: networking.istio.io/v1alpha3, kind: EnvoyFilter, metadata: {name: b}}\n"
 	isUsage := func(err error) bool { return errors.As(err, &usage.Error{}) }

@@ -79,7 +79,7 @@ func TestRolloutsThatHadEndedStayEndedInAnotherFederation(t *testing.T) {
 	old.fails("", "delete activebackend shop/pay", "cannot be deleted")
 }
 
-func TestAnExportedFaultEndsWhenItsOriginalDoes(t *testing.T) {
+func TestExportedFaultEndsWhenItsOriginalDoes(t *testing.T) {
 	old, next := newAgent(t, builtin.Kinds()), newAgent(t, builtin.Kinds())
 	before := time.Now()
 	const policy = "{targetRefs: [{kind: Service, name: checkout}], fault: {abort: {httpStatus: 503, percentage: 50}, duration: 1h}}"

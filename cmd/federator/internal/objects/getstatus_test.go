@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/internal/kinds/kindspb"
 )
 
-func TestJSONHasTheStatusAndOnlyAnOperatorsObjectCanBeApplied(t *testing.T) {
+func TestGetJSONIncludesStatusAndOnlyOperatorObjectsCanBeApplied(t *testing.T) {
 	for cluster, applies := range map[string]bool{"": true, "west-1": false} {
 		data, err := json.Marshal(fetched{
 			Object: kinds.Object{Kind: builtin.Kinds().Named("AccessPolicy"), Name: "shop/p", Cluster: cluster, Spec: []byte(`{"defaultDeny":true}`)},

@@ -12,7 +12,7 @@ func cachePolicy(service, seconds string) string {
 	return document("CachePolicy", "shop/"+service, "{targetRefs: [{kind: Service, name: "+service+"}], seconds: "+seconds+"}")
 }
 
-func TestANewPolicyKindIsAppliedListedAndJudged(t *testing.T) {
+func TestNewPolicyKindIsAppliedListedAndValidated(t *testing.T) {
 	kindtest.Declare(t, state.Protocol)
 	a := newAgent(t, builtin.Kinds())
 	a.fails(cachePolicy("checkout", "0"), "apply -f -", "seconds: expected at least 1")
@@ -32,7 +32,7 @@ func TestANewPolicyKindIsAppliedListedAndJudged(t *testing.T) {
 	}
 }
 
-func TestANewPolicyKindWaitsForItsProtocol(t *testing.T) {
+func TestNewPolicyKindWaitsForItsProtocol(t *testing.T) {
 	kindtest.Declare(t, state.Protocol+1)
 	a := newAgent(t, builtin.Kinds())
 	a.fails(cachePolicy("checkout", "1"), "apply -f -", "upgrade us-west/a first")

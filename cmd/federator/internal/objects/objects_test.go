@@ -49,7 +49,7 @@ func greetingKind(protocol int) *kinds.Kind {
 	})
 }
 
-func TestANewKindNeedsOnlyItsDeclaration(t *testing.T) {
+func TestNewKindNeedsOnlyItsDeclaration(t *testing.T) {
 	a := newAgent(t, append(builtin.Kinds(), greetingKind(state.Protocol)))
 	hello, goodbye := document("Greeting", "shop/door", "{text: hello}"), document("Greeting", "shop/door", "{text: goodbye}")
 	a.fails(document("Greeting", "shop/door", "{}"), "validate -f -", "standard input:4: greeting/shop/door: expected a text")
@@ -83,7 +83,7 @@ func everyKind(a *agent) string {
 		document("EgressGateway", "exit", `{namespaces: [shop], regions: [{name: us-west, exitAddresses: [203.0.113.7]}], failover: true}`)
 }
 
-// earlierKinds returns those that replicas of protocol 15 know.
+// earlierKinds returns objects of the kinds that replicas of protocol 15 know.
 func earlierKinds(a *agent) string {
 	pem := string(identity.PEM(a.root.Certificate.Raw))
 	return document("MTLSPolicy", "shop/checkout", `{ports: [tls], redirect: {plain: tls}, callers: [shop/web, "billing/*"]}`) + checkout +
@@ -135,7 +135,7 @@ func gatewayDocument(kind, name, spec string) string {
 	return strings.Replace(document(kind, name, spec), kinds.APIVersion, "gateway.networking.k8s.io/v1", 1)
 }
 
-func TestTheOutputOfGetRecreatesEveryKind(t *testing.T) {
+func TestGetOutputRecreatesEveryKind(t *testing.T) {
 	a, b := newAgent(t, builtin.Kinds()), newAgent(t, builtin.Kinds())
 	input := everyKind(a)
 	a.succeeds(input, "apply -f -")
@@ -173,7 +173,7 @@ func TestTheOutputOfGetRecreatesEveryKind(t *testing.T) {
 	b.succeeds(deletable, "delete --ignore-not-found -f -")
 }
 
-func TestNothingIsWrittenUnlessEveryObjectPassesItsChecks(t *testing.T) {
+func TestApplyWritesNothingUnlessAllObjectsAreValid(t *testing.T) {
 	a := newAgent(t, append(builtin.Kinds(), greetingKind(state.Protocol+1)))
 	a.succeeds(checkout+document("MTLSPolicy", "shop/checkout", "{callers: [shop/web]}"), "apply -f -")
 	before := a.audit()
@@ -245,7 +245,7 @@ func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
 	a.fails("", "get tokens", "see: federator token --help")
 }
 
-func TestAListLongerThanOnePageIsComplete(t *testing.T) {
+func TestListLongerThanOnePageIsComplete(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	const services = 300
 	input := "services:\n"
@@ -258,7 +258,7 @@ func TestAListLongerThanOnePageIsComplete(t *testing.T) {
 	}
 }
 
-func TestAnAgentOfRelease02IsRecognised(t *testing.T) {
+func TestAgentOfRelease02IsRecognised(t *testing.T) {
 	a := &agent{t: t, kinds: builtin.Kinds()}
 	a.serve(grpc.NewServer())
 	for _, line := range []string{"apply -f -", "get policies", "delete policy default"} {

@@ -17,9 +17,9 @@ import (
 // deltas returns how many changes other regions have seen.
 func (a *agent) deltas() uint64 { return a.node.Own().Version.Seq }
 
-func TestOneCommandIsOneChange(t *testing.T) {
+func TestApplyAndDeleteMakeOneChange(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
-	trust := document("RegionTrust", "us-west", `{regions: []}`) // which cannot be deleted
+	trust := document("RegionTrust", "us-west", `{regions: []}`) // this kind cannot be deleted
 	for _, step := range []struct{ line, input string }{
 		{"apply -f -", everyKind(a)},
 		{"delete -f -", strings.Replace(everyKind(a), trust, "", 1)},
@@ -66,7 +66,7 @@ func (p refusingProposer) Propose(ctx context.Context, meta state.Meta, cmd stat
 	return p.agent.Propose(ctx, meta, cmd)
 }
 
-func TestAWriteThatRaftRefusesChangesNothing(t *testing.T) {
+func TestWriteThatRaftRefusesChangesNothing(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	before := a.deltas()
 	a.server.Proposer = refusingProposer{a, catalog.KindPolicy}
@@ -90,7 +90,7 @@ func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
 	}
 }
 
-func TestOneObjectDoesNotPreventADowngrade(t *testing.T) {
+func TestApplyOfOneObjectAllowsDowngrade(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	a.succeeds(checkout, "apply -f -")
 	a.succeeds(checkout+document("ResolutionPolicy", "default", "{}"), "apply -f -")
@@ -101,7 +101,7 @@ func TestOneObjectDoesNotPreventADowngrade(t *testing.T) {
 	})
 }
 
-func TestAChangeBeyondTheLimit(t *testing.T) {
+func TestChangeAboveSizeLimit(t *testing.T) {
 	a := newAgent(t, append(builtin.Kinds(), greetingKind(0)))
 	var greetings, services strings.Builder
 	for i := range 4200 { // their specs are within the limit of a command

@@ -133,7 +133,7 @@ func TestProbesAndHooksArePerformedAsByTheKubelet(t *testing.T) {
 	}
 }
 
-func TestThePodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
+func TestPodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 	dir, err := os.MkdirTemp("", "sidecar") // t.TempDir is too long for a socket
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +145,7 @@ func TestThePodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 		if err := s.missing(t.Context()); err == nil || !strings.Contains(err.Error(), reason) {
 			t.Fatalf("got %v, want %q", err, reason)
 		}
-		s.patience = time.Millisecond
+		s.timeout = time.Millisecond
 		if got := ask(t, routes(s, nil), inject.StartedPath); got != 0 {
 			t.Fatalf("the hook got the status %d, which the kubelet takes for success", got)
 		}
@@ -170,7 +170,7 @@ func TestThePodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 	envoy.Start()
 	defer envoy.Close()
 	waits("503")
-	s.patience = time.Minute
+	s.timeout = time.Minute
 	for _, live := range []bool{true, false} { // a restart of Envoy does not block the kubelet
 		ready.Store(live)
 		if got := ask(t, routes(s, nil), inject.StartedPath); got != http.StatusOK {

@@ -34,7 +34,7 @@ const (
 type start struct {
 	dir      string
 	log      *slog.Logger
-	patience time.Duration
+	timeout  time.Duration
 	captured atomic.Bool
 	// started is not a file, because the volume outlives the network namespace if the pod's sandbox is replaced.
 	started atomic.Bool
@@ -47,7 +47,7 @@ func newStart(dir string, log *slog.Logger) *start {
 		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, adminSocket))
 	}
 	admin := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
-	return &start{dir: dir, log: log, patience: startWait, admin: admin}
+	return &start{dir: dir, log: log, timeout: startWait, admin: admin}
 }
 
 // awaitCapture waits without a limit, because a container that exits counts against the backoff limit of a Job.
@@ -99,7 +99,7 @@ func (s *start) serveStarted(_ http.ResponseWriter, r *http.Request) {
 	if s.started.Load() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), s.patience)
+	ctx, cancel := context.WithTimeout(r.Context(), s.timeout)
 	defer cancel()
 	reason := s.missing(ctx)
 	for pause := pollEvery; reason != nil; pause = min(pause+time.Millisecond, 10*pollEvery) {

@@ -16,8 +16,8 @@ import (
 const (
 	// programPoll is how often a pod that is being deleted is checked for the end of its program.
 	programPoll = 200 * time.Millisecond
-	// flushPatience is Kubernetes' default grace period. The kubelet also enforces the pod's own.
-	flushPatience = 30 * time.Second
+	// flushTimeout is Kubernetes' default grace period. The kubelet also enforces the pod's own.
+	flushTimeout = 30 * time.Second
 )
 
 // stop tells the kubelet when Envoy may be stopped.
@@ -50,7 +50,7 @@ func (s *stop) serveFlushed(_ http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if err := (sockets.Sidecar{Sockets: s.sockets, Stats: s.stats}).Wait(ctx, flushPatience); err != nil {
+	if err := (sockets.Sidecar{Sockets: s.sockets, Stats: s.stats}).Wait(ctx, flushTimeout); err != nil {
 		s.log.Error("the sidecar may not have delivered all that the program has sent", "reason", err)
 		panic(http.ErrAbortHandler) // the kubelet then records the event FailedPreStopHook
 	}

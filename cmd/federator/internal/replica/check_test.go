@@ -8,13 +8,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestCheckTicksWhatIsWell(t *testing.T) {
+func TestCheckStatusMarks(t *testing.T) {
 	problem := func(severity, check string) *pb.Problem {
 		return &pb.Problem{Severity: severity, Check: check, Code: "x", Subject: "y"}
 	}
 	for _, tt := range []struct {
 		problems []*pb.Problem
-		want     string // the mark of DNS
+		want     string // the status mark of the DNS check
 	}{
 		{nil, output.MarkGood},
 		{[]*pb.Problem{problem("error", "clocks")}, output.MarkGood},

@@ -40,8 +40,8 @@ func (p *probeFlags) validate(f *pflag.FlagSet, contexts []string) error {
 	case p.StepTimeout < time.Second || p.StepTimeout > time.Hour:
 		return usage.Errorf("--probe-timeout %s: expected 1s to 1h", p.StepTimeout)
 	}
-	if mistakes := validation.IsDNS1123Label(p.Namespace); p.Namespace != "" && len(mistakes) > 0 {
-		return usage.Errorf("--probe-namespace %q: %s", p.Namespace, strings.Join(mistakes, "; "))
+	if problems := validation.IsDNS1123Label(p.Namespace); p.Namespace != "" && len(problems) > 0 {
+		return usage.Errorf("--probe-namespace %q: %s", p.Namespace, strings.Join(problems, "; "))
 	}
 	return nil
 }

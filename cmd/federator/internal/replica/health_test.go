@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestSeveralClustersHaveTheWorstOfTheirHealths(t *testing.T) {
+func TestAddHealthKeepsTheWorst(t *testing.T) {
 	all := &pb.CheckResponse{}
 	for _, step := range []struct {
 		found *pb.CheckResponse

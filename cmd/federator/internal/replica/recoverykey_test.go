@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 )
 
-func TestARecoveryKeyOfAnEarlierTryIsTaken(t *testing.T) {
+func TestRecoveryKeyFileIsReused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "recovery.key")
 	if none, err := RecipientIn(&cli.App{}, path); err != nil || none != "" {
 		t.Errorf("there is no key: %q, %v", none, err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestJSON(t *testing.T) {
+func TestRedactJSON(t *testing.T) {
 	for document, want := range map[string]string{
 		`{"set":[{"name":"authorization","value":"Bearer s"}]}`:  `{"set":[{"name":"authorization","value":"REDACTED"}]}`,
 		`{"headers":{"X-Key":"s"},"port":18446744073709551615}`:  `{"headers":{"X-Key":"REDACTED"},"port":18446744073709551615}`,
@@ -46,7 +46,7 @@ func FuzzNothingAfterTheHostOfAURLRemains(f *testing.F) {
 	})
 }
 
-func TestText(t *testing.T) {
+func TestRedactText(t *testing.T) {
 	for text, want := range map[string]string{
 		`Get "https://user:cut-off-passw`:                  `Get "https://user/REDACTED`,
 		`spiffe://acme/web,https://host/s is silent`:       `spiffe://acme/web,https://host/REDACTED is silent`,

@@ -27,7 +27,7 @@ type reloader struct {
 // new configurations through the returned value.
 func (r *reloader) follow(ctx context.Context, manager *systemd.Manager) federation.Process {
 	r.reloads = make(chan federation.Config, 1)
-	say := func(err error) {
+	warnOnError := func(err error) {
 		if err != nil {
 			r.log.Debug("cannot notify the service manager", "error", err)
 		}
@@ -40,16 +40,16 @@ func (r *reloader) follow(ctx context.Context, manager *systemd.Manager) federat
 		for {
 			select {
 			case <-retry.C:
-				say(manager.Retry())
+				warnOnError(manager.Retry())
 			case <-ctx.Done():
-				say(manager.Stopping())
+				warnOnError(manager.Stopping())
 				return
 			case <-hangups:
-				say(manager.Reload(r.reload))
+				warnOnError(manager.Reload(r.reload))
 			}
 		}
 	}()
-	return federation.Process{Reload: r.reloads, Waiting: func(reasons []string) { say(manager.Waiting(reasons)) }}
+	return federation.Process{Reload: r.reloads, Waiting: func(reasons []string) { warnOnError(manager.Waiting(reasons)) }}
 }
 
 // reload reads the configuration and hands it to the replica. An invalid configuration changes nothing.

@@ -44,7 +44,7 @@ func TestProgressShowsTheEvidenceThatExplainsAVerdict(t *testing.T) {
 	}
 }
 
-func TestReportsKeepUsersTextAsText(t *testing.T) {
+func TestReportsEscapeUserText(t *testing.T) {
 	abort := &canary.Abort{State: canary.RolledBack, Region: "a", Reason: "<script>\x1b[2J"}
 	steps := []canary.Step{{Number: 1, Percent: 5, Verdict: canary.Failed, Evidence: canary.Evidence{Canary: canary.Measurement{Requests: 120, Errors: 12, ErrorRate: 0.1, Samples: 120}}}}
 	v := &canary.View{Rollout: canary.Rollout{Reason: abort.Reason, Members: []string{"a"}}, State: abort.State, Abort: abort, Ballots: []canary.Ballot{{Region: "a", Steps: steps}}}

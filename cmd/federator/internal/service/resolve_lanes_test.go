@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestAnEndpointInAnotherNetworkIsShownWithItsLanes(t *testing.T) {
+func TestEndpointInAnotherNetworkIsShownWithItsLanes(t *testing.T) {
 	remote := &pb.ResolvedLocality{Network: new("gcp")}
 	for _, tt := range []struct {
 		locality *pb.ResolvedLocality

@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/internal/api/routespb"
 )
 
-func TestTheExplanationOfAURLSaysHowItFails(t *testing.T) {
+func TestExplainURLReportsFailures(t *testing.T) {
 	tried := []*routespb.Match{{Route: &routespb.Source{Kind: "HTTPRoute", Namespace: "shop", Name: "cart"}, Rule: 2}}
 	routing := func(method, outcome string, matches []*routespb.Match) *routespb.ExplainResponse {
 		return &routespb.ExplainResponse{Method: method, Outcome: outcome, Matches: matches}

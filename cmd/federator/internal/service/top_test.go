@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/internal/api/loadpb"
 )
 
-func TestTopSaysWhatItDoesNotKnow(t *testing.T) {
+func TestTopReportsMissingData(t *testing.T) {
 	var out strings.Builder
 	p := output.NewPrinter(&out)
 	topView{by: []string{"region", "caller"}}.show(p, &loadpb.TopResponse{

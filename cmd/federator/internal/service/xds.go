@@ -60,19 +60,19 @@ func xdsTargets(c *pb.XDSClient) string {
 }
 
 func subscriptions(c *pb.XDSClient) (holds, state string) {
-	var counts, troubles []string
+	var counts, problems []string
 	for _, s := range c.GetSubscriptions() {
 		counts = append(counts, s.GetType()+":"+output.Count(s.GetResources()))
 		switch {
 		case len(s.GetRefused()) > 0:
-			troubles = append(troubles, fmt.Sprintf("refused %s %s: %s", s.GetType(), strings.Join(s.GetRefused(), ", "), s.GetReason()))
+			problems = append(problems, fmt.Sprintf("refused %s %s: %s", s.GetType(), strings.Join(s.GetRefused(), ", "), s.GetReason()))
 		case len(s.GetUnknown()) > 0:
-			troubles = append(troubles, "no such service or port: "+strings.Join(s.GetUnknown(), ", "))
+			problems = append(problems, "no such service or port: "+strings.Join(s.GetUnknown(), ", "))
 		case s.GetState() == "pending":
-			troubles = append(troubles, s.GetType()+" pending")
+			problems = append(problems, s.GetType()+" pending")
 		}
 	}
-	return strings.Join(counts, " "), cmp.Or(strings.Join(troubles, "; "), "acknowledged")
+	return strings.Join(counts, " "), cmp.Or(strings.Join(problems, "; "), "acknowledged")
 }
 
 func (a *app) xdsConfigCmd() *cobra.Command {
