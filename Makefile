@@ -124,7 +124,7 @@ verdicts: ## region failure detection compared with memberlist, for VERDICTS (25
 	VERDICTS=$${VERDICTS:-25m} $(LAB) -v -run '^TestRegionsLiveWith' ./test/lab/verdicts; $(THEN_HEADLINES)
 
 manual: ## the generated parts of docs/: commands, fields, problems and metrics; and the index of kinds
-	go test ./internal/kinds/builtin -run TheReference -update
+	go test ./internal/wiring/builtin -run TheReference -update
 	go test ./docs ./cmd/federator -run TheReference -update
 
 figures: ## all figures of the README; takes about an hour

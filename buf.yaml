@@ -1,7 +1,6 @@
 version: v2
 modules:
   - path: peering/proto
-  - path: internal/kinds/proto
   - path: internal/api/proto
 lint:
   use:

@@ -14,9 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/eastwest/tunnel"
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/kube/podtoken"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // withNetwork renders the values for a cluster in a network, and returns the objects and the gateways' Deployment.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 func TestTheRolesCoverEveryKindInKubernetes(t *testing.T) {

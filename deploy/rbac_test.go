@@ -12,8 +12,8 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 
-	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/wiring/objectsync"
 )
 
 var (
@@ -106,7 +106,7 @@ func used(t *testing.T) map[need]string {
 			out[need{"certificates.k8s.io", resource, verb}] = "the dynamic client of internal/kube/podsigner"
 		}
 	}
-	const synced = "the dynamic client of internal/kinds/objectsync"
+	const synced = "the dynamic client of internal/wiring/objectsync"
 	for _, r := range objectsync.Resources() {
 		out[need{r.Group, r.Resource, "list"}], out[need{r.Group, r.Resource, "watch"}] = synced, synced
 		if r.Resource != "referencegrants" {

@@ -21,9 +21,9 @@ import (
 
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/version"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 // parse returns the objects of a stream of YAML by kind and name.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/policy/publiczone"
 )
 
 // NewPublic returns a server for the public zone, which has the host names of ingress gateways, and the records

@@ -14,8 +14,8 @@ import (
 	"github.com/federator/federator/federation"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
-	ownkinds "github.com/federator/federator/internal/kinds/v1alpha1"
+	"github.com/federator/federator/internal/wiring/builtin"
+	ownkinds "github.com/federator/federator/internal/wiring/v1alpha1"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/federation/internal/ca/keystore"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/routespb"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/peering/pb"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/federation/internal/addresses"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/policy/publiczone"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/strictyaml"

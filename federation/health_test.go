@@ -19,14 +19,14 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/sidecar/plaintext"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/ingress/publicdns"
 	"github.com/federator/federator/internal/ingress/ratelimit"
-	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/wiring/xds"
 )
 
 // openIngress creates the store of the Gateways that this replica serves, and its part in public DNS.

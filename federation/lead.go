@@ -11,7 +11,6 @@ import (
 	"github.com/federator/federator/federation/internal/objects"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/feature"
 )
 
@@ -82,7 +81,7 @@ func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInpu
 		{Name: "publish the latencies to other regions", Every: objects.DistancesEvery, Do: shared.PublishDistances()},
 		{Name: "delete the latencies of removed regions", Every: dutyEvery, OnlyAfterChange: true, Do: shared.ForgetDistances},
 		{Name: "refresh the bundles of other trust domains", Every: dutyEvery, Do: onChange(inputs, foreign.Refresh)},
-		{Name: "delete the policies of removed clusters", Every: drillrun.RetireEvery, OnlyAfterChange: true, Do: shared.RetirePolicies},
+		{Name: "delete the policies of removed clusters", Every: feature.RetireEvery, OnlyAfterChange: true, Do: shared.RetirePolicies},
 		{Name: "grant leases", Every: leaseEvery, Do: grantLeases},
 		{Name: "seal the region's secrets", Every: dutyEvery, Do: r.rotator.Reseal},
 		{Name: "publish the trust list", Every: dutyEvery, Do: r.authority.PublishTrust},

@@ -2,8 +2,8 @@ package federation
 
 import (
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 // objectives returns those that policies set. That of an exported service comes before that of the cluster's Service.

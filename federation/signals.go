@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/signals/loadreport"
-	"github.com/federator/federator/internal/signals/lrs"
-	"github.com/federator/federator/internal/signals/taprelay"
+	"github.com/federator/federator/internal/telemetry/lrs"
+	"github.com/federator/federator/internal/telemetry/taprelay"
 )
 
 // taps serves "federator tap". meta names the caller for the audit log.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/policy/publiczone"
 )
 
 // Remote says how a client reaches an endpoint in another network: through a lane of the gateways

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/policy/publiczone"
 )
 
 // The endpoints of a public host name are ingress gateways. Their clients do not retry at another address after a

@@ -3,7 +3,7 @@ package catalog
 import (
 	"fmt"
 
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/policy/canary"
 )
 
 // CallBudget says how much worse the calls of applications may get during a drill.

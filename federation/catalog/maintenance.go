@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/policy/maintenance"
 )
 
 // Withheld is an endpoint that is in maintenance.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/policy/maintenance"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 

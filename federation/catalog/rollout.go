@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // This file applies rollouts and active backends to the services that clients see.

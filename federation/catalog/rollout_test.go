@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // rolloutRecords returns a rollout of shop/checkout to shop/canary, with the ballot of west.

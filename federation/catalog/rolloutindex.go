@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // The kinds of object that make up rollouts. Only the region that an object names writes it.

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // This file takes the routes of other services through the steps of their backends' rollouts. Their

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/internal/diagnose"
-	"github.com/federator/federator/internal/feature/health"
-	"github.com/federator/federator/internal/policy/policycheck"
+	"github.com/federator/federator/internal/signals/health"
+	"github.com/federator/federator/internal/wiring/policycheck"
 	"github.com/federator/federator/peering/pb"
 )
 

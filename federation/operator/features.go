@@ -8,13 +8,13 @@ import (
 	"github.com/federator/federator/federation/internal/xdsclients"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/rolloutpb"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/eastwest"
 	"github.com/federator/federator/internal/eastwest/lanes"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/rollout/errorfailover"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/wiring/policycheck"
 )
 
 // featureSource is a [Diagnostics] that has the replica's list of features, as [diagnose.Diagnostics] does.

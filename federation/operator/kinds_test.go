@@ -10,10 +10,10 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/spiffe/bundle"
+	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )

@@ -6,17 +6,17 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/federatedbundles"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/corekinds"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/machine/maintenancerun"
-	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/preview"
 	"github.com/federator/federator/internal/sidecar/strictmtls"
 	"github.com/federator/federator/internal/spiffe/bundle"
+	"github.com/federator/federator/internal/wiring/corekinds"
+	"github.com/federator/federator/internal/wiring/policycheck"
 	"github.com/federator/federator/peering/pb"
 )
 

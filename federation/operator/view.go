@@ -11,9 +11,9 @@ import (
 	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/evacuation"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/health"
-	"github.com/federator/federator/internal/kinds/corekinds"
 	"github.com/federator/federator/internal/region/limits"
+	"github.com/federator/federator/internal/signals/health"
+	"github.com/federator/federator/internal/wiring/corekinds"
 	"github.com/federator/federator/peering/pb"
 )
 

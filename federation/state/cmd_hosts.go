@@ -7,7 +7,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/machine/hostnames"
+	"github.com/federator/federator/internal/hostnames"
 )
 
 // SetHostAddresses replaces the addresses of one of the host names in a set. It changes nothing if the set no longer

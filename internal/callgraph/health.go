@@ -5,8 +5,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 // callSource lets check follow a failure to the service that causes it.

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/alarms"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/callgraph"
 	"github.com/federator/federator/internal/feature"
@@ -27,7 +28,6 @@ const (
 	guardEvery = 500 * time.Millisecond
 	// drillTimeout limits one command about a drill.
 	drillTimeout = 5 * time.Second
-	RetireEvery  = time.Minute
 )
 
 // Metrics count what this replica does about drills.
@@ -94,7 +94,7 @@ func (r *Runner) Feature(guard func(func(context.Context) error) func(context.Co
 			{Name: "start scheduled drills", Every: ScheduleEvery, Do: guard(r.KeepSchedules)},
 			{Name: "judge the calls during drills", Every: judgeEvery, Do: r.JudgeCalls},
 			{Name: "collect the samples of drills", Every: ScheduleEvery, Do: guard(r.CollectSamples)},
-			{Name: "delete old drills", Every: RetireEvery, Do: guard(r.RetireDrills)},
+			{Name: "delete old drills", Every: feature.RetireEvery, Do: guard(r.RetireDrills)},
 		},
 	}
 }
@@ -103,13 +103,13 @@ func (r *Runner) Feature(guard func(func(context.Context) error) func(context.Co
 type leader struct {
 	r      *Runner
 	seen   map[string]time.Time // since when each drill is known
-	alarms *Alarms
+	alarms *alarms.Poller
 }
 
 // Lead runs the leader's part until ctx ends. It acts on every change, and also every guardEvery, because
 // some failures cause no change in the catalog.
 func (r *Runner) Lead(ctx context.Context) {
-	c := &leader{r: r, seen: map[string]time.Time{}, alarms: NewAlarms(r.Log, "drill", r.AlarmCredentials)}
+	c := &leader{r: r, seen: map[string]time.Time{}, alarms: alarms.NewPoller(r.Log, "drill", r.AlarmCredentials)}
 	defer c.alarms.Close()
 	watch := r.Catalog.Watch()
 	defer watch.Close()

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/eastwest/tunnel"
+	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/wait"
 )

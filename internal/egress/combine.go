@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/sidecar"
 )
 
 // Object is a validated policy. It is never changed.

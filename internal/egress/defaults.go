@@ -6,9 +6,9 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/policy/precedence"
-	"github.com/federator/federator/internal/sidecar"
 )
 
 // Decode reads a stored policy. An unknown field makes it invalid, because a field of a later release may restrict something.

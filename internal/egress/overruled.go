@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/sidecar"
 )
 
 // Overruled returns a warning for each destination that a policy allows, and of which the final defaults allow nothing in one of

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/feature/apierror"
-	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/peering/rpc"
 )
 

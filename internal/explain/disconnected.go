@@ -6,8 +6,8 @@ import (
 
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/policy/serverport"
-	"github.com/federator/federator/internal/sidecar"
 )
 
 // ifConnected corrects the decision of the sidecars of some pods, and returns it. A sidecar that is connected to no replica

@@ -8,12 +8,12 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/region/membership"
-	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/strictmtls"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/egress/grants"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/egressgateway/grants"
 	"github.com/federator/federator/locality"
 )
 

@@ -12,10 +12,10 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/feature/apierror"
-	"github.com/federator/federator/internal/machine/machinecatalog"
 	"github.com/federator/federator/internal/policy/serverport"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/machinecatalog"
 	"github.com/federator/federator/peering/rpc"
 )
 

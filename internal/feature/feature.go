@@ -41,6 +41,9 @@ type Task struct {
 	Do              func(context.Context) error
 }
 
+// RetireEvery is the interval of the tasks that delete old records.
+const RetireEvery = time.Minute
+
 // taskTimeout limits one run of a task.
 const taskTimeout = 10 * time.Second
 

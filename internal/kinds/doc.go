@@ -6,7 +6,7 @@
 //
 //	declarations ──> builtin ─┬─> Loader, and the commands apply, get, delete and validate
 //	                          ├─> objectapi, which stores what operators apply
-//	                          ├─> objectsync and ingress/kubefeed, which watch Kubernetes
+//	                          ├─> objectsync, which watches Kubernetes
 //	                          ├─> the manual, and the tests of the CRDs and RBAC rules in deploy
 //	                          └─> kindindex (generated) ──> the protocol gate and size limits of catalog and state
 //

@@ -9,8 +9,8 @@ import (
 
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 func loadEdgePolicy(section string, files map[string]string) *kinds.Loader {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 func TestExternalServicesAreReadFromFiles(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 func ingressDocument(kind, spec string) string {

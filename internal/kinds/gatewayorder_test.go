@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/internal/kinds/builtin"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 // Apply writes the kinds in the order of the registry, and Delete in reverse.

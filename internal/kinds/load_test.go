@@ -11,7 +11,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
+	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/machine/hostnames"
+	"github.com/federator/federator/internal/hostnames"
 )
 
 // Service is the spec of a StaticService: an entry of a services file without its name. Package

@@ -1,4 +1,4 @@
-// Package policy declares the kinds of routes and policies. The packages below it have them as plain values and pure functions.
+// Package policy is the folder of routes and policies as plain values and pure functions. Package policykinds declares their kinds.
 //
 //	Gateway API ─> gatewayapi ─┐                 ┌─> traffic.Merge ─> catalog.Service.Traffic ─> what callers do
 //	YAML, CRDs ─> kinds ───────┴─> stored object ┴─> access, traffic ─> serverport ─> what a server enforces

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/egress"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/policy/traffic"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/sidecar/plaintext"
 	"github.com/federator/federator/internal/sidecar/strictmtls"

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/sidecar/strictmtls"
 )
 

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/serverport"

@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/apierror"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/sidecar/strictmtls"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/policy/canary"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/signals/loadreport"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindindex"
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/policy/canary"
 )
 
 // KindRollout is the name of the kind whose documents start rollouts.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/signals/loadreport"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/policy/canary"
 )
 
 func TestARolloutPausesWhileTheNewVersionHasNoPath(t *testing.T) {

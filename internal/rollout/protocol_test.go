@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/test/suite"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/signals/loadreport"
 	"github.com/federator/federator/internal/test/suite"

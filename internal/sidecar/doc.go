@@ -9,7 +9,5 @@
 //	webhook ─> inject ─> the pod, whose agent or cni writes the rules of capture
 //	the sidecars' access logs ─> plaintext ─> strictmtls ─> federator mtls require
 //
-// This package has the values that those parts agree on: the sidecar's user and ports, what it tells a replica about
-// itself, and what a replica knows about the addresses that its program dials. It has no I/O, and knows nothing of
-// Kubernetes. The sidecars of machines are started by internal/machine/mesh.
+// Their shared values are in internal/dataplane/sidecar. The sidecars of machines are started by internal/machine/mesh.
 package sidecar

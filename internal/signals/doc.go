@@ -4,7 +4,7 @@
 //	load reports ─> lrs ──────────────┴─> loadreport ─> top, metrics, health, rollouts, failover on errors, drills
 //	Envoy's tap log ─> tap ─> taprelay ─> federator tap
 //
-// Package cause tells envoystats, lrs and tap why a call failed, or which rule refused it.
+// Package cause tells envoystats, lrs and tap why a call failed, or which rule refused it. Those are in internal/telemetry.
 //
 // This package has the golden signals as plain values: request counts by status class and cause, latency histograms,
 // saturation, and the connections and bytes of TCP.

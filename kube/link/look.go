@@ -17,10 +17,11 @@ import (
 	"k8s.io/client-go/rest"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/kube/kubenames"
 	"github.com/federator/federator/internal/sidecar/sidecarcheck"
+	"github.com/federator/federator/internal/wiring/components"
+	"github.com/federator/federator/internal/wiring/objectsync"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
@@ -256,8 +257,8 @@ func (f *Facts) set(set *appsv1.StatefulSet) {
 	for _, container := range set.Spec.Template.Spec.Containers {
 		f.Image, f.passesNetwork = container.Image, f.passesNetwork || slices.Contains(container.Args, "--network")
 	}
-	f.sidecarSettings = installed.SidecarsOf(set, nil)
-	f.ingress.Enabled = installed.IngressEnabledIn(set)
+	f.sidecarSettings = components.SidecarsOf(set, nil)
+	f.ingress.Enabled = components.IngressEnabledIn(set)
 	f.templateNetwork = set.Spec.Template.Annotations[networkAnnotation]
 	f.Ephemeral = len(set.Spec.VolumeClaimTemplates) == 0
 	for _, claim := range set.Spec.VolumeClaimTemplates {

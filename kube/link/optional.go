@@ -7,28 +7,28 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/kube/laptop"
 )
 
 // optionalObjects returns the objects for sidecars, ingress and egress that exist, in the order in which to delete them.
-func optionalObjects(ctx context.Context, c *laptop.Cluster) ([]installed.Object, error) {
-	forSidecars, err := installed.SidecarObjects(ctx, c.Core, c.Namespace)
+func optionalObjects(ctx context.Context, c *laptop.Cluster) ([]components.Object, error) {
+	forSidecars, err := components.SidecarObjects(ctx, c.Core, c.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	forIngress, err := installed.IngressObjects(ctx, c.Core, c.Namespace)
+	forIngress, err := components.IngressObjects(ctx, c.Core, c.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	forEgress, err := installed.EgressObjects(ctx, c.Core, c.Namespace)
+	forEgress, err := components.EgressObjects(ctx, c.Core, c.Namespace)
 	return slices.Concat(forSidecars, forIngress, forEgress), err
 }
 
 // unwantedOptional returns the optional objects that [Install] once applied, and that are not among the wanted ones.
-func unwantedOptional(ctx context.Context, c *laptop.Cluster, wanted []unstructured.Unstructured) ([]installed.Object, error) {
+func unwantedOptional(ctx context.Context, c *laptop.Cluster, wanted []unstructured.Unstructured) ([]components.Object, error) {
 	objects, err := optionalObjects(ctx, c)
-	return slices.DeleteFunc(objects, func(o installed.Object) bool {
+	return slices.DeleteFunc(objects, func(o components.Object) bool {
 		ours := slices.ContainsFunc(o.GetManagedFields(), func(m metav1.ManagedFieldsEntry) bool { return m.Manager == fieldManager })
 		return !ours || slices.ContainsFunc(wanted, func(w unstructured.Unstructured) bool {
 			return w.GetKind() == o.Kind && w.GetName() == o.Name
@@ -38,7 +38,7 @@ func unwantedOptional(ctx context.Context, c *laptop.Cluster, wanted []unstructu
 
 // deleteWebhook deletes the webhook configuration, if it is among the objects. That must precede the end of the
 // replicas that serve it, or no pod could be created in the labelled namespaces.
-func deleteWebhook(ctx context.Context, objects []installed.Object, progress func(string)) error {
+func deleteWebhook(ctx context.Context, objects []components.Object, progress func(string)) error {
 	for _, o := range objects {
 		if o.IsWebhook() {
 			progress("deleting " + o.String() + ", so that new pods get no sidecar")

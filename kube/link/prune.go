@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 )
@@ -56,7 +57,7 @@ type Leftover struct {
 	resource schema.GroupVersionResource
 	object   *unstructured.Unstructured
 	// optional is set in place of the others for an object of sidecars or ingress, which need not be in federator's namespace.
-	optional *installed.Object
+	optional *components.Object
 }
 
 func (l Leftover) String() string {

@@ -16,10 +16,10 @@ import (
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/kubefeed"
-	"github.com/federator/federator/internal/kinds/objectsync"
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/internal/wiring/objectsync"
 	"github.com/federator/federator/kube/exports"
 	"github.com/federator/federator/kube/laptop"
 )

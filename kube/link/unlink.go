@@ -15,8 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/internal/api/pages"
-	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/kube/podsigner"
+	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/peering/pb"
@@ -195,10 +195,10 @@ func reasonOf(err error) string {
 // installedObjects describes the installed objects that still exist in a cluster.
 func installedObjects(ctx context.Context, c *laptop.Cluster, f *Facts) []string {
 	var out []string
-	if objects, err := installed.SidecarObjects(ctx, c.Core, c.Namespace); err == nil && len(objects) > 0 {
+	if objects, err := components.SidecarObjects(ctx, c.Core, c.Namespace); err == nil && len(objects) > 0 {
 		out = append(out, "the webhook and the other objects for sidecars")
 	}
-	if objects, err := installed.IngressObjects(ctx, c.Core, c.Namespace); err == nil && len(objects) > 0 {
+	if objects, err := components.IngressObjects(ctx, c.Core, c.Namespace); err == nil && len(objects) > 0 {
 		out = append(out, "the ingress controller and its roles")
 	}
 	if f.HasNamespace && !f.Ending {

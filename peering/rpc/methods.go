@@ -6,6 +6,7 @@ import (
 	"github.com/federator/federator/internal/api/demandpb"
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/keysetspb"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/plaintextpb"
@@ -19,7 +20,6 @@ import (
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/internal/api/writespb"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/machine/hostnames"
+	"github.com/federator/federator/internal/hostnames"
 	"github.com/federator/federator/strictyaml"
 )
 

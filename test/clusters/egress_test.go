@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -71,7 +71,7 @@ func podsLeaveThroughAnEgressGateway(t *testing.T, f *federation, c *cluster) {
 
 	s.expect("deleted Deployment "+gateway.Account, "install", "--egress-gateway=false")
 	calls("calls to fail without Envoys", false)
-	if left, err := installed.EgressObjects(t.Context(), s.Core, namespace); err != nil || len(left) > 0 {
+	if left, err := components.EgressObjects(t.Context(), s.Core, namespace); err != nil || len(left) > 0 {
 		t.Errorf("these objects are left: %v, %v", left, err)
 	}
 	s.kubectl("-n", "leaving", "delete", "externalservice", "partner")

@@ -18,10 +18,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/kube/installed"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/sidecar/cni"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -164,7 +164,7 @@ func (s setup) isCaptured(pod *corev1.Pod) {
 func (s setup) isRemoved() {
 	s.Helper()
 	s.chainHasPlugin(false)
-	if left, err := installed.SidecarObjects(s.Context(), s.Core, namespace); err != nil || len(left) > 0 {
+	if left, err := components.SidecarObjects(s.Context(), s.Core, namespace); err != nil || len(left) > 0 {
 		s.Errorf("these objects are left: %v, %v", left, err)
 	}
 }

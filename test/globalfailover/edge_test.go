@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/test/internal/world"
 )
 

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/manual"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
 )

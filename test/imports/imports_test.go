@@ -18,12 +18,11 @@ const (
 	replica   = " federation federation/inpod federation/operator federation/internal/... "
 	features  = ` internal/sidecar/... internal/machine/... internal/ingress/... internal/eastwest/... internal/egress/...
 		internal/signals/... internal/rollout/... internal/drillrun/... internal/explain/... internal/preview internal/ui/...
-		internal/callgraph internal/whatif `
+		internal/callgraph internal/whatif internal/egressgateway/... internal/telemetry/... internal/dataplane/... `
 	// values are the types and pure functions of policies and features that the stages of the core work with.
-	values = ` internal/policy/... internal/rollout/canary internal/machine/maintenance internal/machine/hostnames
-		internal/ingress/publiczone internal/kinds/kindindex internal/signals `
+	values = ` internal/policy/... internal/hostnames internal/kinds/kindindex internal/signals `
 	// serving answers clients from the catalog.
-	serving = " dns kube/imports internal/follow internal/xds/... "
+	serving = " dns kube/imports internal/follow internal/xds/... internal/wiring/xds internal/bootstrap "
 	// writing decides what the catalog holds.
 	writing = " federation/state federation/gossip/... source/... kube/exports kube/intents peering/replication internal/region/... "
 )
@@ -57,8 +56,8 @@ var rules = []rule{
 		reason: "utilities know nothing of services",
 	},
 	{
-		from: values + "federation/catalog/... locality/...", exceptFrom: "internal/policy internal/policy/policycheck",
-		to: "...", exceptTo: utilities + values + "federation/catalog locality strictyaml",
+		from: values + "federation/catalog/... locality/...",
+		to:   "...", exceptTo: utilities + values + "federation/catalog locality strictyaml",
 		reason: "the catalog, resolution and the values that they work with do no I/O",
 	},
 	{
@@ -123,7 +122,7 @@ func TestTheRulesForbidImportsAgainstTheFlowOfData(t *testing.T) {
 	for from, to := range map[string]string{
 		"internal/ingress/compile": "federation/operator",
 		"internal/wait":            "federation/catalog",
-		"federation/catalog":       "internal/xds",
+		"federation/catalog":       "internal/wiring/xds",
 		"internal/policy/access":   "peering/pb",
 		"dns":                      "federation/state",
 		"source/file":              "dns",

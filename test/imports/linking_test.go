@@ -13,19 +13,19 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 	{"the Kubernetes clientset", "k8s.io/client-go/kubernetes/scheme", `
 		cmd/federator cmd/federator/internal/cluster cmd/federator/internal/replica cmd/federator/internal/service deploy docs
 		federation federation/inpod federation/internal/admission federation/internal/kubecluster internal/sidecar/cni
-		internal/ingress/kubefeed internal/ingress/kubesync internal/ingress/provisioner internal/sidecar/localsource internal/xds/podpatch
-		internal/kinds/objectsync internal/kube/podsigner kube kube/attest kube/exports kube/imports kube/intents kube/laptop
+		internal/ingress/kubefeed internal/wiring/kubesync internal/ingress/provisioner internal/sidecar/localsource internal/sidecar/podpatch
+		internal/wiring/objectsync internal/kube/podsigner kube kube/attest kube/exports kube/imports kube/intents kube/laptop
 		internal/kube/podzones
-		internal/kube/probe kube/link kube/pod
+		internal/wiring/probe kube/link kube/pod
 	`},
 	{"Envoy's API", "github.com/envoyproxy/go-control-plane/envoy/config/core/v3", `
 		cmd/federator cmd/federator/internal/cluster cmd/federator/internal/demo cmd/federator/internal/identity
 		cmd/federator/internal/replica cmd/federator/internal/service cmd/federator/internal/podagent deploy docs federation
-		federation/inpod internal/signals/taprelay federation/internal/xdsserver internal/machine/mesh internal/ingress/ratelimit
-		internal/spiffe/workloadapi internal/xds internal/xds/bootstrap internal/xds/ir internal/signals/lrs
-		internal/sidecar/sidecarxds internal/xds/relay internal/signals/envoystats internal/signals/tap internal/xds/translate
-		internal/eastwest/eastwestxds internal/ingress/edgefilters internal/ingress/ingressxds internal/egress/egressxds
-		internal/xds/translate/grpc internal/signals/cause test/internal/transparency
+		federation/inpod internal/telemetry/taprelay federation/internal/xdsserver internal/machine/mesh internal/ingress/ratelimit
+		internal/spiffe/workloadapi internal/wiring/xds internal/bootstrap internal/xds/ir internal/telemetry/lrs
+		internal/sidecar/sidecarxds internal/xds/relay internal/telemetry/envoystats internal/telemetry/tap internal/xds/translate
+		internal/eastwest/eastwestxds internal/ingress/edgefilters internal/ingress/ingressxds internal/egressgateway/egressxds
+		internal/xds/translate/grpc internal/telemetry/cause test/internal/transparency
 	`},
 }
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"

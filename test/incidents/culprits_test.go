@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/peering/pb"

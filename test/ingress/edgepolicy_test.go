@@ -23,7 +23,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/issuer"
-	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/wiring/xds"
 )
 
 // Package edgefilters tests each filter. These tests show that policies reach a running gateway, and change it safely.

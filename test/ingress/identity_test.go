@@ -23,7 +23,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/wiring/xds"
 	"github.com/federator/federator/internal/xds/translate"
 )
 

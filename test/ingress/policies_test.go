@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/signals/lrs"
+	"github.com/federator/federator/internal/telemetry/lrs"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/wiring/xds"
 )
 
 func TestPoliciesAndFailoverOfAServiceApply(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/xds/podpatch"
+	"github.com/federator/federator/internal/sidecar/podpatch"
 	"github.com/federator/federator/kube/laptop"
 )
 

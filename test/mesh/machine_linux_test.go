@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/world"
 )

@@ -14,11 +14,11 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const patience = 2 * time.Minute

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/network"
 )

@@ -27,10 +27,10 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/egress/external"
-	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
-	"github.com/federator/federator/internal/signals/lrs"
+	"github.com/federator/federator/internal/telemetry/lrs"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 )

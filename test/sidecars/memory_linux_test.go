@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/transparency"
 )

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
-	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/test/internal/network/wan"
 )
 

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"

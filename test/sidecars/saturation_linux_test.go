@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/federator/federator/internal/signals/lrs"
+	"github.com/federator/federator/internal/telemetry/lrs"
 	"github.com/federator/federator/internal/test/suite"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/signals/tap"
+	"github.com/federator/federator/internal/telemetry/tap"
 )
 
 func TestASidecarReportsEachRequestAndConnectionOnce(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/test/performance/result"
 )

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // envoyProxy is a running Envoy.

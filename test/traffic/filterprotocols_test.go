@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 // everyProtocol returns clients of a service that speak HTTP/1.1, HTTP/2 and gRPC to Envoy.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/test/fleet"
 )
 

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/test/internal/load"
 	harness "github.com/federator/federator/test/internal/world"
 )

@@ -22,7 +22,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/signals/tap"
+	"github.com/federator/federator/internal/telemetry/tap"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"

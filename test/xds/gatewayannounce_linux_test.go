@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/eastwest/tunnel"
+	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 )

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
 )

@@ -13,10 +13,10 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/eastwest/tunnel"
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // tunnelsThrough opens some connections, all of which must work, and returns an error unless the

@@ -19,12 +19,12 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
-	"github.com/federator/federator/internal/eastwest/tunnel"
 	"github.com/federator/federator/internal/test/await"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const gatewayAccount = "federator-system/" + catalog.GatewayAccount

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 

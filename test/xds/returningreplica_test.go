@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/wiring/xds"
 	xdsgrpc "github.com/federator/federator/internal/xds/translate/grpc"
 	"github.com/federator/federator/peering/pb"
 )

@@ -3,7 +3,7 @@ package diagnose
 import (
 	"context"
 
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 // Investigate lets the features ask other replicas about the traffic that fails. They ask nobody while none does.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/wiring/policycheck"
 	"github.com/federator/federator/peering/pb"
 )
 

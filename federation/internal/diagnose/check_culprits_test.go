@@ -8,9 +8,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/endpointhistory"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/region/pauses"
-	"github.com/federator/federator/internal/signals/endpointload/outlier"
+	"github.com/federator/federator/internal/signals/health"
+	"github.com/federator/federator/internal/telemetry/endpointload/outlier"
 )
 
 // addressed is [serviceOf] with the addresses 10.0.0.1 and so on.

@@ -3,7 +3,7 @@ package diagnose
 import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/defaults"
-	"github.com/federator/federator/internal/policy/policycheck"
+	"github.com/federator/federator/internal/wiring/policycheck"
 	"github.com/federator/federator/peering/pb"
 )
 

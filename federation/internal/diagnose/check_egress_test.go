@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/egress/grants"
+	"github.com/federator/federator/internal/egressgateway/grants"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/peering/pb"

@@ -2,8 +2,8 @@ package diagnose
 
 import (
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/machine/maintenance"
 	"github.com/federator/federator/internal/machine/maintenancerun"
+	"github.com/federator/federator/internal/policy/maintenance"
 )
 
 // withMaintenance adds an entry, and optionally a service whose only endpoint it selects.

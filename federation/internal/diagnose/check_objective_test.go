@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 func withErrorObjective(percent float64, errors uint64) func(*View) {

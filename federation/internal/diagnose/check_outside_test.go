@@ -6,8 +6,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/hostnames/lookup"
 	"github.com/federator/federator/internal/machine/hostendpoints"
-	"github.com/federator/federator/internal/machine/lookup"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 

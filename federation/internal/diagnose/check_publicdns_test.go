@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/federator/federator/internal/ingress/publicdns"
-	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/policy/publiczone"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 

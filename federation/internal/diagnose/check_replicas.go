@@ -12,8 +12,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )

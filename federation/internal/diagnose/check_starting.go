@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/endpointhistory"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 // A new service has no healthy endpoint until its programs have started. That is no outage, as long as no client calls it.

@@ -2,8 +2,8 @@ package diagnose
 
 import (
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 func withTraffic(external bool, t health.Traffic) func(*View) {

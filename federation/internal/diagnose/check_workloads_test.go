@@ -6,7 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/xdsclients"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/policy/policycheck"
+	"github.com/federator/federator/internal/wiring/policycheck"
 )
 
 const webID = "spiffe://acme.example/ns/shop/sa/web"

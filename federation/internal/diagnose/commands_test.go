@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 var update = flag.Bool("update", false, "write testdata/commands.txt")

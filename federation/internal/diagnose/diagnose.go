@@ -27,9 +27,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/publisher"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/internal/wiring/policycheck"
 	"github.com/federator/federator/peering/pb"
 )
 

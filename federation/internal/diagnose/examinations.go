@@ -6,7 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 // examine runs the examinations of the replica and of its features, in the order in which check lists them.

@@ -17,10 +17,10 @@ import (
 	"github.com/federator/federator/internal/evacuation"
 	"github.com/federator/federator/internal/failback"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/policy/policycheck"
 	"github.com/federator/federator/internal/rollout/errorfailover"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
 	"github.com/federator/federator/internal/whatif"
+	"github.com/federator/federator/internal/wiring/policycheck"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/internal/test/manual"
 	"github.com/federator/federator/peering/pb"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/region/limits"
+	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/replication"
 )

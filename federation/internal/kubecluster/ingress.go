@@ -7,9 +7,9 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/kubesync"
 	"github.com/federator/federator/internal/ingress/secretreport"
-	"github.com/federator/federator/internal/kinds/objectsync"
+	"github.com/federator/federator/internal/wiring/kubesync"
+	"github.com/federator/federator/internal/wiring/objectsync"
 )
 
 func (c Config) hasIngress() bool { return c.Ingress != nil && c.Ingress.Cluster() != nil }

@@ -10,11 +10,11 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/kinds/objectsync"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/region/membership"
-	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/internal/wiring/objectsync"
 )
 
 // openObjects prepares the controller that copies the cluster's routes and their policies to the

@@ -9,7 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/machine/hostnames"
+	"github.com/federator/federator/internal/hostnames"
 	"github.com/federator/federator/internal/machine/setmerge"
 	"github.com/federator/federator/source"
 )

@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/peertest"
-	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/wiring/xds"
 	"github.com/federator/federator/peering/port"
 )
 

@@ -1,4 +1,4 @@
-// Package xdsserver opens a replica's xDS port and serves internal/xds on it. It also collects the xDS status
+// Package xdsserver opens a replica's xDS port and serves internal/wiring/xds on it. It also collects the xDS status
 // and configuration from the other replicas of the region.
 package xdsserver
 
@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/wiring/xds"
 	"github.com/federator/federator/peering/port"
 )
 

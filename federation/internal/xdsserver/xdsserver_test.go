@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/wiring/xds"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -12,8 +12,8 @@ import (
 	"sync"
 
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 const (

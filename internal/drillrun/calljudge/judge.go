@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/rollout"
-	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/signals/loadreport"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/machine/hostnames"
-	"github.com/federator/federator/internal/machine/lookup"
+	"github.com/federator/federator/internal/hostnames"
+	"github.com/federator/federator/internal/hostnames/lookup"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/machine/lookup"
+	"github.com/federator/federator/internal/hostnames/lookup"
 	"github.com/federator/federator/internal/wait"
 )
 

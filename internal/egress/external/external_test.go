@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/machine/lookup"
+	"github.com/federator/federator/internal/hostnames/lookup"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/dataplane/clientcert"
 	"github.com/federator/federator/internal/egress"
-	"github.com/federator/federator/internal/egress/clientcert"
-	"github.com/federator/federator/internal/machine/hostnames"
+	"github.com/federator/federator/internal/hostnames"
 	"github.com/federator/federator/internal/pemfile"
 	"github.com/federator/federator/internal/policy/traffic"
 )

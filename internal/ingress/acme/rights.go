@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/internal/ingress/zonerecords"
+	"github.com/federator/federator/internal/policy/publiczone"
 )
 
 // mayAdd returns an error unless a key's namespace owns the name of a challenge. The first certificate comes before the name

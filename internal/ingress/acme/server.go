@@ -14,8 +14,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/internal/ingress/zonerecords"
+	"github.com/federator/federator/internal/policy/publiczone"
 	"github.com/federator/federator/internal/wait"
 )
 

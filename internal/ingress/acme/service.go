@@ -15,8 +15,8 @@ import (
 	"github.com/federator/federator/internal/api/acmepb"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/internal/ingress/zonerecords"
+	"github.com/federator/federator/internal/policy/publiczone"
 )
 
 // Raft is the region's state.

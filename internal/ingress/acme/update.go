@@ -9,8 +9,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/internal/ingress/zonerecords"
+	"github.com/federator/federator/internal/policy/publiczone"
 )
 
 // maxPerHost limits the values of one key for one name, so that an answer stays small.

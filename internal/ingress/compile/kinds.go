@@ -11,10 +11,12 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/policykinds"
 )
 
 // The kinds in this file are stored with the Gateway API's own spec.
@@ -207,3 +209,12 @@ func backendsCell(backends []gateway.BackendRef) string {
 
 // StoredGateway is the kind under which an operator's Gateway is stored. "gateway" is that of the gateways between networks.
 const StoredGateway = "ingressgateway"
+
+// Kinds returns the kinds that the compiler reads. A policy is written before the routes that it protects, and deleted after them.
+func Kinds() kinds.Registry {
+	return kinds.Registry{
+		edgepolicy.Declaration(), BackendTLSPolicyKind(), GatewayClassKind(), GatewayKind(), ListenerSetKind(),
+		policykinds.ReferenceGrantKind(), policykinds.HTTPRouteKind(), policykinds.GRPCRouteKind(),
+		policykinds.TrafficPolicyKind(), policykinds.TelemetryPolicyKind(), TLSRouteKind(), TCPRouteKind(),
+	}
+}

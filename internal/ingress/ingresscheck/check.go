@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/problem"
-	"github.com/federator/federator/internal/sidecar"
 )
 
 var (

@@ -10,9 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -34,7 +34,7 @@ func AllKinds() []Kind { return append(GatewayKinds(), kindsOf(kinds.IngressRout
 // kindsOf returns the kinds of a use, with the policies after their targets.
 func kindsOf(use kinds.IngressUse) []Kind {
 	var targets, policies []Kind
-	for _, k := range builtin.All().Where(func(k *kinds.Kind) bool { return k.Ingress == use }) {
+	for _, k := range compile.Kinds().Where(func(k *kinds.Kind) bool { return k.Ingress == use }) {
 		resource := schema.GroupVersionResource{Group: k.Group(), Version: k.Versions()[0], Resource: k.Plural}
 		kind := Kind{traffic.Kind(k.Name), resource, k.Kubernetes.Object}
 		if kind.Name == traffic.ReferenceGrant {

@@ -16,11 +16,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kube/podtoken"
 	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // What the command that runs beside Envoy finds in its pod.

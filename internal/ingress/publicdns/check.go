@@ -7,7 +7,7 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/policy/publiczone"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/problem"
 )

@@ -7,8 +7,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/internal/ingress/zonerecords"
+	"github.com/federator/federator/internal/policy/publiczone"
 )
 
 // Zone is a replica's part in public DNS, apart from the server that answers for it.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/policy/publiczone"
 )
 
 const (

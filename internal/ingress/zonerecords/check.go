@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/policy/publiczone"
 	"github.com/federator/federator/internal/problem"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/ingress/publiczone"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/policy/publiczone"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/feature/apierror"
-	"github.com/federator/federator/internal/kinds/kindspb"
 )
 
 // This file has the requests about objects that kubectl writes. The federation stores a copy of most of them, under the name

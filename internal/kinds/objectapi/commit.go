@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature/apierror"
-	"github.com/federator/federator/internal/kinds/kindspb"
 )
 
 const (

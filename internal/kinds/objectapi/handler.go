@@ -9,9 +9,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/api/kindspb"
 )
 
 // Plan is a request that has passed its checks, and is not written yet.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/api/hide"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/feature/hide"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/peering/rpc"
 )
 

@@ -1,7 +1,6 @@
 // Package installed has what package link and the features share about an installation in a Kubernetes cluster.
 //
-// It reads the settings of the optional parts, and finds and deletes their objects. It also has the mechanism of
-// "federator check --context": link.Look asks each feature for a [Snapshot] of its part of the cluster, and link.Examine
+// For "federator check --context", link.Look asks each feature for a [Snapshot] of its part of the cluster, and link.Examine
 // lets the snapshots turn the [Facts] into problems. A [Target] words the commands that fix them, for an installation
 // with or without Helm.
 package installed

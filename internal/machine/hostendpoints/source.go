@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/machine/hostnames"
-	"github.com/federator/federator/internal/machine/lookup"
+	"github.com/federator/federator/internal/hostnames"
+	"github.com/federator/federator/internal/hostnames/lookup"
 	"github.com/federator/federator/source"
 )
 

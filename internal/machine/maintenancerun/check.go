@@ -5,7 +5,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/policy/maintenance"
 	"github.com/federator/federator/internal/problem"
 )
 

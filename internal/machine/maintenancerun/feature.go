@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/policy/maintenance"
 )
 
 // Raft is the state of the replica's region.

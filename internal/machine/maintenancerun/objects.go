@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature/apierror"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/kinds/objectapi"
-	"github.com/federator/federator/internal/machine/maintenance"
+	"github.com/federator/federator/internal/policy/maintenance"
 	"github.com/federator/federator/locality"
 )
 

@@ -17,10 +17,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const (

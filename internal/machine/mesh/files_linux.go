@@ -7,9 +7,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/xds/bootstrap"
 )
 
 // layout is the directory of a sidecar. Only root and Envoy may enter it, and Envoy may write only to the directory of its socket.

@@ -9,7 +9,7 @@ import (
 	"net/netip"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/egress/clientcert"
+	"github.com/federator/federator/internal/dataplane/clientcert"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/machine/mesh/resolver"
-	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/capture"
 	"github.com/federator/federator/internal/wait"
 )

@@ -8,13 +8,13 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/feature/apierror"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/kinds/objectapi"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/rollout"
-	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // importedRollout stands for the rollout of another federation that chose an active backend. It

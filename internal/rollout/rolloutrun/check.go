@@ -7,8 +7,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/problem"
-	"github.com/federator/federator/internal/rollout/canary"
 )
 
 var (

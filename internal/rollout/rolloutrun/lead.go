@@ -12,11 +12,11 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/drillrun"
+	"github.com/federator/federator/internal/alarms"
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/rollout"
-	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // judgeEvery is how often a leader judges the steps when no object has changed.
@@ -25,7 +25,7 @@ const judgeEvery = 250 * time.Millisecond
 // leader holds what the region's leader remembers between decisions.
 type leader struct {
 	*Runner
-	alarms    *drillrun.Alarms
+	alarms    *alarms.Poller
 	latencies *latencies
 	// silences has an entry for each open rollout that has begun its steps.
 	silences map[string]*silence
@@ -35,7 +35,7 @@ type leader struct {
 
 // Lead runs the leader's part until ctx ends.
 func (r *Runner) Lead(ctx context.Context) {
-	l := &leader{Runner: r, alarms: drillrun.NewAlarms(r.Log, "rollout", r.AlarmCredentials), silences: map[string]*silence{}}
+	l := &leader{Runner: r, alarms: alarms.NewPoller(r.Log, "rollout", r.AlarmCredentials), silences: map[string]*silence{}}
 	defer l.alarms.Close()
 	l.latencies = newLatencies(l.alarms.Query, r.self())
 	defer l.latencies.close()

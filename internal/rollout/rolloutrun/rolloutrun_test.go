@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/region/membership"
-	"github.com/federator/federator/internal/rollout/canary"
 )
 
 var (

@@ -15,10 +15,10 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/region/consensus"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/rollout"
-	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/signals/loadreport"
 	"github.com/federator/federator/internal/wait"
 )

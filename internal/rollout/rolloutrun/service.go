@@ -13,11 +13,10 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/rolloutpb"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/drillrun"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/rollout"
-	"github.com/federator/federator/internal/rollout/canary"
 )
 
 // Service serves "federator rollout".
@@ -146,7 +145,7 @@ func encode(value any) []byte {
 func (r *Runner) Feature(meta func(context.Context) state.Meta) feature.Feature {
 	return feature.Feature{
 		Lead:  r.Lead,
-		Tasks: []feature.Task{{Name: "delete old rollouts", Every: drillrun.RetireEvery, Do: r.Retire}},
+		Tasks: []feature.Task{{Name: "delete old rollouts", Every: feature.RetireEvery, Do: r.Retire}},
 		Register: func(s grpc.ServiceRegistrar) {
 			rolloutpb.RegisterRolloutsServer(s, &Service{Runner: r, Catalog: r.Catalog, Meta: meta})
 		},

@@ -3,8 +3,8 @@ package rolloutrun
 import (
 	"time"
 
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/rollout"
-	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/signals/loadreport"
 )
 

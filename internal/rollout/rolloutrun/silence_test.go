@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/rollout"
-	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/signals/loadreport"
 )
 

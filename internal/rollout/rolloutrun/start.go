@@ -11,9 +11,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/rollout"
-	"github.com/federator/federator/internal/rollout/canary"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/signals/loadreport"
 )

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout/canary"
 )
 
 func TestOnlyTheRegionThatStartedARolledBackObjectCanRetryIt(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 )
 
 func TestAHalfClosedCallOutlastsTheKernelsTimeout(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/federator/federator/internal/egress/clientcert"
+	"github.com/federator/federator/internal/dataplane/clientcert"
 )
 
 const certificatesVolume, certificatesDirectory = "federator-sidecar-certificates", "/var/run/secrets/federator-certificates"

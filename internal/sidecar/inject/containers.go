@@ -9,9 +9,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/kube/podtoken"
-	"github.com/federator/federator/internal/sidecar"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 )
 
 // UserRangeAnnotation is the range of user IDs that OpenShift admits in a namespace, as FIRST/COUNT or FIRST-LAST.

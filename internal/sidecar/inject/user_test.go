@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 )
 
 func TestSidecarUserIsTheLastOfOpenShiftsRange(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 )
 
 func TestCoverageNamesThePodsThatCouldHaveASidecar(t *testing.T) {

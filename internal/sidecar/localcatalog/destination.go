@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/sidecar"
 )
 
 // NoAccount is the name of no service account. It is the only server of a Service without endpoints, so that

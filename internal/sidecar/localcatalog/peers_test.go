@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 )
 
 func TestSidecarsElsewhereGetMTLSAtTheirAddressesUntilLongAfterTheyLeave(t *testing.T) {

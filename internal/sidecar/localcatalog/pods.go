@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/policy/serverport"
-	"github.com/federator/federator/internal/sidecar"
 )
 
 // pod is a Pod with what is derived from it.

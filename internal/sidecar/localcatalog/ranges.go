@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 )
 
 // A sidecar asks a replica before its first call to an address in the ranges, and forwards all other calls at once. An

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/sidecar"
 )
 
 // Service is a Service with its endpoints.

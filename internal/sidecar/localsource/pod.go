@@ -3,7 +3,7 @@ package localsource
 import (
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
 )

@@ -18,7 +18,7 @@ import (
 	mcsfake "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/fake"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/kube"
 )

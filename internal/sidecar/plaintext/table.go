@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 )
 
 const (

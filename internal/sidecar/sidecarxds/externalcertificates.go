@@ -7,9 +7,9 @@ import (
 
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 
-	"github.com/federator/federator/internal/egress/clientcert"
+	"github.com/federator/federator/internal/dataplane/clientcert"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/egress/external"
-	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 )
 

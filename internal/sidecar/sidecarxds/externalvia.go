@@ -11,8 +11,8 @@ import (
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	inputsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/matching/common_inputs/network/v3"
 
-	"github.com/federator/federator/internal/egress/egressxds"
 	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/egressgateway/egressxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"

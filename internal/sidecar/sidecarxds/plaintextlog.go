@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/machine/machinecatalog"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
+	"github.com/federator/federator/internal/sidecar/machinecatalog"
 	"github.com/federator/federator/internal/sidecar/plaintext"
 )
 

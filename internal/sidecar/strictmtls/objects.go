@@ -5,11 +5,11 @@ import (
 	"strconv"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/kindspb"
 	"github.com/federator/federator/internal/kinds/objectapi"
-	"github.com/federator/federator/internal/policy"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/policykinds"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -20,7 +20,7 @@ func (p *Policies) Objects() objectapi.Feature {
 		planning.Store = s
 		return &planning
 	}
-	apply := func(ctx context.Context, s *objectapi.Store, c *objectapi.Change, m policy.MTLS, r *kindspb.ChangeRequest) error {
+	apply := func(ctx context.Context, s *objectapi.Store, c *objectapi.Change, m policykinds.MTLS, r *kindspb.ChangeRequest) error {
 		_, err := through(s).Require(ctx, &pb.RequireMTLSRequest{
 			Service: c.Name, Ports: m.Ports, Redirect: m.Redirect, Callers: m.Callers, Loosen: r.GetLoosen(), Force: r.GetForce(),
 		})
@@ -38,7 +38,7 @@ func listMTLSObjects(s *objectapi.Store, k *kinds.Kind, from objectapi.Stored) [
 	number := func(port uint16) string { return strconv.Itoa(int(port)) }
 	all := objectapi.ListConverted(func(o *catalog.Object) any {
 		stored := catalog.ReadMTLS(o)
-		spec := policy.MTLS{Callers: stored.Callers, Redirect: map[string]string{}}
+		spec := policykinds.MTLS{Callers: stored.Callers, Redirect: map[string]string{}}
 		for _, port := range stored.Ports {
 			spec.Ports = append(spec.Ports, number(port))
 		}

@@ -13,10 +13,10 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/plaintextpb"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/policy/serverport"
 	"github.com/federator/federator/internal/region/membership"
-	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/sidecar/plaintext"
 	"github.com/federator/federator/internal/signals/loadreport"
 )

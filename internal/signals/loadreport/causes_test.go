@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 func ended(cause signals.Cause, rule string, counts signals.Counts) signals.Row {

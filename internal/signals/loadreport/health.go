@@ -6,8 +6,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/livepb"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 // Traffic returns the recent traffic to each destination. The calls to a service's cluster IP and to

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 // troubleWindow is the period of [health.Traffic.Recent]. With the delay of reports, a problem clears within 30 seconds.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 // withRules returns the report of a gateway that has sent five requests through each of some rules.

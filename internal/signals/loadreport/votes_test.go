@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/feature/health"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 // findings returns the severities and codes of the problems of a replica's traffic.

@@ -10,12 +10,12 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 // Envoy is an Envoy of a Gateway, on a loopback address of its own.

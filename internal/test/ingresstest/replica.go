@@ -18,12 +18,12 @@ import (
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds"
+	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/internal/wiring/xds"
 )
 
 // Replica is a replica of the region west, in the Kubernetes cluster west-1. One goroutine may write to it.

@@ -15,10 +15,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
-	"github.com/federator/federator/internal/xds"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/wiring/xds"
 	"github.com/federator/federator/peering/pb"
 )
 

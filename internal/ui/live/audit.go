@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/federator/federator/internal/api/hide"
 	"github.com/federator/federator/internal/api/livepb"
+	"github.com/federator/federator/internal/feature/hide"
 )
 
 // WatchAudit implements [livepb.LiveServer].

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/internal/api/livepb"
-	"github.com/federator/federator/internal/ingress/publiczone"
+	"github.com/federator/federator/internal/policy/publiczone"
 )
 
 const (

@@ -10,11 +10,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/api/hide"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/feature/hide"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 const (

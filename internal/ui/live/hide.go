@@ -3,7 +3,7 @@ package live
 import (
 	"slices"
 
-	"github.com/federator/federator/internal/api/hide"
+	"github.com/federator/federator/internal/feature/hide"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 

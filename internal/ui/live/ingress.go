@@ -8,13 +8,13 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/api/hide"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/feature/hide"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/internal/api/livepb"
-	"github.com/federator/federator/internal/machine/maintenance"
 	"github.com/federator/federator/internal/machine/maintenancerun"
+	"github.com/federator/federator/internal/policy/maintenance"
 )
 
 // WatchMaintenance implements [livepb.LiveServer].

@@ -5,9 +5,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/federator/federator/internal/api/hide"
 	"github.com/federator/federator/internal/api/livepb"
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/feature/hide"
+	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/peering/pb"
 )
 

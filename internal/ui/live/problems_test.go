@@ -8,7 +8,7 @@ import (
 
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/signals/health"
 )
 
 // measure returns the number by which a service is sorted. ok is false if the service has none.

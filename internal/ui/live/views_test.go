@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/api/hide"
 	"github.com/federator/federator/internal/api/livepb"
-	"github.com/federator/federator/internal/feature/health"
+	"github.com/federator/federator/internal/feature/hide"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/locality"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/signals"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/eastwest/tunnel"
+	"github.com/federator/federator/internal/dataplane/tunnel"
 )
 
 // GatewayView is the catalog as gateways need it. It stays empty while the federation has one

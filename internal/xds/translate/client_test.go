@@ -21,9 +21,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/bootstrap"
 	"github.com/federator/federator/internal/xds/ir"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )

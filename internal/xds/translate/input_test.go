@@ -16,10 +16,10 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
-	"github.com/federator/federator/internal/sidecar"
 	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/internal/wiring/builtin"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/source/file"
 )

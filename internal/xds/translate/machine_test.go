@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/egress/external"
-	"github.com/federator/federator/internal/machine/machinecatalog"
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/sidecar/machinecatalog"
 	"github.com/federator/federator/internal/sidecar/sidecarxds"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/ir"

@@ -16,8 +16,8 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/bootstrap"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/xds/bootstrap"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 

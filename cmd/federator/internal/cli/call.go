@@ -12,7 +12,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/peering/pb"
 )
 

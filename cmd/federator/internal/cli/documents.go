@@ -8,7 +8,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
+	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/source/file"
 )
 

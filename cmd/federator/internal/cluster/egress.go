@@ -7,7 +7,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 )
@@ -41,7 +41,7 @@ func withInstalledEgress(s, installed gateway.Installation, given func(flag stri
 func unchangedEgress(ctx context.Context, c *laptop.Cluster, s gateway.Installation, given func(string) bool) (
 	gateway.Installation, error,
 ) {
-	current, err := installed.Egress(ctx, c.Core, c.Namespace)
+	current, err := components.Egress(ctx, c.Core, c.Namespace)
 	if err == nil && withInstalledEgress(s, current, given) != current {
 		err = usage.Errorf("%s is installed with other settings for the egress gateway, and join cannot change them; pass these flags to %s",
 			c.Context, link.Command(c, "install", ""))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 )
@@ -42,7 +42,7 @@ func ingressPurposes(wanted, installed ingress.Installation) []link.Purpose {
 
 // unchangedIngress returns the installed settings, or an error if the flags of join differ from them.
 func unchangedIngress(ctx context.Context, c *laptop.Cluster, s ingress.Installation, given func(string) bool) (ingress.Installation, error) {
-	current, err := installed.Ingress(ctx, c.Core, c.Namespace)
+	current, err := components.Ingress(ctx, c.Core, c.Namespace)
 	if err == nil && withInstalledIngress(s, current, given) != current {
 		err = usage.Errorf("%s is installed with other settings for ingress, and join cannot change them; pass these flags to %s",
 			c.Context, link.Command(c, "install", ""))

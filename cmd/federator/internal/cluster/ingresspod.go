@@ -16,12 +16,12 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/provisioner"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/bootstrap"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kube/installed"
+	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/peering/pb"
@@ -145,7 +146,7 @@ func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task
 			return err
 		}
 	} else if like.Installed {
-		member, err := installed.Sidecars(ctx, task.To.Core, task.To.Namespace)
+		member, err := components.Sidecars(ctx, task.To.Core, task.To.Namespace)
 		if err != nil {
 			return fmt.Errorf("%s: %w", task.To.Context, err)
 		}

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/kube/probe"
+	"github.com/federator/federator/internal/wiring/probe"
 )
 
 // probePodCmd is what "check --probe" runs in its pods.

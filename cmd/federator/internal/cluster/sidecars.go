@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 )
@@ -69,13 +70,13 @@ func lookBeforeInstalling(ctx context.Context, c *laptop.Cluster, i *installFlag
 	if !given("openshift") {
 		i.values.OpenShift = installed.OpenShift(ctx, c.Core, c.Namespace)
 	}
-	current, err := installed.Sidecars(ctx, c.Core, c.Namespace)
+	current, err := components.Sidecars(ctx, c.Core, c.Namespace)
 	i.values.Sidecars = withInstalledSidecars(i.values.Sidecars, current, given)
 	purposes := append(installPurposes(ctx, c, i.values), sidecarPurposes(i.values.Sidecars, current)...)
-	ingress, ingressErr := installed.Ingress(ctx, c.Core, c.Namespace)
+	ingress, ingressErr := components.Ingress(ctx, c.Core, c.Namespace)
 	i.values.Ingress = withInstalledIngress(i.values.Ingress, ingress, given)
 	purposes = append(purposes, ingressPurposes(i.values.Ingress, ingress)...)
-	egress, egressErr := installed.Egress(ctx, c.Core, c.Namespace)
+	egress, egressErr := components.Egress(ctx, c.Core, c.Namespace)
 	i.values.Egress = withInstalledEgress(i.values.Egress, egress, given)
 	if i.values.Egress.Enabled {
 		purposes = append(purposes, link.ToInstallGateway)
@@ -85,7 +86,7 @@ func lookBeforeInstalling(ctx context.Context, c *laptop.Cluster, i *installFlag
 
 // unchangedSidecars returns the installed settings, or an error if the flags of join differ from them.
 func unchangedSidecars(ctx context.Context, c *laptop.Cluster, s inject.Installation, given func(string) bool) (inject.Installation, error) {
-	current, err := installed.Sidecars(ctx, c.Core, c.Namespace)
+	current, err := components.Sidecars(ctx, c.Core, c.Namespace)
 	if err == nil && withInstalledSidecars(s, current, given) != current {
 		err = usage.Errorf("%s is installed with other settings for sidecars, and join cannot change them; pass these flags to %s",
 			c.Context, link.Command(c, "install", ""))

@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/sidecar/webhookprobe"
+	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 )
@@ -44,7 +45,7 @@ func (a *app) testWebhookCmd() *cobra.Command {
 // with a port that the API server reaches. It chooses a different port only if anyPort is true. If the test cannot run, it
 // only prints a note.
 func (a *app) withReachableWebhook(ctx context.Context, c *laptop.Cluster, v deploy.Values, anyPort bool) (deploy.Values, error) {
-	current, err := installed.Sidecars(ctx, c.Core, c.Namespace)
+	current, err := components.Sidecars(ctx, c.Core, c.Namespace)
 	unchanged := current.Enabled && current.Port() == v.Sidecars.Port() && current.HostNetwork == v.Sidecars.HostNetwork
 	if err != nil || !v.Sidecars.Enabled || unchanged {
 		return v, err

@@ -15,10 +15,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 )
 
 const gatewayPort = "8680"

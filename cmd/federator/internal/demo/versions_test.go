@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 func TestTheCanaryRouteIsValid(t *testing.T) {

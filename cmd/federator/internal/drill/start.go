@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/drillrun/calljudge"
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/peering/pb"
 )
 

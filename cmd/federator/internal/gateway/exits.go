@@ -16,9 +16,9 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/kinds/kindspb"
 )
 
 // exit is one exit address of a gateway.

@@ -15,13 +15,13 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
-	"github.com/federator/federator/internal/eastwest/tunnel"
-	"github.com/federator/federator/internal/egress/egressxds"
+	"github.com/federator/federator/internal/egressgateway/egressxds"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/bootstrap"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/pb"
 )
 

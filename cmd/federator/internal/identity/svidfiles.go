@@ -16,10 +16,10 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/bootstrap"
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/accounts"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/xds/bootstrap"
-	"github.com/federator/federator/internal/xds/envoyprocess"
 	"github.com/federator/federator/peering/svid"
 )
 

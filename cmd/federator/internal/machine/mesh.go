@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/egress/clientcert"
+	"github.com/federator/federator/internal/dataplane/clientcert"
 	"github.com/federator/federator/internal/machine/definition"
 	"github.com/federator/federator/internal/machine/mesh"
 	"github.com/federator/federator/internal/sidecar/capture"

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/kindspb"
 )
 
 func (c commands) applyCmd() *cobra.Command {

@@ -4,8 +4,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/kindspb"
 )
 
 func (c commands) deleteCmd() *cobra.Command {

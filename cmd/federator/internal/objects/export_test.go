@@ -8,9 +8,9 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/kinds/builtin"
+	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 // store writes objects as the runner of rollouts does, which this agent lacks.

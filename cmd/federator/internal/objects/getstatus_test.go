@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
-	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 func TestGetJSONIncludesStatusAndOnlyOperatorObjectsCanBeApplied(t *testing.T) {

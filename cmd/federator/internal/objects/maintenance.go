@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/kindspb"
-	"github.com/federator/federator/internal/machine/maintenance"
 	"github.com/federator/federator/internal/machine/maintenancerun"
+	"github.com/federator/federator/internal/policy/maintenance"
 )
 
 func (c commands) maintenanceCmd() *cobra.Command {

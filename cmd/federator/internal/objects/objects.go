@@ -15,9 +15,9 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
-	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 // commands holds what the four commands share.

@@ -17,8 +17,8 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
 	"github.com/federator/federator/internal/rollout"
+	"github.com/federator/federator/internal/wiring/builtin"
 )
 
 // document returns a YAML document. name is NAME or NAMESPACE/NAME.

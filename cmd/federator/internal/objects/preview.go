@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/api/kindspb"
 )
 
 // previewReport is the JSON form of a [kindspb.Preview].

@@ -11,10 +11,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/kinds/builtin"
-	"github.com/federator/federator/internal/kinds/kindspb"
+	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/peering/pb"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/federator/federator/internal/rollout/canary"
+	"github.com/federator/federator/internal/policy/canary"
 )
 
 func TestFlagsBecomeASpec(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/signals"
-	"github.com/federator/federator/internal/signals/tap"
+	"github.com/federator/federator/internal/telemetry/tap"
 )
 
 func (a *app) tapCmd() *cobra.Command {

@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/xds/relay"
 	"github.com/federator/federator/internal/xds/summary"
 	"github.com/federator/federator/internal/xds/translate/envoy"

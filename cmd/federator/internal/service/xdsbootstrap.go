@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/xds/bootstrap"
+	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"

@@ -4,7 +4,7 @@ import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
-	"github.com/federator/federator/internal/sidecar"
+	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/xds/ir"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/federator/federator/internal/xds/envoyprocess"
+	"github.com/federator/federator/internal/dataplane/envoyprocess"
 )
 
 // MetricsPath is the only page of an Envoy's metrics port.

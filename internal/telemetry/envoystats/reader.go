@@ -1,0 +1,240 @@
+package envoystats
+
+import (
+	"math"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/internal/telemetry/cause"
+	"github.com/federator/federator/internal/xds/ir"
+)
+
+// Greater values in one series cannot be true, and are ignored.
+const (
+	maxCount   = 100_000_000
+	maxBytes   = 1 << 40
+	maxBuckets = 500
+	maxLatency = time.Hour
+)
+
+// A histogram with the buckets of a bootstrap takes about histogramBytes of a message, and Envoy sends at most 20 in one.
+const histogramBytes, maxExpectedRows = 2500, 20
+
+// Reader reads the messages of all Envoys of one replica.
+type Reader struct {
+	destinations destinations
+	gateways     *ingress.Reporters
+}
+
+// NewReader returns a reader that accepts the destinations of a view, and the answers and rules of gateways.
+func NewReader(v *ir.View, gateways *ingress.Reporters) *Reader {
+	r := &Reader{destinations{view: v, found: map[destination]foundDestination{}}, gateways}
+	r.destinations.asked.byCaller = map[string]map[string]time.Time{}
+	return r
+}
+
+// reading is the state while one message is read.
+type reading struct {
+	signals.Report
+	destinations *destinations
+	now          time.Time
+	gateways     *ingress.Reporters
+	// gateway is nil unless the sender is an Envoy of one.
+	gateway *ingress.Gateway
+	// route is set while a series is read for the figures of a rule.
+	route string
+	// pending has the latencies of the series that is being read, until they are added to a row.
+	pending signals.Counts
+	// rows has the index of each row of the report.
+	rows map[signals.Key]int
+	// clusters has the TCP traffic by the result of [statisticsName].
+	clusters map[string]*clusterTraffic
+	// pools has the saturation by the name of each cluster's statistics.
+	pools map[string]pool
+	// denials and strict have what was looked up in the policies.
+	denials map[cause.Call]denial
+	strict  map[netip.AddrPort]strictService
+}
+
+// newReading has room for an expected number of rows.
+func (r *Reader) newReading(caller, clientRegion string, now time.Time, expected int) *reading {
+	return &reading{
+		Report:       signals.Report{Caller: caller, ClientRegion: clientRegion, Rows: make([]signals.Row, 0, expected)},
+		destinations: &r.destinations,
+		now:          now,
+		gateways:     r.gateways,
+		gateway:      r.gateways.GatewayOf(caller),
+		rows:         make(map[signals.Key]int, expected),
+		clusters:     map[string]*clusterTraffic{},
+		pools:        map[string]pool{},
+		denials:      map[cause.Call]denial{},
+	}
+}
+
+// Read returns the report of an encoded ExportMetricsServiceRequest from an authenticated caller, which is a SPIFFE ID.
+func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
+	m := r.newReading(caller, clientRegion, now, min(len(message)/histogramBytes+1, maxExpectedRows))
+	err := eachMetric(message, func(one metric) {
+		m.Late = m.Late || one.isLate() && m.gateway == nil
+		if !m.read(&one) {
+			m.Ignored++
+		}
+	})
+	if err != nil {
+		return signals.Report{}, err
+	}
+	for _, c := range m.clusters {
+		c.divideBytes(m.Rows)
+		m.countSilent(c)
+	}
+	m.addSaturation()
+	m.Rows = slices.DeleteFunc(m.Rows, func(row signals.Row) bool { return row.IsZero() })
+	m.separateRoutes()
+	return m.Report, nil
+}
+
+// read adds one series, or returns false.
+func (m *reading) read(one *metric) bool {
+	name := string(one.name)
+	switch {
+	case len(name) > 2*ir.MaxName:
+		return false
+	case strings.HasPrefix(name, "cluster."):
+		return m.readCluster(name, one)
+	case strings.HasPrefix(name, "tcp."):
+		return m.readBytes(name, one)
+	case strings.HasPrefix(name, "server.stats_overflow."): // requests and connections for which Envoy had no series left
+		n, ok := one.number(sumField, maxCount)
+		if m.gateway != nil && strings.HasSuffix(name, ".histogram") {
+			m.DroppedRoutes += n
+		} else {
+			m.Dropped += n
+		}
+		return ok
+	}
+	if target, found := strings.CutPrefix(name, failedPrefix); found &&
+		(strings.HasPrefix(target, ir.UnknownHostPrefix) || strings.HasPrefix(target, ir.UnknownPortPrefix)) {
+		return m.readUnknown(target, one)
+	}
+	s, ok := parseSeries(name)
+	switch {
+	case !ok:
+		return false
+	case s.isOfGatewayRule():
+		m.readGatewayRule(s, one)
+		return true
+	case s.isCountedAgain():
+		return true
+	case s.hasRequests():
+		m.readServiceRule(s, one)
+		return m.readRequests(&s, one)
+	}
+	return m.readConnections(&s, one)
+}
+
+// row returns the index of the row of a series, or false if the caller cannot have its destination.
+func (m *reading) row(s *series, protocol signals.Protocol, v verdict) (int, bool) {
+	d := s.destination()
+	if d.kind == signals.External {
+		if _, namespace := ir.WorkloadName(m.Caller); d.service.Namespace != namespace {
+			return 0, false
+		}
+	}
+	d, ok := m.destinations.accept(d, m.now)
+	if m.gateway != nil && ir.IsOwnAnswer(s.target) {
+		d, ok = ownAnswers(m.gateway), true
+	}
+	if !ok {
+		return 0, false
+	}
+	if v.cause.IsCallerFault() {
+		return m.rowOf(callerFault(d.service), protocol, "", v), true
+	}
+	return m.rowOf(d, protocol, s.encryption(), v), true
+}
+
+func (m *reading) rowOf(d destination, protocol signals.Protocol, encryption signals.Encryption, v verdict) int {
+	key := signals.Key{
+		Caller:       m.Caller,
+		ClientRegion: m.ClientRegion,
+		Service:      d.service,
+		Version:      d.version,
+		Locality:     catalog.Locality{Region: d.region},
+		Cluster:      d.cluster,
+		Kind:         d.kind,
+		Protocol:     protocol,
+		Encryption:   encryption,
+		Cause:        v.cause,
+		Rule:         v.rule,
+		Route:        m.route,
+	}
+	i, exists := m.rows[key]
+	if !exists {
+		i = len(m.Rows)
+		m.rows[key] = i
+		m.Rows = append(m.Rows, signals.Row{Key: key})
+	}
+	return i
+}
+
+func (m *reading) readRequests(s *series, histogram *metric) bool {
+	total, ok := histogram.total()
+	if !ok || total == 0 {
+		return ok
+	}
+	unit := time.Microsecond
+	if s.statistic == ir.OtherRequests {
+		unit = time.Millisecond
+	}
+	e := s.ending()
+	e.AtGateway = m.gateway != nil
+	patience := cause.Patience(m.Caller)
+	row := -1
+	for bucket := range histogram.values.len() {
+		n := histogram.values.uint(bucket)
+		if n == 0 {
+			continue
+		}
+		latency := time.Duration(min(middleOf(histogram.bounds, bucket)*float64(unit), float64(maxLatency)))
+		if waitedLong := e.Class == "" && latency >= patience; row < 0 || waitedLong != e.WaitedLong {
+			m.addPending(row, s, e)
+			e.WaitedLong = waitedLong
+			if row, ok = m.row(s, signals.HTTP, m.verdictOf(s, e, e.Cause())); !ok {
+				return false
+			}
+		}
+		m.pending.Latency.Add(latency, n)
+	}
+	m.addPending(row, s, e)
+	return true
+}
+
+// addPending moves the pending requests, which all have one ending, to a row.
+func (m *reading) addPending(row int, s *series, e *cause.Ending) {
+	n := m.pending.Latency.Count()
+	if n == 0 {
+		return
+	}
+	countRequests(&m.Rows[row], e, n)
+	if !s.isUpgrade() { // for which Envoy has measured the whole session
+		m.Rows[row].Latency.Merge(m.pending.Latency)
+	}
+	m.pending.Reset()
+}
+
+// middleOf returns the value that stands for a bucket. To spread the requests over the bucket would double the greatest
+// error of a percentile, because a server with a steady delay has all of them at one end.
+func middleOf(bounds words, bucket int) float64 {
+	switch bucket {
+	case 0:
+		return bounds.float(0) * 0.75
+	case bounds.len():
+		return bounds.float(bucket - 1)
+	}
+	return math.Sqrt(bounds.float(bucket-1) * bounds.float(bucket))
+}

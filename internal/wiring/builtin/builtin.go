@@ -1,0 +1,51 @@
+// Package builtin lists the kinds that federator serves. Package kinds describes what follows from the list.
+package builtin
+
+import (
+	"slices"
+
+	"github.com/federator/federator/internal/egress"
+	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/egress/gateway"
+	"github.com/federator/federator/internal/evacuation/kubespec"
+	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/ingress/zonerecords"
+	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/kinds/kindindex"
+	"github.com/federator/federator/internal/machine/maintenancerun"
+	"github.com/federator/federator/internal/policykinds"
+	"github.com/federator/federator/internal/rollout"
+	"github.com/federator/federator/internal/spiffe/bundle"
+	"github.com/federator/federator/kube/api/v1alpha1"
+)
+
+// All returns every kind, in the order of a [kinds.Registry].
+func All() kinds.Registry {
+	first := kinds.Registry{
+		kinds.RegionTrustKind(), bundle.Declaration(), kinds.ExportRuleKind(), kinds.StaticServiceKind(), kinds.DrillGateKind(),
+		kinds.ResolutionPolicyKind(), policykinds.MTLSPolicyKind(), policykinds.AccessPolicyKind(), kinds.DrillScheduleKind(), drill(),
+		kubespec.Declaration(),
+	}
+	last := kinds.Registry{
+		zonerecords.Declaration(), gateway.Declaration(), external.Declaration(), egress.Declaration(),
+		// A default is written after the policies that allow what it denies, and deleted before them.
+		policykinds.NamespacePolicyKind(), policykinds.FederationPolicyKind(),
+		rollout.ActiveBackendKind(), rollout.RolloutKind(), maintenancerun.Declaration(),
+	}
+	return slices.Concat(first, compile.Kinds(), last, kinds.DeclaredByTest)
+}
+
+// Kinds returns the kinds of "federator apply".
+func Kinds() kinds.Registry {
+	return All().Where(func(k *kinds.Kind) bool { return !k.Kubernetes.Only })
+}
+
+// drill is read by package intents. It is declared here, because its type is in a released package.
+func drill() *kinds.Kind {
+	return kinds.Declare(kinds.Declaration[v1alpha1.DrillSpec]{Info: kinds.Info{
+		Name:       "Drill",
+		Plural:     v1alpha1.ResourceDrills,
+		Namespaced: true,
+		Kubernetes: kinds.Resource{Component: kindindex.Core, Only: true},
+	}})
+}
