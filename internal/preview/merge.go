@@ -10,7 +10,7 @@ import (
 
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/sidecar/strictmtls"
+	"github.com/federator/federator/internal/region/membership"
 )
 
 // The limits of an answer, and of the merged list.
@@ -22,7 +22,7 @@ const (
 )
 
 // merge combines the replies. With silenceBlocks, a cluster or a region of which no replica has answered is an obstacle.
-func merge(replies []strictmtls.Reply[*kindspb.Preview], regions []string, silenceBlocks bool) *kindspb.Preview {
+func merge(replies []membership.Reply[*kindspb.Preview], regions []string, silenceBlocks bool) *kindspb.Preview {
 	out := &kindspb.Preview{}
 	answered := map[string]bool{}
 	asked := map[string]bool{}

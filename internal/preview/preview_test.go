@@ -190,12 +190,12 @@ func TestOnlyPoliciesForANamespaceOrTheFederationAreWide(t *testing.T) {
 }
 
 func TestARegionWithoutAnAnswerIsAnObstacle(t *testing.T) {
-	reply := func(name, region string, err error, calls ...*kindspb.RefusedCall) strictmtls.Reply[*kindspb.Preview] {
+	reply := func(name, region string, err error, calls ...*kindspb.RefusedCall) membership.Reply[*kindspb.Preview] {
 		replica := catalog.Replica{Name: name, Region: region, Cluster: region + "-1"}
-		return strictmtls.Reply[*kindspb.Preview]{Replica: replica, Answer: &kindspb.Preview{Calls: calls}, Err: err}
+		return membership.Reply[*kindspb.Preview]{Replica: replica, Answer: &kindspb.Preview{Calls: calls}, Err: err}
 	}
 	down := errors.New("timeout")
-	replies := []strictmtls.Reply[*kindspb.Preview]{
+	replies := []membership.Reply[*kindspb.Preview]{
 		reply("w0", "west", nil, &kindspb.RefusedCall{Caller: "a", PerSecond: 1}),
 		reply("w1", "west", nil, &kindspb.RefusedCall{Caller: "a", PerSecond: 2}, &kindspb.RefusedCall{Caller: "b", Condition: "maybe"}),
 		reply("w2", "west", down),

@@ -16,8 +16,6 @@ package diagnose
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -81,23 +79,13 @@ type Report struct {
 // AskRegion asks the other replicas of the region concurrently, and returns their reports
 // ordered by name.
 func (d *Diagnostics) AskRegion(ctx context.Context) []Report {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	replicas := d.Members.Siblings()
-	slices.SortStableFunc(replicas, func(a, b catalog.Replica) int { return strings.Compare(a.Name, b.Name) })
-	replicas = slices.CompactFunc(replicas, func(a, b catalog.Replica) bool { return a.Name == b.Name })
-	reports := make([]Report, len(replicas))
-	var group sync.WaitGroup
-	for i, replica := range replicas {
-		group.Go(func() {
-			conn, err := d.Peers.Client(replica)
-			reports[i] = (Report{Replica: replica.Name, Err: err})
-			if err == nil {
-				reports[i].Result, reports[i].Err = ask(ctx, conn, func() bool { return d.Alive(replica.Name) })
-			}
-		})
+	check := func(ctx context.Context, replica catalog.Replica, conn *grpc.ClientConn) (*pb.CheckResponse, error) {
+		return ask(ctx, conn, func() bool { return d.Alive(replica.Name) })
 	}
-	group.Wait()
+	reports := []Report{}
+	for _, reply := range membership.AskEach(ctx, d.Peers.Client, membership.Distinct(d.Members.Siblings()), askTimeout, check) {
+		reports = append(reports, Report{Replica: reply.Replica.Name, Result: reply.Answer, Err: reply.Err})
+	}
 	return reports
 }
 

@@ -26,15 +26,15 @@ func (p *Server) reviewSidecars(ctx context.Context) error {
 // findElsewhere implements [presence.Ask]. The answer is complete if most replicas share it, since otherwise this one may be
 // what is cut off. A replica of an earlier release may have any sidecar.
 func (p *Server) findElsewhere(ctx context.Context, keys []string) (ages map[string]time.Duration, complete bool) {
-	answers := askSiblingsWith(ctx, p, presencepb.NewPresenceClient, presencepb.PresenceClient.Find, &presencepb.FindRequest{Keys: keys})
+	answers := askSiblings(ctx, p, presencepb.NewPresenceClient, presencepb.PresenceClient.Find, &presencepb.FindRequest{Keys: keys})
 	ages = map[string]time.Duration{}
 	agreeing, hasOld := 1, false
 	for _, a := range answers {
-		hasOld = hasOld || status.Code(a.err) == codes.Unimplemented
-		if a.err == nil {
+		hasOld = hasOld || status.Code(a.Err) == codes.Unimplemented
+		if a.Err == nil {
 			agreeing++
 		}
-		for key, age := range a.said.GetAges() {
+		for key, age := range a.Answer.GetAges() {
 			if least, found := ages[key]; !found || age.AsDuration() < least {
 				ages[key] = age.AsDuration()
 			}

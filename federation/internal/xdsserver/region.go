@@ -4,9 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -15,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -60,11 +58,11 @@ func (p *Server) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
 // RegionStatus returns the xDS status of each replica of the region, with this replica first.
 func (p *Server) RegionStatus(ctx context.Context, r *pb.XDSStatusRequest) []*pb.XDSServer {
 	out := []*pb.XDSServer{p.Status(r)}
-	for _, a := range askSiblings(ctx, p, pb.SiblingsClient.XDSStatus, r) {
-		if a.err != nil {
-			a.said = &pb.XDSServer{Replica: a.replica, Error: silence(a.err)}
+	for _, a := range askSiblings(ctx, p, pb.NewSiblingsClient, pb.SiblingsClient.XDSStatus, r) {
+		if a.Err != nil {
+			a.Answer = &pb.XDSServer{Replica: a.Replica.Name, Error: silence(a.Err)}
 		}
-		out = append(out, a.said)
+		out = append(out, a.Answer)
 	}
 	return out
 }
@@ -98,9 +96,9 @@ func (p *Server) RegionConfig(ctx context.Context, r *pb.XDSConfigRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range askSiblings(ctx, p, pb.SiblingsClient.XDSConfig, r) {
-		out.Clients = append(out.Clients, a.said.GetClients()...)
-		if status.Code(a.err) == codes.ResourceExhausted || proto.Size(out) > maxAnswer {
+	for _, a := range askSiblings(ctx, p, pb.NewSiblingsClient, pb.SiblingsClient.XDSConfig, r) {
+		out.Clients = append(out.Clients, a.Answer.GetClients()...)
+		if status.Code(a.Err) == codes.ResourceExhausted || proto.Size(out) > maxAnswer {
 			return nil, tooLong()
 		}
 	}
@@ -110,39 +108,13 @@ func (p *Server) RegionConfig(ctx context.Context, r *pb.XDSConfigRequest) (*pb.
 	return out, nil
 }
 
-type answer[A any] struct {
-	replica string
-	said    A
-	err     error
-}
-
-// askSiblings asks all at once, and returns their answers by name.
-func askSiblings[Q, A any](ctx context.Context, p *Server, method func(pb.SiblingsClient, context.Context, Q, ...grpc.CallOption) (A, error), question Q) []answer[A] {
-	return askSiblingsWith(ctx, p, pb.NewSiblingsClient, method, question)
-}
-
-// askSiblingsWith is [askSiblings] for any service.
-func askSiblingsWith[C, Q, A any](
+// askSiblings calls a method of the other replicas of the region, and returns their replies ordered by name.
+func askSiblings[C, Q, A any](
 	ctx context.Context, p *Server, newClient func(grpc.ClientConnInterface) C,
-	method func(C, context.Context, Q, ...grpc.CallOption) (A, error), question Q,
-) []answer[A] {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	siblings := p.Members.Siblings()
-	slices.SortStableFunc(siblings, func(a, b catalog.Replica) int { return strings.Compare(a.Name, b.Name) })
-	siblings = slices.CompactFunc(siblings, func(a, b catalog.Replica) bool { return a.Name == b.Name })
-	answers := make([]answer[A], len(siblings))
-	var asking sync.WaitGroup
-	for i, sibling := range siblings {
-		asking.Go(func() {
-			a := &answers[i]
-			conn, err := p.Peers.Client(sibling)
-			a.replica, a.err = sibling.Name, err
-			if err == nil {
-				a.said, a.err = method(newClient(conn), ctx, question)
-			}
-		})
+	method func(C, context.Context, Q, ...grpc.CallOption) (A, error), request Q,
+) []membership.Reply[A] {
+	call := func(ctx context.Context, _ catalog.Replica, conn *grpc.ClientConn) (A, error) {
+		return method(newClient(conn), ctx, request)
 	}
-	asking.Wait()
-	return answers
+	return membership.AskEach(ctx, p.Peers.Client, membership.Distinct(p.Members.Siblings()), askTimeout, call)
 }

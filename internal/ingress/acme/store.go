@@ -6,8 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"sync"
+	"slices"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
@@ -15,6 +17,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/zonerecords"
+	"github.com/federator/federator/internal/region/membership"
 )
 
 // spreadTimeout is how long an update waits for the other replicas. cert-manager waits two seconds for the answer.
@@ -65,18 +68,11 @@ func (s *Service) removeExpired(ctx context.Context) error {
 func (s *Service) awaitReplicas(ctx context.Context, c zonerecords.Challenge) {
 	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
 	defer cancel()
-	var asking sync.WaitGroup
-	defer asking.Wait()
-	for _, other := range s.Replicas() {
-		if other.Region == s.Self.Region && other.Name == s.Self.Name {
-			continue
-		}
-		asking.Go(func() {
-			if conn, err := s.Connect(other); err == nil {
-				_, _ = acmepb.NewChallengesClient(conn).Await(ctx, &acmepb.AwaitRequest{Host: c.Host, Value: c.Value})
-			}
-		})
+	isSelf := func(r catalog.Replica) bool { return r.Region == s.Self.Region && r.Name == s.Self.Name }
+	await := func(ctx context.Context, _ catalog.Replica, conn *grpc.ClientConn) (*acmepb.AwaitResponse, error) {
+		return acmepb.NewChallengesClient(conn).Await(ctx, &acmepb.AwaitRequest{Host: c.Host, Value: c.Value})
 	}
+	membership.AskEach(ctx, s.Connect, slices.DeleteFunc(slices.Clone(s.Replicas()), isSelf), spreadTimeout, await)
 	s.Table.Await(ctx, c)
 }
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"sync"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/internal/api/publicdnspb"
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/region/membership"
 )
 
 // askTimeout is short, because a dead replica must not delay the checks.
@@ -30,35 +31,18 @@ type Replicas struct {
 
 // Envoys asks all other replicas at once. One that does not answer serves no Envoy for long.
 func (r *Replicas) Envoys(ctx context.Context) []Connection {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	envoys := r.Own()
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for _, other := range r.All() {
-		if other.Region != r.Self.Region || other.Cluster != r.Self.Cluster || other.Name == r.Self.Name {
-			continue
-		}
-		asking.Go(func() {
-			theirs := r.ask(ctx, other)
-			mu.Lock()
-			defer mu.Unlock()
-			envoys = append(envoys, theirs...)
-		})
+	others := slices.DeleteFunc(slices.Clone(r.All()), func(other catalog.Replica) bool {
+		return other.Region != r.Self.Region || other.Cluster != r.Self.Cluster || other.Name == r.Self.Name
+	})
+	for _, reply := range membership.AskEach(ctx, r.Connect, others, askTimeout, listEnvoys) {
+		envoys = append(envoys, reply.Answer...)
 	}
-	asking.Wait()
 	return envoys
 }
 
-func (r *Replicas) ask(ctx context.Context, other catalog.Replica) (envoys []Connection) {
-	conn, err := r.Connect(other)
-	if err != nil {
-		return nil
-	}
+func listEnvoys(ctx context.Context, _ catalog.Replica, conn *grpc.ClientConn) (envoys []Connection, err error) {
 	response, err := publicdnspb.NewPublicDNSClient(conn).ListEnvoys(ctx, &publicdnspb.ListEnvoysRequest{})
-	if err != nil {
-		return nil
-	}
 	for _, e := range response.GetEnvoys() {
 		status, statusErr := netip.ParseAddrPort(e.GetStatus())
 		address, addressErr := netip.ParseAddr(e.GetAddress())
@@ -74,7 +58,7 @@ func (r *Replicas) ask(ctx context.Context, other catalog.Replica) (envoys []Con
 			envoys = append(envoys, Connection{envoy, e.GetUnloadedSecrets()})
 		}
 	}
-	return envoys
+	return envoys, err
 }
 
 // Register adds the service by which the other replicas ask this one.

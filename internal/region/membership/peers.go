@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -244,4 +245,43 @@ func Ask[T any](ctx context.Context, p *Peers, replicas []catalog.Replica, timeo
 		return zero, ErrNobody
 	}
 	return zero, errors.Join(errs...)
+}
+
+// Reply is the answer of one replica, or why there is none.
+type Reply[T any] struct {
+	Replica catalog.Replica
+	Answer  T
+	Err     error
+}
+
+// AskEach calls all replicas at once, and returns their replies in the same order. connect is normally [Peers.Client].
+// A dead replica delays the result by the whole timeout, so the timeout is as long as the caller can afford to wait.
+func AskEach[T any](
+	ctx context.Context, connect func(catalog.Replica) (*grpc.ClientConn, error), replicas []catalog.Replica, timeout time.Duration,
+	call func(context.Context, catalog.Replica, *grpc.ClientConn) (T, error),
+) []Reply[T] {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	replies := make([]Reply[T], len(replicas))
+	var asking sync.WaitGroup
+	for i, r := range replicas {
+		asking.Go(func() {
+			conn, err := connect(r)
+			replies[i] = Reply[T]{Replica: r, Err: err}
+			if err == nil {
+				replies[i].Answer, replies[i].Err = call(ctx, r, conn)
+			}
+		})
+	}
+	asking.Wait()
+	return replies
+}
+
+// Distinct sorts replicas by region and name. Of a replica that is known at several addresses, it keeps the first.
+func Distinct(replicas []catalog.Replica) []catalog.Replica {
+	byName := func(a, b catalog.Replica) int {
+		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Name, b.Name))
+	}
+	slices.SortStableFunc(replicas, byName)
+	return slices.CompactFunc(replicas, func(a, b catalog.Replica) bool { return byName(a, b) == 0 })
 }

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
+
+	"google.golang.org/grpc"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/plaintextpb"
 	"github.com/federator/federator/internal/dataplane/sidecar"
+	"github.com/federator/federator/internal/region/membership"
 )
 
 // maxCallers limits the callers of all services in an answer.
@@ -17,24 +19,18 @@ const maxCallers = 100
 // Callers returns the first programs that have called the sidecars of this region in plaintext within the
 // [DefaultWindow], by service. gaps say why others may be missing.
 func (s *Surveyor) Callers(ctx context.Context) (callers []*plaintextpb.Caller, gaps []string) {
-	siblings := s.Members.Siblings()
-	answers := make([]*plaintextpb.ListCallersResponse, len(siblings))
-	var asking sync.WaitGroup
-	for i, replica := range siblings {
-		asking.Go(func() {
-			if conn, err := s.Connect(replica); err == nil {
-				answers[i], _ = plaintextpb.NewPlaintextClient(conn).ListCallers(ctx, &plaintextpb.ListCallersRequest{}) // nil is a gap
-			}
-		})
+	list := func(ctx context.Context, _ catalog.Replica, conn *grpc.ClientConn) (*plaintextpb.ListCallersResponse, error) {
+		return plaintextpb.NewPlaintextClient(conn).ListCallers(ctx, &plaintextpb.ListCallersRequest{})
 	}
-	asking.Wait()
+	replies := membership.AskEach(ctx, s.Connect, s.Members.Siblings(), askTimeout, list)
 	own := s.ownCallers()
 	callers, more := own.GetCallers(), own.GetMoreCallers()
-	for i, answer := range answers {
-		if answer == nil {
-			gaps = append(gaps, "replica "+siblings[i].Name+" has not listed the plaintext callers of its sidecars")
+	for _, reply := range replies {
+		if reply.Err != nil {
+			gaps = append(gaps, "replica "+reply.Replica.Name+" has not listed the plaintext callers of its sidecars")
 		}
-		callers, more = append(callers, answer.GetCallers()...), more || answer.GetMoreCallers()
+		callers = append(callers, reply.Answer.GetCallers()...)
+		more = more || reply.Answer.GetMoreCallers()
 	}
 	slices.SortFunc(callers, compareCallers)
 	callers = slices.CompactFunc(callers, func(a, b *plaintextpb.Caller) bool { return compareCallers(a, b) == 0 })

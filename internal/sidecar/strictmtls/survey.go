@@ -1,10 +1,7 @@
 package strictmtls
 
 import (
-	"cmp"
 	"context"
-	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -78,45 +75,27 @@ type reply struct {
 	err error
 }
 
-// Reply is the answer of one replica to [AskAll], or why there is none.
-type Reply[T any] struct {
-	Replica catalog.Replica
-	Answer  T
-	Err     error
-}
-
 // AskAll asks all replicas of the federation at once: this one by calling own, and the others through their connections.
 func AskAll[T any](
 	ctx context.Context, s *Surveyor, own func(context.Context) (T, error), other func(context.Context, *grpc.ClientConn) (T, error),
-) []Reply[T] {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	byName := func(a, b catalog.Replica) int {
-		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Name, b.Name))
+) []membership.Reply[T] {
+	isSelf := func(r catalog.Replica) bool {
+		return r.Region == s.Members.Self.Region && r.Name == s.Members.Self.Name
 	}
-	replicas := append([]catalog.Replica{s.Members.Self}, s.Members.All()...)
-	slices.SortStableFunc(replicas, byName)
-	replicas = slices.CompactFunc(replicas, func(a, b catalog.Replica) bool { return byName(a, b) == 0 })
-	ask := func(replica catalog.Replica) (none T, err error) {
-		if byName(replica, s.Members.Self) == 0 {
-			return own(ctx)
+	connect := func(r catalog.Replica) (*grpc.ClientConn, error) {
+		if isSelf(r) {
+			return nil, nil
 		}
-		conn, err := s.Connect(replica)
-		if err != nil {
-			return none, err
+		return s.Connect(r)
+	}
+	call := func(ctx context.Context, r catalog.Replica, conn *grpc.ClientConn) (T, error) {
+		if isSelf(r) {
+			return own(ctx)
 		}
 		return other(ctx, conn)
 	}
-	replies := make([]Reply[T], len(replicas))
-	var asking sync.WaitGroup
-	for i, replica := range replicas {
-		asking.Go(func() {
-			answer, err := ask(replica)
-			replies[i] = Reply[T]{replica, answer, err}
-		})
-	}
-	asking.Wait()
-	return replies
+	replicas := append([]catalog.Replica{s.Members.Self}, s.Members.All()...)
+	return membership.AskEach(ctx, connect, membership.Distinct(replicas), askTimeout, call)
 }
 
 // askAll surveys all clusters. exported is the service in the federation's catalog, or nil.

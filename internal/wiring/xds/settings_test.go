@@ -22,7 +22,6 @@ import (
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/defaults"
 	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/policykinds"
 	policies "github.com/federator/federator/internal/policykinds"
 	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/internal/xds/ir"
