@@ -277,7 +277,7 @@ type Schedule struct {
 	// Objective is how long after the ramp an answer may still name the scope. It decides the verdict.
 	Objective Duration `json:"objective,omitempty"`
 	// Calls says how much worse the calls of applications may get before the drill is aborted.
-	Calls CallBudget `json:"calls,omitzero"`
+	Calls CallBudget `json:"calls,omitzero" protocol:"19"`
 	// Alarms abort a drill if they fail.
 	Alarms []Alarm `json:"alarms,omitempty"`
 }

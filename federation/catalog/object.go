@@ -65,7 +65,7 @@ type Policy struct {
 	RegionOrderFrom map[string][]string `json:"regionOrderFrom,omitempty"`
 	// FixedOrder ranks the regions of the order before the client's own, so that one region
 	// is active for all clients and the others stand by.
-	FixedOrder bool `json:"fixedOrder,omitempty"`
+	FixedOrder bool `json:"fixedOrder,omitempty" protocol:"16"`
 	// Weights gives localities ("region" or "region/zone") a relative weight, 0 to
 	// 1000000. Regions with a weight share one priority instead of being ranked, and
 	// a zone that is not named beside others of its region has 1.
@@ -85,14 +85,14 @@ type Policy struct {
 	Safety *Safety `json:"safety,omitempty"`
 	// RegionGroups lists regions that share one priority, at the position of the best of them. A
 	// client's own region is never part of a group.
-	RegionGroups [][]string `json:"regionGroups,omitempty"`
+	RegionGroups [][]string `json:"regionGroups,omitempty" protocol:"19"`
 	// SpreadWithin lets regions that are ranked by round-trip time share one priority with the
 	// nearest of them, if they are at most this much further away.
-	SpreadWithin *Duration `json:"spreadWithin,omitempty"`
+	SpreadWithin *Duration `json:"spreadWithin,omitempty" protocol:"19"`
 	// Capacity limits the traffic that a locality gets while others have room.
-	Capacity *Capacity `json:"capacity,omitempty"`
+	Capacity *Capacity `json:"capacity,omitempty" protocol:"19"`
 	// Failback delays the return of traffic to a locality that has failed.
-	Failback *Failback `json:"failback,omitempty"`
+	Failback *Failback `json:"failback,omitempty" protocol:"19"`
 }
 
 // Capacity declares how many requests the endpoints of a service can serve.

@@ -17,12 +17,17 @@ func (k ObjectKind) ProtocolFor(spec []byte) int {
 		return machineProtocol
 	}
 	if k == KindClusterPolicy {
-		return kindindex.ResolutionOptions(string(k), spec)
+		if required := kindindex.Stored[string(KindPolicy)].Fields.Protocol(spec, "policy"); required >= kindindex.FailoverProtocol {
+			return required
+		}
+		return 0 // released replicas store a cluster's fixedOrder under any protocol, and must be able to replay that
 	}
-	if gate := kindindex.Stored[string(k)].Fields; gate != nil {
-		return max(k.Protocol(), gate(string(k), spec))
+	entry := kindindex.Stored[string(k)]
+	required := max(k.Protocol(), entry.Fields.Protocol(spec, "spec"))
+	if entry.Values != nil {
+		return max(required, entry.Values(string(k), spec))
 	}
-	return k.Protocol()
+	return required
 }
 
 // Protocol returns the Raft protocol that every replica of the federation must support before an

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
 // The names of the kinds that belong to no feature.
@@ -55,7 +54,7 @@ func DrillScheduleKind() *Kind {
 	return Declare(Declaration[catalog.Schedule]{
 		Info: Info{
 			Name: KindDrillSchedule, Plural: "drillschedules", Aliases: []string{"schedule", "schedules"}, ShortForm: "DrillSchedule",
-			StoredAs: catalog.KindSchedule, Role: catalog.RoleOperator, Fields: kindindex.CallBudget,
+			StoredAs: catalog.KindSchedule, Role: catalog.RoleOperator,
 		},
 		Validate: func(name string, s catalog.Schedule) []error {
 			s.Region = cmp.Or(s.Region, "local") // the agent fills in its own region

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/kinds/kindindex"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -77,9 +78,9 @@ func TestTheSectionsThatCameWithExternalAuthRequireTheirProtocol(t *testing.T) {
 		`{"externalAuth":{"http":{"overrideHeaders":["a"]}}}`:   19,
 		`{"exempt":["externalAuth"]}`:                           17,
 		`{"routesMay":{"exempt":["grpcWeb"]}}`:                  17,
-		`{"apiKeys":{"sources":[{"digests":{"preserve":""}}]}}`: 0,
+		`{"apiKeys":{"sources":[{"digests":{"preserve":""}}]}}`: traffic.IngressProtocol,
 	} {
-		if found := kindindex.TokenOptions("edgepolicy", []byte(spec)); found != want {
+		if found := catalog.ObjectKind("edgepolicy").ProtocolFor([]byte(spec)); found != want {
 			t.Errorf("%s: expected protocol %d, found %d", spec, want, found)
 		}
 	}

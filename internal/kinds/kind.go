@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path"
 	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -53,9 +55,10 @@ type Info struct {
 	Role catalog.Role
 	// Protocol is the Raft protocol that every replica of every region must support before an object
 	// is written. The first write raises the region to it. A new kind needs a new protocol, because older
-	// replicas would ignore its objects. Fields, if set, gives the protocol of later fields.
+	// replicas would ignore its objects. A later field has its protocol in a tag; see [kindindex.Fields]. Values, if set,
+	// gives the protocol of later values of a field.
 	Protocol int
-	Fields   kindindex.FieldGate
+	Values   kindindex.ValueGate
 	// OnlyApplyChecks is true for a released kind whose Protocol the state machine does not know, and so must not check.
 	OnlyApplyChecks bool
 	// MaxSpec limits a spec, in bytes of JSON. The default is [catalog.MaxSpec].
@@ -175,7 +178,8 @@ func (k *Kind) Versions() (versions []string) {
 // Entries returns what package kindindex holds of the kind, by the names under which its objects are stored.
 func (k *Kind) Entries() map[string]kindindex.Entry {
 	entries := map[string]kindindex.Entry{}
-	entry := kindindex.Entry{Kind: traffic.Kind(k.Name), Protocol: k.Protocol, Fields: k.Fields}
+	entry := kindindex.Entry{Kind: traffic.Kind(k.Name), Protocol: k.Protocol, Fields: kindindex.Fields{}, Values: k.Values}
+	k.addLaterFields(entry.Fields, k.Type, "")
 	if copied := entry; k.Kubernetes.CopiedAs != "" {
 		copied.Protocol = max(k.Protocol, traffic.Protocol) // which came with the copies
 		entries[string(k.Kubernetes.CopiedAs)] = copied
@@ -184,10 +188,37 @@ func (k *Kind) Entries() map[string]kindindex.Entry {
 		entry.MaxSpec = k.MaxSpec
 	}
 	entry.Ingress = k.Ingress != 0
-	if k.Protocol != 0 && !k.OnlyApplyChecks || k.Fields != nil {
+	if k.Protocol != 0 && !k.OnlyApplyChecks || k.Values != nil || len(entry.Fields) > 0 {
 		entries[string(k.StoredAs)] = entry
 	}
 	return entries
+}
+
+// addLaterFields adds the fields of a type, at any depth, whose tag has a higher protocol than the kind.
+func (k *Kind) addLaterFields(fields kindindex.Fields, t reflect.Type, prefix string, outer ...reflect.Type) {
+	if slices.Contains(outer, t) { // the type contains itself
+		return
+	}
+	outer = append(outer, t)
+	switch t.Kind() {
+	case reflect.Pointer:
+		k.addLaterFields(fields, t.Elem(), prefix, outer...)
+	case reflect.Slice, reflect.Map:
+		k.addLaterFields(fields, t.Elem(), prefix+"*.", outer...)
+	case reflect.Struct:
+		for field := range t.Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			if field.Anonymous && name == "" {
+				k.addLaterFields(fields, field.Type, prefix, outer...)
+			} else if field.IsExported() && name != "-" {
+				at := prefix + cmp.Or(name, field.Name)
+				if protocol, _ := strconv.Atoi(field.Tag.Get("protocol")); protocol > k.Protocol {
+					fields[at] = protocol
+				}
+				k.addLaterFields(fields, field.Type, at+".", outer...)
+			}
+		}
+	}
 }
 
 // Check decodes a spec strictly and validates it. It returns the canonical JSON of the spec.

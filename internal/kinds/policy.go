@@ -16,7 +16,7 @@ func ResolutionPolicyKind() *Kind {
 		Info: Info{
 			Name: KindResolutionPolicy, Plural: "resolutionpolicies", Aliases: []string{"policy", "policies", "respol"}, ShortForm: "Policy",
 			Namespaced: true, GlobalName: catalog.DefaultPolicy, StoredAs: catalog.KindPolicy, Role: catalog.RoleOperator,
-			Fields: kindindex.ResolutionOptions, Kubernetes: Resource{Component: kindindex.Core}, // package intents reads it
+			Kubernetes: Resource{Component: kindindex.Core}, // package intents reads it
 		},
 		Validate: locality.ValidatePolicy,
 		Read:     readPolicy,

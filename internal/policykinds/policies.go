@@ -23,7 +23,7 @@ func AccessPolicyKind() *kinds.Kind {
 	return kinds.Declare(kinds.Declaration[access.Policy]{
 		Info: kinds.Info{
 			Name: string(access.AccessPolicy), Plural: "accesspolicies", Aliases: []string{"ap"}, Namespaced: true, DottedNames: true,
-			StoredAs: catalog.KindAccessPolicy, Role: catalog.RoleAdmin, Protocol: traffic.Protocol, Fields: kindindex.PathParsing,
+			StoredAs: catalog.KindAccessPolicy, Role: catalog.RoleAdmin, Protocol: traffic.Protocol,
 			Kubernetes: kinds.Resource{Component: kindindex.Core, CopiedAs: catalog.KindClusterAccessPolicy},
 		},
 		Validate: func(_ string, p access.Policy) []error { return p.Validate() },
@@ -115,7 +115,7 @@ func TelemetryPolicyKind() *kinds.Kind {
 			DottedNames: true,
 			Role:        catalog.RoleOperator,
 			Protocol:    traffic.Protocol,
-			Fields:      kindindex.GatewayTargets,
+			Values:      kindindex.GatewayTargets,
 			Kubernetes:  kinds.Resource{Component: kindindex.Core, CopiedAs: copiedAs(traffic.TelemetryPolicy)},
 			Ingress:     kinds.IngressMerges,
 		},
@@ -139,7 +139,6 @@ func TrafficPolicyKind() *kinds.Kind {
 			DottedNames: true,
 			Role:        catalog.RoleOperator,
 			Protocol:    traffic.Protocol,
-			Fields:      kindindex.TrafficOptions,
 			Kubernetes:  kinds.Resource{Component: kindindex.Core, CopiedAs: copiedAs(traffic.TrafficPolicy)},
 			Ingress:     kinds.IngressMerges,
 		},

@@ -34,7 +34,7 @@ func routeKind[Object, S any](
 			Plural:     kind.StoredAs() + "s",
 			Role:       catalog.RoleOperator,
 			Protocol:   traffic.Protocol,
-			Fields:     kindindex.GatewayReferences,
+			Values:     kindindex.GatewayReferences,
 			Kubernetes: kinds.Resource{Component: kindindex.Core, CopiedAs: copiedAs(kind), Object: reflect.TypeFor[Object]()},
 			Ingress:    kinds.IngressRoutes,
 		}.OfGatewayAPI("v1beta1"),
@@ -103,7 +103,7 @@ func ReferenceGrantKind() *kinds.Kind {
 			Aliases:  []string{"refgrant", "refgrants"},
 			Role:     catalog.RoleOperator,
 			Protocol: traffic.Protocol,
-			Fields:   kindindex.GatewayReferences,
+			Values:   kindindex.GatewayReferences,
 			Kubernetes: kinds.Resource{
 				Component: kindindex.Core,
 				CopiedAs:  copiedAs(traffic.ReferenceGrant),

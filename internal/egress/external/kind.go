@@ -24,7 +24,6 @@ func Declaration() *kinds.Kind {
 			Namespaced: true,
 			Role:       catalog.RoleOperator,
 			Protocol:   egress.Protocol,
-			Fields:     kindindex.ExternalOptions,
 			Kubernetes: kinds.Resource{Component: kindindex.Sidecars},
 		},
 		Required: []string{"hosts", "ports"},

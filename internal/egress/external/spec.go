@@ -46,7 +46,7 @@ type Spec struct {
 	// Via is the name of an EgressGateway. The calls then leave only through that gateway, and fail if it cannot carry them.
 	// +optional
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`
-	Via string `json:"via,omitempty"`
+	Via string `json:"via,omitempty" protocol:"17"`
 	// Timeouts limit connections and requests.
 	// +optional
 	Timeouts *Timeouts `json:"timeouts,omitempty"`
@@ -62,7 +62,7 @@ type Spec struct {
 	OutlierDetection *traffic.OutlierDetection `json:"outlierDetection,omitempty"`
 	// Fault delays or fails a share of the requests until it expires. It applies to ports of HTTP.
 	// +optional
-	Fault *traffic.Fault `json:"fault,omitempty"`
+	Fault *traffic.Fault `json:"fault,omitempty" protocol:"17"`
 	// AccessLog makes sidecars log each request or connection.
 	// +optional
 	AccessLog *traffic.AccessLog `json:"accessLog,omitempty"`
@@ -112,7 +112,7 @@ type Origination struct {
 	CACertificates string `json:"caCertificates,omitempty"`
 	// ClientCertificateRef is the certificate that the sidecar presents. The requests of a sidecar without it fail.
 	// +optional
-	ClientCertificateRef *CertificateRef `json:"clientCertificateRef,omitempty"`
+	ClientCertificateRef *CertificateRef `json:"clientCertificateRef,omitempty" protocol:"17"`
 }
 
 // CertificateRef names a client certificate.

@@ -26,7 +26,7 @@ func Declaration() *kinds.Kind {
 			DottedNames: true,
 			Role:        catalog.RoleOperator,
 			Protocol:    traffic.IngressProtocol,
-			Fields:      kindindex.TokenOptions,
+			Values:      kindindex.EdgeValues,
 			MaxSpec:     1 << 20, // room for 20,000 IPv6 networks
 			Kubernetes:  kinds.Resource{Component: kindindex.Ingress},
 			Ingress:     kinds.IngressProvisions,

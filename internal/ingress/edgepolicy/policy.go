@@ -20,7 +20,7 @@ type Policy struct {
 	// APIKeys requires a known API key.
 	APIKeys *APIKeys `json:"apiKeys,omitempty"`
 	// ExternalAuth asks a server whether each request may pass.
-	ExternalAuth *traffic.ExternalAuth `json:"externalAuth,omitempty"`
+	ExternalAuth *traffic.ExternalAuth `json:"externalAuth,omitempty" protocol:"17"`
 	// ClientAddresses allows or denies clients by their IP address.
 	ClientAddresses *ClientAddresses `json:"clientAddresses,omitempty"`
 	// MaxBodyBytes limits the body of a request. A larger one gets status 413. The gateway does not buffer the body, so the
@@ -41,9 +41,9 @@ type Policy struct {
 	// experimental, and has no effect on a rule that authenticates its clients.
 	Cache *Cache `json:"cache,omitempty"`
 	// GRPCWeb translates the gRPC-Web calls of browsers to gRPC.
-	GRPCWeb *GRPCWeb `json:"grpcWeb,omitempty"`
+	GRPCWeb *GRPCWeb `json:"grpcWeb,omitempty" protocol:"17"`
 	// ForwardingHeaders gives the backend X-Forwarded-Host, X-Forwarded-Port and X-Real-IP.
-	ForwardingHeaders *ForwardingHeaders `json:"forwardingHeaders,omitempty"`
+	ForwardingHeaders *ForwardingHeaders `json:"forwardingHeaders,omitempty" protocol:"17"`
 
 	// Exempt lists the sections of wider policies that do not apply to the targets. It requires routes as targets. It also
 	// marks a rule as public on purpose, so that its overlaps are not reported.
@@ -54,7 +54,7 @@ type Policy struct {
 	// LoadBalancer describes a load balancer in front of the gateway. It requires Gateways as targets.
 	LoadBalancer *LoadBalancer `json:"loadBalancer,omitempty"`
 	// Preserve passes on the spellings that a gateway otherwise changes. It requires Gateways as targets.
-	Preserve *Preserve `json:"preserve,omitempty"`
+	Preserve *Preserve `json:"preserve,omitempty" protocol:"17"`
 }
 
 // TargetRef names a Gateway, a route or one of its rules.
@@ -147,7 +147,7 @@ type Provider struct {
 	// +kubebuilder:validation:MaxLength=256
 	Cookie string `json:"cookie,omitempty"`
 	// RequireExpiration refuses the tokens without the claim exp, which are otherwise valid forever.
-	RequireExpiration bool `json:"requireExpiration,omitempty"`
+	RequireExpiration bool `json:"requireExpiration,omitempty" protocol:"16"`
 }
 
 // JWKS is a JSON Web Key Set. Exactly one of URL and Inline is set.
@@ -157,7 +157,7 @@ type JWKS struct {
 	// +kubebuilder:validation:MaxLength=1024
 	URL string `json:"url,omitempty"`
 	// MaxAge is the longest time until a change of the keys at the URL takes effect, from 3s to 24h. The default is 1m.
-	MaxAge *traffic.Duration `json:"maxAge,omitempty"`
+	MaxAge *traffic.Duration `json:"maxAge,omitempty" protocol:"16"`
 	// CACertificates are the authorities, in PEM, that verify the server of the URL. The default is those of the operating
 	// system.
 	// +kubebuilder:validation:MaxLength=16384
@@ -252,7 +252,7 @@ type RateLimit struct {
 	// FailClosed refuses requests with status 503 while no replica answers. By default they pass.
 	FailClosed bool `json:"failClosed,omitempty"`
 	// ResponseHeaders adds X-RateLimit-Limit, -Remaining and -Reset to the responses. The reset is in seconds from now.
-	ResponseHeaders bool `json:"responseHeaders,omitempty"`
+	ResponseHeaders bool `json:"responseHeaders,omitempty" protocol:"17"`
 }
 
 // Per says what a rate limit counts by.
@@ -317,7 +317,7 @@ type LoadBalancer struct {
 	// address outside them. Other peers can connect too, and are their own clients.
 	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:MaxLength=49
-	TrustedNetworks []string `json:"trustedNetworks,omitempty"`
+	TrustedNetworks []string `json:"trustedNetworks,omitempty" protocol:"17"`
 	// ProxyProtocol requires a PROXY protocol header, of version 1 or 2, on every connection.
 	ProxyProtocol bool `json:"proxyProtocol,omitempty"`
 }

@@ -68,20 +68,6 @@ func unmarshal[T any](origin traffic.Origin, spec []byte, into *T) error {
 	return err
 }
 
-// UsesPathParsing reports whether a stored AccessPolicy has that field, which release 0.3.0 cannot read.
-func UsesPathParsing(spec []byte) bool {
-	if !bytes.Contains(spec, []byte(`"pathParsing"`)) {
-		return false
-	}
-	var stored struct {
-		PathParsing json.RawMessage `json:"pathParsing"`
-		FromCluster struct {
-			PathParsing json.RawMessage `json:"pathParsing"`
-		} `json:"spec"`
-	}
-	return json.Unmarshal(spec, &stored) == nil && (stored.PathParsing != nil || stored.FromCluster.PathParsing != nil)
-}
-
 func firstProblem(decoding error, validation []error) string {
 	switch {
 	case decoding != nil:

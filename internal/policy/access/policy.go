@@ -41,7 +41,7 @@ type Policy struct {
 	// PathParsing says how the servers read paths, for the paths in this policy's rules. Without it, a
 	// path with an encoded slash or a semicolon matches every deny rule with paths, and no allow rule.
 	// +optional
-	PathParsing PathParsing `json:"pathParsing,omitzero"`
+	PathParsing PathParsing `json:"pathParsing,omitzero" protocol:"11"`
 	// DryRun reports what the policy would deny, and does not enforce it.
 	// +optional
 	DryRun bool `json:"dryRun,omitempty"`

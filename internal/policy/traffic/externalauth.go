@@ -27,7 +27,7 @@ type ExternalAuth struct {
 	// DryRun asks the server and counts its decisions, but lets every request pass.
 	DryRun bool `json:"dryRun,omitempty"`
 	// BeforeJWT asks the server before tokens and API keys are verified, so that it can start a login and supply the token.
-	BeforeJWT bool `json:"beforeJWT,omitempty"`
+	BeforeJWT bool `json:"beforeJWT,omitempty" protocol:"19"`
 }
 
 // AuthServer names a Service or a ServiceImport.
@@ -71,7 +71,7 @@ type HTTPAuth struct {
 	// client's. List only credentials that the backend verifies, such as Authorization.
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=256
-	OverrideHeaders []string `json:"overrideHeaders,omitempty"`
+	OverrideHeaders []string `json:"overrideHeaders,omitempty" protocol:"19"`
 }
 
 // GRPCAuth describes the check of a gRPC server.

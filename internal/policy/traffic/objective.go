@@ -1,10 +1,6 @@
 package traffic
 
-import (
-	"bytes"
-	"encoding/json"
-	"time"
-)
+import "time"
 
 // DefaultMaxErrorPercent is the objective of a service that sets none.
 const DefaultMaxErrorPercent = 1
@@ -31,16 +27,6 @@ func (c *Config) ServiceObjective() *Objective {
 		return nil
 	}
 	return c.Objective
-}
-
-// UsesObjective reports whether a stored policy, of an operator or of a cluster, has an objective.
-func UsesObjective(spec []byte) bool {
-	var stored struct {
-		Settings
-		FromCluster Settings `json:"spec"`
-	}
-	decoded := bytes.Contains(spec, []byte(`"objective"`)) && json.Unmarshal(spec, &stored) == nil
-	return decoded && (stored.Objective != nil || stored.FromCluster.Objective != nil)
 }
 
 func (v *policyErrors) objective(o *Objective) {

@@ -16,9 +16,4 @@ func TestAnObjectiveReachesNoClient(t *testing.T) {
 	if !reflect.DeepEqual(config.ServicePolicy(), Effective{}) {
 		t.Errorf("clients get %+v", config.ServicePolicy())
 	}
-	for stored, want := range map[string]bool{spec: true, `{"spec": ` + spec + `}`: true, `{"targetRefs": [{"name": "objective"}]}`: false} {
-		if UsesObjective([]byte(stored)) != want {
-			t.Errorf("%s: expected %v", stored, want)
-		}
-	}
 }

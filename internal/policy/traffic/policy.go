@@ -43,7 +43,7 @@ type Settings struct {
 	// Fault delays or fails a share of the requests until it expires.
 	Fault *Fault `json:"fault,omitempty"`
 	// FixedResponse makes Envoy answer by itself: always, or while the service is unavailable.
-	FixedResponse *FixedResponse `json:"fixedResponse,omitempty"`
+	FixedResponse *FixedResponse `json:"fixedResponse,omitempty" protocol:"17"`
 	// RateLimits limit the requests through each Envoy, or in a whole region. A request must be within
 	// every limit that applies to it.
 	// +kubebuilder:validation:MaxItems=16
@@ -52,7 +52,7 @@ type Settings struct {
 	ErrorFailover *ErrorFailover `json:"errorFailover,omitempty"`
 	// Objective says when the service counts as degraded, for its health and for the shipped alerts. It applies only to
 	// services, and changes no request.
-	Objective *Objective `json:"objective,omitempty"`
+	Objective *Objective `json:"objective,omitempty" protocol:"16"`
 }
 
 // Objective is what the callers of a service may expect. At least one field is set.
@@ -164,7 +164,7 @@ type CircuitBreaker struct {
 	// MaxRequestsPerConnection makes Envoy open a new connection after this many requests. It fails no request, and 1
 	// turns keep-alive off.
 	// +kubebuilder:validation:Minimum=1
-	MaxRequestsPerConnection *uint32 `json:"maxRequestsPerConnection,omitempty"`
+	MaxRequestsPerConnection *uint32 `json:"maxRequestsPerConnection,omitempty" protocol:"17"`
 }
 
 // Retry repeats failed requests. A request that a server has answered is repeated only if its
@@ -278,11 +278,11 @@ type RateLimit struct {
 	// Scope is Envoy, the default, or Region. With Region, the Envoys in front of a region's servers
 	// share one count, which the replicas keep. It requires mTLS, and applies only to services.
 	// +kubebuilder:validation:Enum=Envoy;Region
-	Scope string `json:"scope,omitempty"`
+	Scope string `json:"scope,omitempty" protocol:"13"`
 	// FailClosed refuses requests with status 503 while no replica answers. It requires the scope Region.
 	FailClosed bool `json:"failClosed,omitempty"`
 	// ResponseHeaders adds X-RateLimit-Limit, -Remaining and -Reset to the responses. The reset is in seconds from now.
-	ResponseHeaders bool `json:"responseHeaders,omitempty"`
+	ResponseHeaders bool `json:"responseHeaders,omitempty" protocol:"17"`
 }
 
 // RateLimitHeader selects requests by a header.

@@ -137,15 +137,3 @@ func TestPolicyListsWhatGRPCIgnores(t *testing.T) {
 		t.Errorf("expected %v, found %v", want, fields)
 	}
 }
-
-func TestUsesRateLimitScope(t *testing.T) {
-	for spec, want := range map[string]bool{
-		`{"rateLimits": [{"requests": 1}, {"scope": "Region"}]}`: true,
-		`{"spec": {"rateLimits": [{"scope": "Envoy"}]}}`:         true,
-		`{"rateLimits": [{"header": {"name": "scope"}}]}`:        false,
-	} {
-		if got := UsesRateLimitScope([]byte(spec)); got != want {
-			t.Errorf("%s: expected %t", spec, want)
-		}
-	}
-}

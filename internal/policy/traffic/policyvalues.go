@@ -1,9 +1,7 @@
 package traffic
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -127,19 +125,6 @@ func (l RateLimit) ID() string {
 		id += " " + strings.ToLower(l.Header.Name) + "=" + l.Header.Value
 	}
 	return id
-}
-
-// UsesRateLimitScope reports whether a stored TrafficPolicy has a limit with a scope, which release 0.3.0 would ignore.
-func UsesRateLimitScope(spec []byte) bool {
-	if !bytes.Contains(spec, []byte(`"scope"`)) {
-		return false
-	}
-	var stored struct {
-		Settings
-		FromCluster Settings `json:"spec"`
-	}
-	hasScope := func(l RateLimit) bool { return l.Scope != "" }
-	return json.Unmarshal(spec, &stored) == nil && slices.ContainsFunc(append(stored.RateLimits, stored.FromCluster.RateLimits...), hasScope)
 }
 
 // CallerLimits returns the rate limits that the Envoy in front of each server enforces: those by caller, and

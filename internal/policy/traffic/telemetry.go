@@ -59,7 +59,7 @@ type Tracing struct {
 	// Collector receives the spans by OTLP over gRPC.
 	Collector Collector `json:"collector"`
 	// B3 also writes Zipkin's B3 headers, and reads them from a request without a traceparent header.
-	B3 bool `json:"b3,omitempty"`
+	B3 bool `json:"b3,omitempty" protocol:"17"`
 }
 
 // Collector is the destination of spans.

@@ -37,14 +37,21 @@ var Components = map[string]Component{
 
 func entryLine(storedAs string, e kindindex.Entry) string {
 	line := fmt.Sprintf("%q: {Kind: %q, Protocol: %d", storedAs, e.Kind, e.Protocol)
-	if e.Fields != nil {
-		line += ", Fields: " + path.Ext(runtime.FuncForPC(reflect.ValueOf(e.Fields).Pointer()).Name())[1:]
+	if e.Values != nil {
+		line += ", Values: " + path.Ext(runtime.FuncForPC(reflect.ValueOf(e.Values).Pointer()).Name())[1:]
 	}
 	if e.MaxSpec != 0 {
 		line += fmt.Sprint(", MaxSpec: ", e.MaxSpec)
 	}
 	if e.Ingress {
 		line += ", Ingress: true"
+	}
+	if len(e.Fields) > 0 {
+		line += ", Fields: Fields{\n"
+		for _, field := range slices.Sorted(maps.Keys(e.Fields)) {
+			line += fmt.Sprintf("%q: %d,\n", field, e.Fields[field])
+		}
+		line += "}"
 	}
 	return line + "},\n"
 }
@@ -126,6 +133,35 @@ func TestIngressKindsAreListedByTheCompiler(t *testing.T) {
 	for _, k := range All() {
 		if listed := compile.Kinds().Named(k.Name) != nil; listed != (k.Ingress != 0) {
 			t.Errorf("%s has Ingress %d, but listed in compile.Kinds is %t", k.Name, k.Ingress, listed)
+		}
+	}
+}
+
+func TestProtocolForTaggedFields(t *testing.T) {
+	const objective = `{"targetRefs": [{"kind": "Service", "name": "a"}], "objective": {"maxErrorPercent": 0.1, "maxLatency": "300ms"}}`
+	for _, c := range []struct {
+		kind catalog.ObjectKind
+		spec string
+		want int
+	}{
+		{"trafficpolicy", objective, 16},
+		{"clustertrafficpolicy", `{"spec": ` + objective + `}`, 16},
+		{"trafficpolicy", `{"targetRefs": [{"name": "objective"}]}`, 9},
+		{"trafficpolicy", `{"rateLimits": [{"requests": 1}, {"scope": "Region"}]}`, 13},
+		{"clustertrafficpolicy", `{"spec": {"rateLimits": [{"scope": "Envoy"}]}}`, 13},
+		{"trafficpolicy", `{"rateLimits": [{"header": {"name": "scope"}}]}`, 9},
+		{"trafficpolicy", `{"rateLimits": [{"scope": "Region", "responseHeaders": true}]}`, 17},
+		{"trafficpolicy", `{"objective": null}`, 9},
+		{"trafficpolicy", `{"objective": {`, 9},
+		{"externalservice", `{"via": "a"}`, 17},
+		{"externalservice", `{"via": ""}`, 14},
+		{"edgepolicy", `{"loadBalancer": {"trustedNetworks": []}}`, 13},
+		{"edgepolicy", `{"apiKeys":{"sources":[{"digests":{"responseHeaders":"a"}}]}}`, 13},
+		{"policy", `{"fixedOrder": false}`, 0},
+		{"clusterpolicy", `{"policy": {"fixedOrder": true}}`, 0},
+	} {
+		if got := c.kind.ProtocolFor([]byte(c.spec)); got != c.want {
+			t.Errorf("%s %s requires protocol %d, want %d", c.kind, c.spec, got, c.want)
 		}
 	}
 }

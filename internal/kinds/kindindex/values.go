@@ -1,0 +1,71 @@
+package kindindex
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+// This file has the gates that a tag on a field cannot express. They are here because the state machine calls them.
+
+// The Raft protocols that came with new values of existing fields.
+const (
+	longListsProtocol    = 16
+	gatewayLogProtocol   = 16
+	externalAuthProtocol = 17
+	// FailoverProtocol came with shared failover, capacity, delayed failback and evacuations of less than a region.
+	FailoverProtocol = 19
+)
+
+// maxEarlierNetworks is the longest list of addresses that releases before longListsProtocol accept.
+const maxEarlierNetworks = 256
+
+func requiredIf(isSet bool, protocol int) int {
+	if isSet {
+		return protocol
+	}
+	return 0
+}
+
+// GatewayReferences is the gate of routes and grants that name Gateways or their objects.
+func GatewayReferences(storedAs string, spec []byte) int {
+	if traffic.UsesEdgeExtensions(spec) {
+		return externalAuthProtocol
+	}
+	return requiredIf(traffic.ConcernsGateways(storedAs, spec), traffic.IngressProtocol)
+}
+
+// GatewayTargets is the gate of telemetry policies for Gateways. An older replica would reject the policy.
+func GatewayTargets(_ string, spec []byte) int {
+	var stored struct {
+		traffic.Telemetry
+		FromCluster traffic.Telemetry `json:"spec"`
+	}
+	// The search spares most policies the decoding, because the leader asks for every object.
+	decoded := bytes.Contains(spec, []byte(`"Gateway"`)) && json.Unmarshal(spec, &stored) == nil
+	return requiredIf(decoded && (stored.TargetsGateways() || stored.FromCluster.TargetsGateways()), gatewayLogProtocol)
+}
+
+// EdgeValues is the gate of edge policies with an exemption from a later section, or with a long list of addresses.
+// An older replica would fail their requests, and could not receive a spec above the usual size.
+func EdgeValues(_ string, spec []byte) int {
+	var policy struct {
+		Exempt          []string
+		RoutesMay       struct{ Exempt []string }
+		ClientAddresses struct{ Allow, Deny []string }
+	}
+	isLarge := len(spec) > usualSpec
+	// The search spares most large policies the decoding.
+	if isLarge && !bytes.Contains(spec, []byte(`"exempt"`)) || json.Unmarshal(spec, &policy) != nil {
+		return requiredIf(isLarge, longListsProtocol)
+	}
+	for _, section := range slices.Concat(policy.Exempt, policy.RoutesMay.Exempt) {
+		if slices.Contains([]string{"externalAuth", "grpcWeb", "forwardingHeaders", "preserve", "trustedNetworks"}, section) {
+			return externalAuthProtocol
+		}
+	}
+	longest := max(len(policy.ClientAddresses.Allow), len(policy.ClientAddresses.Deny))
+	return requiredIf(isLarge || longest > maxEarlierNetworks, longListsProtocol)
+}
