@@ -82,8 +82,8 @@ func (c *Catalog) noteAccess(objects []*Object, cond *Conditions) {
 	c.access, cond.Access = next, next.set
 }
 
-// accessRefusal says why a cluster's object is ignored, or returns "". An AccessPolicy needs no
-// export rule, because it only restricts the cluster's own servers.
+// accessRefusal returns the reason why a cluster's object is ignored, or "". An AccessPolicy needs no export rule, because it only
+// restricts the cluster's own servers.
 func (c *Catalog) accessRefusal(o traffic.Origin, region string) string {
 	if o.Cluster != "" && !c.records.mayWrite(region, o.Cluster) {
 		return fmt.Sprintf("region %s wrote it, but does not own cluster %s", region, o.Cluster)

@@ -14,7 +14,7 @@ func clusterMTLSRecord(cluster string, stored access.StoredMTLS) Record {
 	return jsonRecord(string(KindClusterMTLS), cluster+"/"+checkout.String(), traffic.FromCluster[access.StoredMTLS]{Spec: stored})
 }
 
-func TestMTLSIsRequiredWhileAnySourceRequiresIt(t *testing.T) {
+func TestMTLSRequiredByAnySource(t *testing.T) {
 	admin := jsonRecord("mtls", checkout.String(), MTLS{Ports: []uint16{81}})
 	required := clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Ports: []uint16{80}})
 	for name, tt := range map[string]struct {
@@ -40,7 +40,7 @@ func TestMTLSIsRequiredWhileAnySourceRequiresIt(t *testing.T) {
 	}
 }
 
-func TestAClustersCallersRestrictOnlyItsOwnServers(t *testing.T) {
+func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 	c := New("west", "west")
 	_ = west(c, 1, namedSet("w1", checkout, false, "shop/checkout"), jsonRecord("mtls", checkout.String(), MTLS{Callers: []string{"shop/*"}}),
 		clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Callers: []access.Caller{"shop/web", "other/web"}}))
@@ -56,7 +56,7 @@ func TestAClustersCallersRestrictOnlyItsOwnServers(t *testing.T) {
 	}
 }
 
-func TestAClustersMTLSPolicyWaitsForIdentitiesAndIsNeverLiftedByAFault(t *testing.T) {
+func TestPrepareMTLSWaitsForIdentitiesAndFailsClosed(t *testing.T) {
 	c := New("west", "west")
 	_ = west(c, 1, namedSet("w1", checkout, false, "shop/checkout"), namedSet("w2", checkout, false))
 	if got := c.PrepareMTLS(checkout, access.MTLS{}, access.StoredMTLS{}, accessDomain); got.Required || got.Pending == "" {

@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// AccessStatuses returns what became of the access policies and of the clusters' mTLS policies,
-// ordered by origin. They depend on the conditions and on services.
+// AccessStatuses returns the statuses of the access policies and of the clusters' mTLS policies, ordered by origin. They depend on
+// the conditions and on services.
 func (c *Catalog) AccessStatuses(trustDomain string) []access.Status {
 	c.mu.RLock()
 	cond, all := c.cond, slices.Clone(c.access.ignored)

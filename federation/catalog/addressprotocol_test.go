@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/internal/kinds/kindindex"
 )
 
-func TestALargeEdgePolicyNeedsANewProtocol(t *testing.T) {
+func TestProtocolForLargeEdgePolicy(t *testing.T) {
 	list := func(entries int) string {
 		return `{"clientAddresses":{"deny":["::1"` + strings.Repeat(`,"::1"`, entries-1) + `]}}`
 	}

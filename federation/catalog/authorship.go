@@ -11,7 +11,7 @@ import (
 // Every region stores all objects and forwards them, so each copy has a writing region and a
 // holding region. This file decides which copies are accepted.
 
-// Signers are the keys that verify signatures.
+// Signers holds the keys that verify the signatures of objects.
 type Signers struct {
 	// CAs maps the SHA-256 of each untainted CA key, including former ones, to its region.
 	CAs map[[sha256.Size]byte]string
@@ -40,9 +40,9 @@ type Verdict uint8
 
 const (
 	Counts Verdict = iota
-	// Unsigned: there is no proof that the named region wrote the copy and still lists it.
+	// Unsigned means that there is no proof that the named region wrote the copy and still lists it.
 	Unsigned
-	// Untrusted: the named region wrote the copy, but is not trusted for this kind of object.
+	// Untrusted means that the named region wrote the copy, but is not trusted for this kind of object.
 	Untrusted
 )
 
@@ -115,7 +115,7 @@ func (c *Catalog) Void() (void []*Object) {
 		return nil
 	}
 	for _, r := range c.records.regions[c.region].facts[RecordObject] {
-		// The key of another signature may merely not have arrived here.
+		// A signature is dropped only after a taint. Otherwise its key may simply not have reached this replica yet.
 		if o := r.Object; c.objects.wouldChangeWinner(o) && (o.Kind != KindSignature || c.objects.signers.Tainted[o.Version.Region]) {
 			void = append(void, o)
 		}

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// keyOf is the CA of a name. The catalog does not know how signatures are made.
+// keyOf derives a CA key from a name. Any algorithm works, because the catalog only calls Signers.Verify.
 func keyOf(name string) ed25519.PrivateKey {
 	seed := sha256.Sum256([]byte(name))
 	return ed25519.NewKeyFromSeed(seed[:])
@@ -34,7 +34,7 @@ func wrote(region string, kind ObjectKind, name string, generation uint64, spec 
 	return &Object{ObjectKey: ObjectKey{kind, name}, Version: ObjectVersion{Generation: generation, Region: region}, Spec: json.RawMessage(spec), Actor: "ada"}
 }
 
-// signatures are those of a region in its first epoch, made with the key of a name.
+// signatures signs objects for a region in its first epoch, with the named key.
 func signatures(region, key string, generation uint64, objects ...*Object) (all []*Object) {
 	for part, digests := range Digests(region, objects) {
 		if part > 0 && len(digests) == 0 {
@@ -43,13 +43,13 @@ func signatures(region, key string, generation uint64, objects ...*Object) (all 
 		o := &Object{ObjectKey: SignatureKey(region, part), Version: ObjectVersion{Generation: generation, Region: region}}
 		s := Signature{Epoch: 1, Digests: digests, Key: keyOf(key).Public().(ed25519.PublicKey)}
 		s.Value = ed25519.Sign(keyOf(key), s.Message(o))
-		o.Spec, _ = json.Marshal(s) // bytes and a number
+		o.Spec, _ = json.Marshal(s)
 		all = append(all, o)
 	}
 	return all
 }
 
-// threeRegions is the catalog of west, the authority, before it has heard of east and south.
+// threeRegions returns the catalog of the authority region west, before it has received anything from east and south.
 func threeRegions(s Signers) *Catalog {
 	c := New("west", "west")
 	c.SetSigners(s)
@@ -57,21 +57,21 @@ func threeRegions(s Signers) *Catalog {
 	for _, name := range []string{"west", "east", "south", "gone"} {
 		registry.Records = append(registry.Records, Record{Region: &Region{Name: name, Epoch: 1, Removed: name == "gone"}})
 	}
-	_ = c.Reset(registry, time.Time{}) // it has no error
+	_ = c.Reset(registry, time.Time{})
 	return c
 }
 
-// hold lets a region publish objects, one change each.
+// hold publishes objects as a region, with one delta for each.
 func (c *Catalog) hold(region string, objects ...*Object) {
-	_ = c.Reset(Snapshot{Region: region, Version: Version{Epoch: 1, Seq: 1}}, time.Time{}) // unless it is known
+	_ = c.Reset(Snapshot{Region: region, Version: Version{Epoch: 1, Seq: 1}}, time.Time{}) // ignored if the region is already known
 	for _, o := range objects {
 		v := c.Version(region)
 		v.Seq++
-		_ = c.Apply(Delta{Region: region, Version: v, Upserts: []Record{{Object: o}}}, time.Time{}) // there is no gap
+		_ = c.Apply(Delta{Region: region, Version: v, Upserts: []Record{{Object: o}}}, time.Time{})
 	}
 }
 
-func TestWhichCopiesCount(t *testing.T) {
+func TestVerdictOnObjectCopies(t *testing.T) {
 	policy, admin := wrote("east", KindPolicy, "default", 2, `{}`), wrote("east", KindOperator, "ada", 2, `{"role":"admin"}`)
 	changed := func(change func(*Object)) *Object { o := *policy; change(&o); return &o }
 	signed, ofGone := signatures("east", "east", 1, policy, admin), wrote("gone", KindPolicy, "default", 2, `{}`)
@@ -79,7 +79,7 @@ func TestWhichCopiesCount(t *testing.T) {
 	for name, c := range map[string]struct {
 		holder         string
 		o              *Object
-		beside         []*Object // what south holds
+		beside         []*Object // the other objects that south holds
 		trust, tainted string
 		want           Verdict
 	}{
@@ -109,7 +109,7 @@ func TestWhichCopiesCount(t *testing.T) {
 		"whom another region trusts":         {holder: "east", o: wrote("east", KindRegionTrust, "west", 9, `{"all":true}`), want: Unsigned},
 	} {
 		view := threeRegions(signers(c.tainted))
-		view.hold(c.holder, c.o) // before what it is judged by
+		view.hold(c.holder, c.o) // the copy arrives before the objects that decide about it
 		view.hold("south", c.beside...)
 		if c.trust != "" {
 			view.hold("west", wrote("west", KindRegionTrust, "west", 1, c.trust))
@@ -123,7 +123,7 @@ func TestWhichCopiesCount(t *testing.T) {
 	}
 }
 
-func TestWhatItsRegionNoLongerListsIsNotBroughtBack(t *testing.T) {
+func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
 	admin := wrote("east", KindOperator, "ada", 1, `{"role":"admin"}`)
 	view := threeRegions(signers())
 	view.hold("south", append(signatures("east", "east", 1, admin), admin)...)
@@ -134,13 +134,13 @@ func TestWhatItsRegionNoLongerListsIsNotBroughtBack(t *testing.T) {
 	for beside.part() != admin.part() {
 		beside.Name += "b"
 	}
-	view.hold("east", signatures("east", "east", 2, beside)...) // its tombstone has come and gone
+	view.hold("east", signatures("east", "east", 2, beside)...) // east has deleted the object and dropped its tombstone
 	if got := view.UnsignedCopies(); view.Object(admin.ObjectKey) != nil || !slices.Equal(got, []Copy{{"south", admin}}) {
 		t.Errorf("expected the old copy to be named and not in force, found %v", got)
 	}
 }
 
-func TestNobodyIsTrustedBeforeTheOwnStateIsKnown(t *testing.T) {
+func TestTrustsNoRegionBeforeLocalStateIsKnown(t *testing.T) {
 	view := New("west", "east")
 	view.SetSigners(signers())
 	admin := wrote("east", KindOperator, "ada", 1, `{"role":"admin"}`)
@@ -153,8 +153,8 @@ func TestNobodyIsTrustedBeforeTheOwnStateIsKnown(t *testing.T) {
 	}
 }
 
-// What is in force depends on what is held and on the keys, and not on the order of their arrival.
-func TestJudgingStepByStepEqualsJudgingAll(t *testing.T) {
+// The accepted objects must not depend on the order in which copies and keys arrive.
+func TestObjectAcceptanceIsOrderIndependent(t *testing.T) {
 	regions := []string{"west", "east", "south"}
 	rapid.Check(t, func(t *rapid.T) {
 		view := threeRegions(signers())

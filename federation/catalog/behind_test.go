@@ -2,7 +2,7 @@ package catalog
 
 import "testing"
 
-func TestWhatAReplicaKnowsOfARegionThatGoesOnWithoutItIsStale(t *testing.T) {
+func TestSetBehindMarksLocalServicesStale(t *testing.T) {
 	c := New("west", "west")
 	write(t, c, "west", aSet("west-1", "checkout", "e1"))
 	write(t, c, "east", aSet("east-1", "checkout", "e2"))

@@ -112,7 +112,7 @@ type storedDecision struct {
 	*BreakerDecision
 	region  string
 	version ObjectVersion
-	expires time.Time // by whichever clock is first
+	expires time.Time // the earlier of the wall-clock expiry and the local timer
 	expired bool
 }
 

@@ -22,7 +22,7 @@ func breakerRecord(clientRegion string, decidedAt time.Time, duration time.Durat
 	})
 }
 
-func TestABreakerDecisionExpiresByWhicheverClockIsFirst(t *testing.T) {
+func TestBreakerDecisionExpiry(t *testing.T) {
 	for name, tt := range map[string]struct {
 		decidedAt       time.Time
 		duration, lasts time.Duration
@@ -48,7 +48,7 @@ func TestABreakerDecisionExpiresByWhicheverClockIsFirst(t *testing.T) {
 	}
 }
 
-func TestABreakerDecisionNeedsThePolicyAndItsOwnRegion(t *testing.T) {
+func TestBreakerDecisionRequiresPolicyAndOwnRegion(t *testing.T) {
 	for name, records := range map[string][]Record{
 		"no policy enables it":    {breakerRecord("west", t0, time.Minute)},
 		"another region wrote it": {errorFailoverRecord(), breakerRecord("east", t0, time.Minute)},

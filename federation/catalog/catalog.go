@@ -20,7 +20,7 @@ type Catalog struct {
 	region string
 
 	mu sync.RWMutex
-	// A change passes through these four in order; see [Catalog.settle]. Each knows only those before it.
+	// A change passes through these four parts in order; see [Catalog.settle]. Each part depends only on those before it.
 	records  regionRecords
 	objects  acceptedObjects
 	services serviceTable
@@ -33,7 +33,7 @@ type Catalog struct {
 
 	refusals refusals
 	rules    *ExportRules
-	written  map[string]ExportRule // what rules was made of
+	written  map[string]ExportRule // the specs from which rules was built
 	cond     *Conditions
 	seen     map[objectVersionKey]time.Time
 	drills   drillStore
@@ -197,7 +197,7 @@ func (c *Catalog) Forget(region string) {
 	c.settle(dirty)
 }
 
-// SetReachability records a verdict of the observers.
+// SetReachability records the result of failure detection.
 func (c *Catalog) SetReachability(r Reachability, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -250,7 +250,7 @@ func (c *Catalog) SetProbed(k SetKey, health map[string]Health) {
 	c.settle(dirty)
 }
 
-// Version returns how far the region's state is known; zero if not at all.
+// Version returns the version of a region's known state, or the zero Version if the region is unknown.
 func (c *Catalog) Version(region string) Version {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

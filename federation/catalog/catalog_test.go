@@ -48,7 +48,7 @@ func flip(id string, h Health, seq uint64) HealthDelta {
 	return HealthDelta{Cluster: "w1", Changes: []HealthChange{{Service: checkout, Endpoint: id, Health: h, Version: HealthVersion{1, 256, seq}}}}
 }
 
-func TestADeltaThatLeavesAGapChangesNothing(t *testing.T) {
+func TestApplyRejectsGap(t *testing.T) {
 	c := New("west", "west")
 	if err := west(c, 5, Record{Set: set("w1", "a")}); err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestADeltaThatLeavesAGapChangesNothing(t *testing.T) {
 	}
 }
 
-func TestAHigherEpochTakesEffectOnlyWithItsSnapshot(t *testing.T) {
+func TestNewEpochRequiresSnapshot(t *testing.T) {
 	c := New("west", "west")
 	_ = west(c, 5, Record{Set: set("w1", "a")})
 	if err := c.Apply(Delta{Region: "west", Version: Version{2, 6}}, t0); !errors.Is(err, ErrGap) {
@@ -109,7 +109,7 @@ func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 	}
 }
 
-func TestARegionCannotWriteAClusterItDoesNotOwn(t *testing.T) {
+func TestOwnershipIgnoresForeignCluster(t *testing.T) {
 	c := New("east", "west")
 	_ = west(c, 1,
 		Record{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"w1"}, Authority: true}},
@@ -122,7 +122,7 @@ func TestARegionCannotWriteAClusterItDoesNotOwn(t *testing.T) {
 	}
 }
 
-func TestARemovedEpochServesNobodyElse(t *testing.T) {
+func TestRemovedRegionIsNotServed(t *testing.T) {
 	c := New("east", "west")
 	_ = west(c, 1, Record{Region: &Region{Name: "south", Epoch: 3, Clusters: []string{"s1"}}})
 	_ = c.Reset(Snapshot{Region: "south", Version: Version{3, 1}, Records: []Record{{Set: set("s1", "b")}}}, t0)
@@ -135,7 +135,7 @@ func TestARemovedEpochServesNobodyElse(t *testing.T) {
 	}
 }
 
-func TestTheOldestExportWinsAConflict(t *testing.T) {
+func TestConflictOldestExportWins(t *testing.T) {
 	old, young := set("w1", "a"), set("w2", "b")
 	young.CreatedAt = t0.Add(time.Hour)
 	young.Headless = true
@@ -160,7 +160,7 @@ func TestTheOldestExportWinsAConflict(t *testing.T) {
 	}
 }
 
-func TestWhatAPortSpeaksIsTheOldestExportsToSay(t *testing.T) {
+func TestConflictOnAppProtocol(t *testing.T) {
 	old, young := set("w1", "a"), set("w2", "b")
 	young.CreatedAt = t0.Add(time.Hour)
 	old.Ports = []Port{{Name: "http", Protocol: TCP, Number: 80, AppProtocol: "http"}}
@@ -173,7 +173,7 @@ func TestWhatAPortSpeaksIsTheOldestExportsToSay(t *testing.T) {
 	}
 }
 
-func TestAnEvacuationEndsEvenIfItsClockIsAhead(t *testing.T) {
+func TestEvacuationEndsDespiteClockSkew(t *testing.T) {
 	c := New("east", "east")
 	o := &Object{ObjectKey: ObjectKey{KindEvacuation, "west"}, Version: ObjectVersion{1, 1, "west"},
 		Spec: []byte(`{"region":"west","started":"2026-01-01T01:00:00Z","duration":"10m"}`)}
@@ -187,7 +187,7 @@ func TestAnEvacuationEndsEvenIfItsClockIsAhead(t *testing.T) {
 	}
 }
 
-func TestAWatchNamesWhatChangedAndMissesNothing(t *testing.T) {
+func TestWatchReportsAllChanges(t *testing.T) {
 	c := New("west", "west")
 	w := c.Watch()
 	defer w.Close()
@@ -202,15 +202,15 @@ func TestAWatchNamesWhatChangedAndMissesNothing(t *testing.T) {
 	}
 }
 
-// history is what a region did, and what of it a reader happens to receive.
+// history holds the changes that a region published. A reader receives a random part of them.
 type history struct {
 	snapshots []Snapshot
 	deltas    []Delta
 	health    []HealthDelta
 }
 
-// drawHistory makes up a region's life: sets come and go, endpoints flip, flips
-// are folded, an epoch may change.
+// drawHistory generates a region's history: sets are added and removed, health changes are gossiped and committed, and the epoch
+// may change.
 func drawHistory(t *rapid.T) history {
 	var h history
 	source := New("west", "west")
@@ -257,7 +257,7 @@ func drawHistory(t *rapid.T) history {
 	return h
 }
 
-func TestAnyOrderLossAndRepetitionConverges(t *testing.T) {
+func TestCatalogConvergesDespiteReorderingLossAndDuplicates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := drawHistory(t)
 		last := h.snapshots[len(h.snapshots)-1]
@@ -281,8 +281,7 @@ func TestAnyOrderLossAndRepetitionConverges(t *testing.T) {
 				}
 			}
 		}
-		// What the real paths end with: the stream is complete, and anti-entropy
-		// brings the flips that are still pending at the owner.
+		// In production the stream eventually catches up, and anti-entropy delivers the owner's pending health changes.
 		_ = c.Reset(last, t0)
 		for _, i := range rapid.Permutation(indexes(len(h.health))).Draw(t, "order") {
 			c.ApplyHealth(h.health[i], t0)

@@ -71,7 +71,7 @@ const (
 	maxCheckText    = 253
 )
 
-// Ask makes c a check of a kind with details, perhaps none.
+// Ask sets the protocol and the options of the check. d may be the zero value.
 func (c *Check) Ask(kind CheckKind, d CheckDetail) {
 	c.Kind, c.Detail = kind, CheckDetail{}
 	d.Kind = ""
@@ -81,10 +81,10 @@ func (c *Check) Ask(kind CheckKind, d CheckDetail) {
 	}
 }
 
-// Asks returns how the check talks to an endpoint.
+// Asks returns the protocol that the check uses.
 func (c *Check) Asks() CheckKind { return cmp.Or(c.Detail.Kind, c.Kind) }
 
-// Plain returns the check as builds before protocol 5 know it.
+// Plain returns the check without the options that require protocol 5, for older releases.
 func (c *Check) Plain() *Check {
 	if c == nil || c.Detail == (CheckDetail{}) {
 		return c

@@ -39,7 +39,7 @@ func (o PolicyOrigin) Compare(p PolicyOrigin) int {
 	return cmp.Or(strings.Compare(o.Cluster, p.Cluster), strings.Compare(o.Namespace, p.Namespace), strings.Compare(o.Name, p.Name))
 }
 
-// Key is the key of its object.
+// Key returns the key of the object that stores the policy.
 func (o PolicyOrigin) Key() ObjectKey { return ObjectKey{KindClusterPolicy, o.String()} }
 
 // ParsePolicyOrigin reads what [PolicyOrigin.String] wrote. The name may be a DNS
@@ -71,11 +71,11 @@ type ClusterPolicy struct {
 type PolicyClaim struct {
 	PolicyOrigin
 	ClusterPolicy
-	// Region wrote it.
+	// Region is the region that wrote the policy.
 	Region string
 }
 
-// About is the service that it is for.
+// About returns the service to which the policy applies.
 func (c *PolicyClaim) About() ServiceName { return ServiceName{c.Namespace, c.Service} }
 
 // older orders claims by precedence.
@@ -99,20 +99,18 @@ func ReadClusterPolicy(o *Object) (PolicyClaim, error) {
 // Standing is the status of a [PolicyClaim].
 type Standing string
 
-// The standings.
+// The statuses of a claim.
 const (
-	// StandsInForce: it decides how its service is resolved.
+	// StandsInForce means that the policy decides how its service is resolved.
 	StandsInForce Standing = "in force"
-	// StandsBehindOperator: an operator's policy for the service comes first.
+	// StandsBehindOperator means that an operator's policy for the service takes precedence.
 	StandsBehindOperator Standing = "behind an operator's policy"
-	// StandsBehindOlder: an older policy for the service takes effect; see
-	// [PolicyStanding.Winner].
+	// StandsBehindOlder means that an older policy for the service takes effect; see [PolicyStanding.Winner].
 	StandsBehindOlder Standing = "behind an older policy"
-	// StandsRefused: the export rules forbid the cluster to export the service, and therefore
-	// to set its policy; see [PolicyStanding.Rules].
+	// StandsRefused means that the export rules forbid the cluster to export the service, and therefore to set its policy; see
+	// [PolicyStanding.Rules].
 	StandsRefused Standing = "refused"
-	// StandsForeign: the region that wrote it does not own the cluster, or not any
-	// more.
+	// StandsForeign means that the region that wrote the policy does not own the cluster, or no longer does.
 	StandsForeign Standing = "foreign"
 )
 
@@ -121,7 +119,7 @@ type PolicyStanding struct {
 	PolicyClaim
 	Standing Standing
 	Winner   PolicyOrigin
-	// Rules are the export rules that name the service, where it is refused.
+	// Rules are the export rules that match the service. They are set only if the claim is refused.
 	Rules []string
 }
 
@@ -178,7 +176,7 @@ func JudgePolicies(claims []PolicyClaim, law PolicyLaw) []PolicyStanding {
 // policyStore holds the policies of clusters.
 type policyStore struct {
 	standings []PolicyStanding
-	parsed    map[objectVersionKey]*PolicyClaim // nil what cannot be read
+	parsed    map[objectVersionKey]*PolicyClaim // nil for an object that cannot be decoded
 }
 
 // read returns the claims in the objects. It reuses earlier parse results.

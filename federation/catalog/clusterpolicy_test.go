@@ -14,8 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// claimed is a policy "cluster/namespace/name" of a region for a service of the
-// namespace, made some minutes after t0.
+// claimed returns a region's claim for a service, created the given minutes after t0. origin is CLUSTER/NAMESPACE/NAME.
 func claimed(region, origin, service string, minutes int) PolicyClaim {
 	o, err := ParsePolicyOrigin(origin)
 	if err != nil {
@@ -30,7 +29,7 @@ func claimed(region, origin, service string, minutes int) PolicyClaim {
 func claimObject(c PolicyClaim, generation uint64, deleted bool) Record {
 	o := &Object{ObjectKey: c.Key(), Version: ObjectVersion{Generation: generation, HLC: int64(generation), Region: c.Region}, Deleted: deleted}
 	if !deleted {
-		o.Spec, _ = json.Marshal(c.ClusterPolicy) // strings and times always can be
+		o.Spec, _ = json.Marshal(c.ClusterPolicy)
 	}
 	return Record{Object: o}
 }
@@ -44,7 +43,7 @@ func openLaw() PolicyLaw {
 	}
 }
 
-func TestWhatBecomesOfThePoliciesOfClusters(t *testing.T) {
+func TestJudgePolicies(t *testing.T) {
 	old, young := claimed("west", "w1/shop/old", "checkout", 1), claimed("east", "e1/shop/young", "checkout", 2)
 	other := claimed("east", "e1/shop/other", "cart", 3)
 	for name, c := range map[string]struct {
@@ -101,7 +100,7 @@ func TestWhatBecomesOfThePoliciesOfClusters(t *testing.T) {
 	}
 }
 
-func TestTheOrderInWhichPoliciesArriveDoesNotMatter(t *testing.T) {
+func TestJudgePoliciesIsOrderIndependent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var claims []PolicyClaim
 		origins := map[PolicyOrigin]bool{}
@@ -157,7 +156,7 @@ func wantInForce(t *testing.T, c *Catalog, want string) {
 	}
 }
 
-func TestAPolicyOfAClusterIsInForceInTheWholeFederation(t *testing.T) {
+func TestClusterPolicyAppliesToWholeFederation(t *testing.T) {
 	c, east := federated(t)
 	mine, theirs := claimed("west", "w1/shop/old", "checkout", 1), claimed("east", "e1/shop/young", "checkout", 2)
 	w := c.Watch()
@@ -168,7 +167,7 @@ func TestAPolicyOfAClusterIsInForceInTheWholeFederation(t *testing.T) {
 		t.Error("expected the watch to tell of it")
 	}
 	wantInForce(t, c, "shop/checkout [east] e1/shop/young")
-	east(claimObject(mine, 1, false)) // as the other region has adopted it
+	east(claimObject(mine, 1, false)) // east forwards its adopted copy
 	wantInForce(t, c, "shop/checkout [west] w1/shop/old")
 	east(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
 	wantInForce(t, c, "shop/checkout [east] e1/shop/young")
@@ -183,7 +182,7 @@ func TestAPolicyOfAClusterIsInForceInTheWholeFederation(t *testing.T) {
 	wantInForce(t, c, "[] //")
 }
 
-func TestAClusterThatIsTakenFromItsRegionTakesItsPoliciesAlong(t *testing.T) {
+func TestClusterPolicyEndsWithClusterOwnership(t *testing.T) {
 	c, east := federated(t)
 	east(claimObject(claimed("east", "e1/shop/young", "checkout", 2), 1, false))
 	wantInForce(t, c, "shop/checkout [east] e1/shop/young")
@@ -197,7 +196,7 @@ func TestAClusterThatIsTakenFromItsRegionTakesItsPoliciesAlong(t *testing.T) {
 	}
 }
 
-func TestTheNameOfAPolicyOfACluster(t *testing.T) {
+func TestParsePolicyOrigin(t *testing.T) {
 	for text, ok := range map[string]bool{
 		"us-1/shop/checkout": true, "us-1.acme/shop/checkout.v2": true, "us-1/shop": false, "us-1/shop/a/b": false, "": false,
 		"us-1/Shop/a": false, "us-1/shop/.a": false, "us-1/shop/" + strings.Repeat("a", 64): false, "-/shop/a": false,

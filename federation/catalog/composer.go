@@ -193,8 +193,8 @@ func (m *composer) versionAmong(parent *Service, t traffic.Target, all *Service)
 			continue
 		}
 		if b.Set.Unexported {
-			// It stands under the parent's export rule. To serve beyond its cluster's share of the
-			// parent, it must also pass the rules for its own name.
+			// An unexported set falls under the parent's export rule. To serve more than its own cluster's share of the parent, it
+			// must also pass the rules for its own name.
 			own := slices.IndexFunc(parent.Backends, func(p Backend) bool { return p.Set.Cluster == b.Set.Cluster })
 			if own < 0 || t.Cluster == "" && m.rules.refusing(m.rules.naming(name), b.Region, b.Set.Cluster) != nil {
 				continue

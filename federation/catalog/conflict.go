@@ -28,7 +28,7 @@ const (
 // against an older one.
 type Conflict struct {
 	Reason ConflictReason
-	// Cluster is whose export lost.
+	// Cluster is the cluster whose export lost.
 	Cluster string
 	// Message describes the conflict and which value takes effect.
 	Message string
@@ -71,7 +71,7 @@ func (s *Service) conflict(reason ConflictReason, loser *EndpointSet, format str
 	s.Conflicts = append(s.Conflicts, Conflict{Reason: reason, Cluster: loser.Cluster, Message: fmt.Sprintf(format, args...)})
 }
 
-// compareAffinity notes a session affinity that differs from the oldest export's.
+// compareAffinity records a conflict if the session affinity of a set differs from that of the oldest export.
 func (s *Service) compareAffinity(set, oldest *EndpointSet) {
 	reason := SessionAffinityConfigConflict
 	switch {

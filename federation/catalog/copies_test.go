@@ -87,7 +87,7 @@ func TestSizeFollowsSnapshotsDeltasAndRemovals(t *testing.T) {
 	expect(nil, "0 0")
 }
 
-func TestUnadoptedObjectsLeaveOutOnlyWhatIsStoredInTheSameVersion(t *testing.T) {
+func TestUnadoptedObjects(t *testing.T) {
 	f := newCopyFeeder(t.Fatal, "own", "a")
 	expect := func(when string, local Version, want int) {
 		t.Helper()

@@ -58,7 +58,7 @@ func (c *sizedCatalog) changeHealth() {
 		Record{Health: &HealthTable{SetKey{"e0", change.Service}, map[string]Health{"a": change.Health}}})
 }
 
-// sizedOperations change the same, however large the catalog is.
+// sizedOperations are changes whose cost must not depend on the size of the catalog.
 var sizedOperations = map[string]func(*sizedCatalog){
 	"health change": (*sizedCatalog).changeHealth,
 	"set change": func(c *sizedCatalog) {

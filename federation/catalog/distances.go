@@ -17,7 +17,7 @@ type Distances struct {
 	RTT map[string]Duration `json:"rtt"`
 }
 
-// maxDistance is more than any network needs; a larger one is a mistake.
+// maxDistance is the largest valid round-trip time. It is longer than that of any real network.
 const maxDistance = time.Minute
 
 // DistancesFrom returns the round-trip times that rank the regions for clients in a region,
@@ -62,7 +62,7 @@ func (all *objects) published() map[string]map[string]time.Duration {
 		}
 	}
 	for from, ways := range back {
-		maps.Copy(ways, out[from]) // which is cached, and must not change
+		maps.Copy(ways, out[from]) // out[from] is cached and must not be modified
 		out[from] = ways
 	}
 	all.distances = out

@@ -9,7 +9,7 @@ import (
 
 const ms = time.Millisecond
 
-// says is what a region publishes of its distances, in milliseconds.
+// says returns the record with a region's round-trip times, given in milliseconds.
 func says(region string, rtt map[string]int) Record {
 	d := Distances{RTT: map[string]Duration{}}
 	for to, n := range rtt {
@@ -18,7 +18,7 @@ func says(region string, rtt map[string]int) Record {
 	return published(KindDistances, region, region, 1, d)
 }
 
-func TestDistancesAreThoseOfTheClientsRegion(t *testing.T) {
+func TestDistancesFromClientRegion(t *testing.T) {
 	type ways = map[string]time.Duration
 	forged := says("west", map[string]int{"asia": 1})
 	forged.Object.Version = ObjectVersion{Generation: 9, Region: "asia"}

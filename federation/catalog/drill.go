@@ -84,7 +84,7 @@ type Shape struct {
 	Return Duration `json:"return,omitempty"`
 }
 
-// Length is the whole of it.
+// Length returns the total duration of the ramp, the hold and the return.
 func (s Shape) Length() time.Duration {
 	return time.Duration(s.Ramp) + time.Duration(s.Hold) + time.Duration(s.Return)
 }
@@ -139,7 +139,7 @@ func (s Shape) Share(elapsed time.Duration) uint32 {
 	return 0
 }
 
-// DrillState is how far the regions are with a drill.
+// DrillState says whether a drill is being voted on, is running or has ended.
 type DrillState string
 
 // The states of a drill.
@@ -178,8 +178,8 @@ type Drill struct {
 	Objective Duration `json:"objective,omitempty"`
 	// Calls says how much worse calls may get. Regions of releases before it ignore it, and judge no calls.
 	Calls CallBudget `json:"calls,omitzero"`
-	// Forced: the operator started the drill although its plan was unsafe. Safety rules do not
-	// abort it, but it still never leaves a service without endpoints.
+	// Forced is true if the operator started the drill although its plan was unsafe. Safety rules do not abort it, but it still
+	// never leaves a service without endpoints.
 	Forced bool    `json:"forced,omitempty"`
 	Alarms []Alarm `json:"alarms,omitempty"`
 	Reason string  `json:"reason,omitempty"`
@@ -228,7 +228,7 @@ type PhaseAck struct {
 type DrillEnd struct {
 	Outcome DrillOutcome `json:"outcome"`
 	Reason  string       `json:"reason"`
-	Actor   string       `json:"actor,omitempty"` // of an operator's stop
+	Actor   string       `json:"actor,omitempty"` // the operator who stopped the drill, if any
 	At      time.Time    `json:"at"`              // by the region's clock
 }
 

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestADrillGoesThroughItsPhases(t *testing.T) {
+func TestShapePhases(t *testing.T) {
 	shape := Shape{Ramp: Duration(2 * time.Minute), Hold: Duration(5 * time.Minute), Return: Duration(time.Minute)}
 	for _, tt := range []struct {
 		elapsed time.Duration
@@ -32,7 +32,7 @@ func TestADrillGoesThroughItsPhases(t *testing.T) {
 	}
 }
 
-func TestOnlyDrillsOfDifferentServicesDoNotOverlap(t *testing.T) {
+func TestScopeOverlaps(t *testing.T) {
 	shop, bank := ServiceName{Namespace: "shop", Name: "checkout"}, ServiceName{Namespace: "bank", Name: "ledger"}
 	west, east := Scope{Region: "us-west"}, Scope{Region: "us-east"}
 	narrow := func(s Scope, service ServiceName) Scope {

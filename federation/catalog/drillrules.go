@@ -15,7 +15,7 @@ const (
 	// MinDrill and MaxDrill bound how long a drill takes, with all its extensions.
 	MinDrill = time.Second
 	MaxDrill = 24 * time.Hour
-	// MinIsolate and MaxIsolate do so for drills of kind [DrillIsolate].
+	// MinIsolate and MaxIsolate limit the duration of drills of kind [DrillIsolate].
 	MinIsolate = 5 * time.Second
 	MaxIsolate = 10 * time.Minute
 	// VoteWindow is how long the regions may take to agree on a drill.
@@ -191,8 +191,8 @@ func ValidateScheduleName(name string) error {
 	return fmt.Errorf("schedule %q: expected a DNS label of at most %d bytes", name, maxScheduleName)
 }
 
-// ValidateSchedule reports everything that is wrong with a schedule. Its error joins one
-// for each mistake, which have a method FieldPath() []string that leads to the field.
+// ValidateSchedule reports everything that is wrong with a schedule. Each of the joined errors has a method FieldPath() []string,
+// which identifies the field.
 func ValidateSchedule(name string, s Schedule) error {
 	errs := []error{inField(ValidateScheduleName(name), "name"), inField(ValidateLabel("coordinating region", s.Region), "region")}
 	for i, day := range s.Days {
@@ -230,7 +230,7 @@ func (s Schedule) Canonical() Schedule {
 	return s
 }
 
-// mapped returns f of each, and nil for nil.
+// mapped applies f to each element. It returns nil for a nil list.
 func mapped[T any](list []T, f func(T) T) []T {
 	out := slices.Clone(list)
 	for i := range out {
@@ -327,10 +327,10 @@ func (w Window) Contains(t time.Time) bool {
 	}
 	t = t.UTC()
 	if from, err := time.Parse(time.RFC3339, w.From); err == nil {
-		to, _ := time.Parse(time.RFC3339, w.To) // valid
+		to, _ := time.Parse(time.RFC3339, w.To) // the window was validated above
 		return !t.Before(from) && t.Before(to)
 	}
-	from, _ := ParseTimeOfDay(w.From) // valid
+	from, _ := ParseTimeOfDay(w.From) // the window was validated above
 	to, _ := ParseTimeOfDay(w.To)
 	at := t.Sub(t.Truncate(24 * time.Hour))
 	if from < to {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestDrillsOutOfBoundsAreRefused(t *testing.T) {
+func TestValidateDrill(t *testing.T) {
 	second := Duration(time.Second)
 	for name, change := range map[string]func(*Drill){
 		"":                       func(*Drill) {},
@@ -36,7 +36,7 @@ func TestDrillsOutOfBoundsAreRefused(t *testing.T) {
 	}
 }
 
-func TestAlarmsAreAnURLOrAQueryWithABound(t *testing.T) {
+func TestValidateAlarm(t *testing.T) {
 	one, two := 1.0, 2.0
 	for name, tt := range map[string]struct {
 		a  Alarm
@@ -61,7 +61,7 @@ func TestAlarmsAreAnURLOrAQueryWithABound(t *testing.T) {
 	}
 }
 
-func TestSchedulesOutOfBoundsAreRefused(t *testing.T) {
+func TestValidateSchedule(t *testing.T) {
 	good := func() Schedule {
 		d := minute()
 		return Schedule{Region: "eu", At: []string{"02:30"}, Days: []string{"mon"}, Kind: d.Kind, Scope: d.Scope, Shape: d.Shape,
@@ -93,7 +93,7 @@ func TestSchedulesOutOfBoundsAreRefused(t *testing.T) {
 	}
 }
 
-func TestAWindowOverMidnightBelongsToTheDayOnWhichItBegins(t *testing.T) {
+func TestWindowContains(t *testing.T) {
 	at := func(day int, clock string) time.Time { // 1 March 2026 is a Sunday
 		d, err := ParseTimeOfDay(clock)
 		if err != nil {
@@ -109,16 +109,16 @@ func TestAWindowOverMidnightBelongsToTheDayOnWhichItBegins(t *testing.T) {
 	}{
 		{night, at(6, "21:59"), false}, // Friday
 		{night, at(6, "22:00"), true},
-		{night, at(7, "05:59"), true}, // Saturday, of Friday's window
+		{night, at(7, "05:59"), true}, // Saturday, in Friday's window
 		{night, at(7, "06:00"), false},
 		{night, at(7, "23:00"), false},
-		{night, at(6, "05:00"), false}, // of Thursday's
+		{night, at(6, "05:00"), false}, // would belong to a window of Thursday
 		{Window{From: "09:00", To: "17:00"}, at(3, "09:00"), true},
 		{Window{From: "09:00", To: "17:00"}, at(3, "17:00"), false},
 		{Window{From: "00:00", To: "00:00"}, at(3, "12:00"), true}, // the whole day
 		{Window{From: "2026-03-02T10:00:00+02:00", To: "2026-03-02T12:00:00+02:00"}, at(2, "08:00"), true},
 		{Window{From: "2026-03-02T10:00:00+02:00", To: "2026-03-02T12:00:00+02:00"}, at(2, "10:00"), false},
-		{Window{From: "whenever", To: "10:00"}, at(2, "10:00"), true}, // unreadable: rather wait
+		{Window{From: "whenever", To: "10:00"}, at(2, "10:00"), true}, // an invalid window blocks drills
 	} {
 		if got := tt.w.Contains(tt.t); got != tt.want {
 			t.Errorf("%+v at %s: expected %v, found %v", tt.w, tt.t.Format("Mon 15:04"), tt.want, got)

@@ -21,16 +21,16 @@ type drillStore struct {
 	drills  []Drill             // oldest first
 	ballots map[string][]Ballot // by drill, ordered by region
 	clocks  map[string]drillTimer
-	parsed  map[objectVersionKey]any // a Drill or a Ballot; nil what cannot be read
+	parsed  map[objectVersionKey]any // a Drill or a Ballot, or nil for an object that cannot be decoded
 	shown   []drillMark
 }
 
 // drillTimer is this replica's timer for one drill.
 type drillTimer struct {
-	waiting time.Time // when it was first seen
-	since   time.Time // when the count was last set; zero before it runs
+	waiting time.Time // when this replica first saw the drill
+	since   time.Time // when the elapsed time was last set; zero before the drill runs
 	from    time.Duration
-	over    bool // counted down; it stays so
+	over    bool // the drill's time has run out; never reset
 }
 
 // drillMark holds the fields of a drill that affect resolutions.
@@ -161,7 +161,7 @@ func (v *DrillView) finish(outcome DrillOutcome, detail string) {
 	v.State, v.Outcome, v.Detail, v.Phase = DrillEnded, outcome, detail, PhaseOver
 }
 
-// furthest is the furthest that any region has counted.
+// furthest returns the longest elapsed time that any region has recorded.
 func furthest(ballots []Ballot) (most time.Duration) {
 	for i := range ballots {
 		most = max(most, time.Duration(ballots[i].Elapsed))
@@ -190,7 +190,7 @@ func firstEnd(ballots []Ballot) (first *DrillEnd) {
 	return first
 }
 
-// Share is which part of its traffic the scope has lost now, in parts per million.
+// Share returns the fraction of its traffic that the scope has currently lost, in parts per million.
 func (v *DrillView) Share() uint32 {
 	if v.State != DrillRunning || v.Kind != DrillEvacuate {
 		return 0

@@ -10,7 +10,7 @@ import (
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// minute is a drill that takes 10 s to ramp, a minute in all, and runs since noon.
+// minute returns a drill that started at noon, ramps for 10 s and lasts one minute.
 func minute() Drill {
 	return Drill{
 		ID: "d", Kind: DrillEvacuate, Scope: Scope{Region: "us-west"}, Region: "us-west", Created: noon, State: DrillRunning, Begun: noon,
@@ -18,7 +18,7 @@ func minute() Drill {
 	}
 }
 
-func TestHowADrillStandsFollowsWhatTheRegionsWroteAndTheOwnCount(t *testing.T) {
+func TestViewDrill(t *testing.T) {
 	sec := func(n int) time.Time { return noon.Add(time.Duration(n) * time.Second) }
 	state := func(s DrillState) Drill {
 		d := minute()
@@ -38,8 +38,8 @@ func TestHowADrillStandsFollowsWhatTheRegionsWroteAndTheOwnCount(t *testing.T) {
 		name    string
 		drill   Drill
 		ballots []Ballot
-		seen    int // when it was first seen, in seconds after noon
-		at      int // now
+		seen    int // when the replica first saw the drill, in seconds after noon
+		at      int // the current time, in seconds after noon
 		state   DrillState
 		phase   DrillPhase
 		elapsed int
@@ -73,7 +73,7 @@ func TestHowADrillStandsFollowsWhatTheRegionsWroteAndTheOwnCount(t *testing.T) {
 	}
 }
 
-func TestACountedDownDrillStaysOverThoughItIsExtendedElsewhere(t *testing.T) {
+func TestViewDrillIgnoresExtensionAfterEnd(t *testing.T) {
 	var clock drillTimer
 	d := minute()
 	viewDrill(d, nil, &clock, noon)
@@ -84,7 +84,7 @@ func TestACountedDownDrillStaysOverThoughItIsExtendedElsewhere(t *testing.T) {
 	}
 }
 
-func TestExtensionsOfSeveralRegionsStayWithinTheBound(t *testing.T) {
+func TestDrillExtensionsAreLimited(t *testing.T) {
 	d := minute()
 	d.Kind, d.Shape = DrillIsolate, Shape{Hold: Duration(9 * time.Minute)}
 	both := []Ballot{{Extended: Duration(40 * time.Second)}, {Extended: Duration(40 * time.Second)}}
@@ -102,7 +102,7 @@ func published(kind ObjectKind, name, region string, generation uint64, spec any
 	return Record{Object: &Object{ObjectKey: ObjectKey{kind, name}, Spec: raw, Version: ObjectVersion{Generation: generation, Region: region}}}
 }
 
-// publish replaces what a region of the catalog says.
+// publish replaces all records of a region.
 func publish(t *testing.T, c *Catalog, region string, seq uint64, now time.Time, records ...Record) {
 	t.Helper()
 	if err := c.Reset(Snapshot{Region: region, Version: Version{Epoch: 1, Seq: seq}, Records: records}, now); err != nil {
@@ -145,7 +145,7 @@ func TestConditionsFollowTheShapeOfARunningDrill(t *testing.T) {
 	}
 }
 
-func TestAnyRegionsWordEndsADrillHere(t *testing.T) {
+func TestDrillEndsWhenAnyRegionAborts(t *testing.T) {
 	c := New("eu", "us-west")
 	publish(t, c, "us-west", 1, noon, published(KindDrill, "d", "us-west", 1, minute()))
 	c.Tick(noon.Add(time.Second))
@@ -160,7 +160,7 @@ func TestAnyRegionsWordEndsADrillHere(t *testing.T) {
 	}
 }
 
-func TestOnlyTheNamedRegionIsHeardOnADrill(t *testing.T) {
+func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 	c := New("eu", "us-west")
 	other := minute()
 	other.ID = "other"
@@ -178,7 +178,7 @@ func TestOnlyTheNamedRegionIsHeardOnADrill(t *testing.T) {
 	}
 }
 
-func TestOnlyTheIsolatedRegionIsCutOff(t *testing.T) {
+func TestIsolationDrillCutsOffOnlyItsRegion(t *testing.T) {
 	d := minute()
 	d.Kind, d.Shape = DrillIsolate, Shape{Hold: Duration(30 * time.Second)}
 	for region, want := range map[string]string{"us-west": "d", "eu": ""} {
@@ -214,8 +214,8 @@ func TestSamplesGatesAndSchedulesAreRead(t *testing.T) {
 	}
 }
 
-// Callers read the clock before they get the lock, and a ticker tells when it was due.
-func TestAMomentThatIsToldLateDoesNotHastenADrill(t *testing.T) {
+// Times can arrive out of order: callers read the clock before they get the lock, and a ticker reports when it was due.
+func TestDrillTimerIgnoresOutOfOrderTimes(t *testing.T) {
 	for name, tell := range map[string]func(*Catalog, time.Time){
 		"Tick":            (*Catalog).Tick,
 		"Advance":         (*Catalog).Advance,

@@ -13,13 +13,13 @@ type Health uint8
 
 // The health states, as Envoy's health_status names them.
 const (
-	// Unknown: a check is configured and has not yet decided.
+	// Unknown means that a health check is configured but has no result yet.
 	Unknown Health = iota
 	Healthy
-	// Degraded: serves, but only when nothing healthy is left to serve instead.
+	// Degraded endpoints serve only when no healthy endpoint is left.
 	Degraded
 	Unhealthy
-	// Draining: being removed; gets no new clients.
+	// Draining endpoints are being removed, and get no new clients.
 	Draining
 )
 

@@ -34,7 +34,7 @@ type ExportRule struct {
 
 // ExportRuleError is what is wrong with one field of an export rule.
 type ExportRuleError struct {
-	// Path leads to the field, or into it: its name, then an index.
+	// Path identifies the field by its name, optionally followed by an index.
 	Path []string
 	err  error
 }
@@ -227,7 +227,7 @@ func (e *ExportRules) add(p namePattern) {
 	}
 }
 
-// naming returns the indexes of the rules that name a service, in order.
+// naming returns the indexes of the rules that match a service, in order.
 func (e *ExportRules) naming(s ServiceName) []int {
 	if len(e.names) == 0 {
 		return nil

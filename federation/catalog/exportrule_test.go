@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAPatternNamesWhatItSpells(t *testing.T) {
+func TestExportRuleServicePatterns(t *testing.T) {
 	for _, tt := range []struct {
 		pattern string
 		names   []string // namespace/name
@@ -45,7 +45,7 @@ func verdictOf(t *testing.T, rules *ExportRules, region, cluster, name string) E
 	return rules.Verdict(region, cluster, service)
 }
 
-func TestASelectorAllowsTheClustersThatItSpells(t *testing.T) {
+func TestExportRuleClusterSelectors(t *testing.T) {
 	for _, tt := range []struct {
 		selector, region, cluster string
 		allows                    bool
@@ -69,7 +69,7 @@ func TestASelectorAllowsTheClustersThatItSpells(t *testing.T) {
 	}
 }
 
-func TestAnExportIsAllowedIfNoRuleNamesTheServiceOrOneThatDoesAllowsTheCluster(t *testing.T) {
+func TestExportRulesVerdict(t *testing.T) {
 	rules := NewExportRules(map[string]ExportRule{
 		"a-deny":   {Services: []string{"*/*"}},
 		"payments": {Services: []string{"payments/*", "payments/api"}, Clusters: []string{"w1"}},
@@ -98,7 +98,7 @@ func TestAnExportIsAllowedIfNoRuleNamesTheServiceOrOneThatDoesAllowsTheCluster(t
 	}
 }
 
-func TestEverythingWrongWithAnExportRuleIsReported(t *testing.T) {
+func TestValidateExportRule(t *testing.T) {
 	many := make([]string, MaxRulePatterns+1)
 	for i := range many {
 		many[i] = fmt.Sprintf("c%d", i)
@@ -132,7 +132,7 @@ func TestEverythingWrongWithAnExportRuleIsReported(t *testing.T) {
 	}
 }
 
-func TestRulesBeyondTheBoundAreNamedAndNotEnforced(t *testing.T) {
+func TestExportRulesBeyondLimitAreNotEnforced(t *testing.T) {
 	rules := map[string]ExportRule{}
 	for i := range MaxExportPatterns/MaxRulePatterns + 1 {
 		services := make([]string, MaxRulePatterns)

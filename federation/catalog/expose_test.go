@@ -2,12 +2,12 @@ package catalog
 
 import "testing"
 
-func TestAPortIsExposedByClustersThatHaveItsProtocolAndNumber(t *testing.T) {
+func TestEndpointSetExposes(t *testing.T) {
 	http, web := Port{Name: "http", Protocol: TCP, Number: 80}, Port{Name: "web", Protocol: TCP, Number: 80}
 	unnamed := Port{Protocol: TCP, Number: 80}
 	for name, c := range map[string]struct {
 		has  []Port
-		want string // what the cluster calls it; "-" if it does not expose it
+		want string // the cluster's name for the port, or "-" if the cluster does not expose it
 	}{
 		"the same port":                     {[]Port{{Name: "x", Protocol: TCP, Number: 81}, http}, "http"},
 		"under another name":                {[]Port{web}, "web"},

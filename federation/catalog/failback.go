@@ -73,7 +73,7 @@ func ReadFailures(o *Object) FailureRecord {
 
 // failbackIndex holds the failures that the regions have seen, and the releases.
 type failbackIndex struct {
-	// failures are by service, which is zero for those of whole regions. They lack Until and Everywhere.
+	// failures holds the failures by service, with those of whole regions under the zero name. Until and Everywhere are not set.
 	failures map[ServiceName][]Hold
 	releases []FailbackRelease
 	// due is when the next hold ends. It is zero if none will.

@@ -1,11 +1,11 @@
 package catalog
 
-// What the parts of a delta take in memory besides their texts, rounded up.
+// The memory that the parts of a delta use in addition to their strings, rounded up.
 const (
 	recordBytes   = 512
 	endpointBytes = 128
-	itemBytes     = 64  // of a list or a map
-	mapBytes      = 256 // however few its items
+	itemBytes     = 64  // for each item of a list or a map
+	mapBytes      = 256 // for each map, whatever its size
 )
 
 // Footprint estimates how many bytes of memory a delta retains. Caches limit the sum of

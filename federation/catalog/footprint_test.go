@@ -12,12 +12,12 @@ import (
 func heapInUse() int {
 	var m runtime.MemStats
 	runtime.GC()
-	runtime.GC() // the second empties the pools
+	runtime.GC() // the second collection empties the sync.Pools
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
 
-func TestAFootprintIsWithinHalfAndTwiceOfTheHeap(t *testing.T) {
+func TestFootprintApproximatesHeapUse(t *testing.T) {
 	set := func(endpoints int, ports map[string]uint16, p *Properties) Record {
 		s := &EndpointSet{Properties: p}
 		for i := range endpoints {

@@ -26,9 +26,9 @@ const (
 // overlay holds the gossiped health changes of one cluster that its region has
 // not confirmed yet.
 type overlay struct {
-	region    string // whose cluster it is
+	region    string // the region that owns the cluster
 	confirmed HealthVersion
-	newest    HealthVersion // of all that were ever laid over or confirmed
+	newest    HealthVersion // the highest version that was ever gossiped or confirmed
 	changes   map[overlayKey]overlayEntry
 	// due is a time before which no change lapses or is dropped. It is zero if none will.
 	due time.Time
@@ -115,7 +115,7 @@ func (c *Catalog) rebuildExisting(d *dirty) {
 	c.settle(d)
 }
 
-// confirm drops the changes that the region has folded into its records.
+// confirm drops the changes that the region has committed to its records.
 func (c *Catalog) confirm(region string, cl *Cluster, d *dirty) {
 	o := c.overlays[cl.Name]
 	if o == nil {
@@ -165,6 +165,11 @@ func (c *Catalog) HoldHealth(regions []string, now time.Time) {
 }
 
 // lapse expires the changes that were not confirmed in time.
+//
+// Gossip is only a shortcut, and the region's records have the last word. A change that the records never confirm, for example
+// because its owner crashed before committing it, must therefore stop taking effect. Its age is counted from heldAt if that is
+// later, because records that cannot arrive prove nothing. An expired change is marked as lapsed and kept until healthRetention.
+// If it were deleted at once, a copy that another replica still gossips would look new and take effect again.
 func (c *Catalog) lapse(cluster string, o *overlay, now time.Time, d *dirty) {
 	o.due = time.Time{}
 	for k, e := range o.changes {
@@ -276,7 +281,7 @@ type HealthDigest struct {
 	Cluster   string        `json:"cluster"`
 	Confirmed HealthVersion `json:"confirmed"`
 	Highest   HealthVersion `json:"highest"`
-	// Hash is over the pending changes; 0 when there are none.
+	// Hash is a hash of the pending changes, or 0 if there are none.
 	Hash uint64 `json:"hash"`
 }
 

@@ -14,8 +14,8 @@ const accountPattern = `(?:\*|[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?)`
 
 var workloadForm = regexp.MustCompile(`^(?:spiffe://[a-z0-9._-]{1,255}/ns/[a-z0-9-]{1,63}/sa|[a-z0-9-]{1,63})/` + accountPattern + `$`)
 
-// ValidateIdentities reports whether each names one workload: by its SPIFFE ID, or as
-// NAMESPACE/ACCOUNT in the own trust domain.
+// ValidateIdentities checks that each identity names one workload: by its SPIFFE ID, or as NAMESPACE/ACCOUNT in the local trust
+// domain.
 func ValidateIdentities(identities ...string) error {
 	if len(identities) > MaxIdentities {
 		return fmt.Errorf("expected at most %d identities, found %d", MaxIdentities, len(identities))

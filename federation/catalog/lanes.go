@@ -37,11 +37,11 @@ type LaneState string
 
 // The states of a lane.
 const (
-	// LaneOpening: gateways listen, or are about to. Clients do not get the lane yet.
+	// LaneOpening means that gateways listen, or are about to. Clients do not get the lane yet.
 	LaneOpening LaneState = "opening"
-	// LaneOpen: clients get the lane.
+	// LaneOpen means that clients get the lane.
 	LaneOpen LaneState = "open"
-	// LaneReleased: nothing listens. The ports stay unused for a while, because stale clients may still dial them.
+	// LaneReleased means that nothing listens. The ports stay unused for a while, because stale clients may still dial them.
 	LaneReleased LaneState = "released"
 )
 
@@ -145,7 +145,7 @@ func (c *Catalog) LaneTable() *LaneTable {
 // another region.
 type laneIndex struct {
 	own, used *LaneTable
-	bySet     map[SetKey]*SetLanes // of used
+	bySet     map[SetKey]*SetLanes // an index of the table in used
 }
 
 // updateLanes reads the pages that have changed, and marks the sets whose lanes did.

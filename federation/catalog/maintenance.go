@@ -12,7 +12,7 @@ import (
 type Withheld struct {
 	Endpoint *Endpoint
 	Health   Health
-	// Entries select it. There is at least one.
+	// Entries are the maintenance entries that select the endpoint. There is at least one.
 	Entries []*maintenance.Entry
 }
 

@@ -15,9 +15,9 @@ type dirty struct {
 	roundTrips bool
 	// ownership is set when the registry may give clusters to other regions.
 	ownership bool
-	// mtls is set when the mTLS policies of the conditions may be others.
+	// mtls is set when the mTLS policies of the conditions may have changed.
 	mtls bool
-	// rules is set when the export rules may be others.
+	// rules is set when the export rules may have changed.
 	rules bool
 	// objects are those that some region wrote. everyObject is set when the trust in a region
 	// may have changed.
@@ -190,18 +190,17 @@ func (c *Catalog) settle(d *dirty) {
 	}
 }
 
-// backend is one cluster's part of a service.
+// backend builds one cluster's part of a service.
 func (c *Catalog) backend(region string, set *EndpointSet) Backend {
 	b := Backend{Region: region, Set: set, Stale: c.isStale(region, set.Cluster), Lanes: c.lanes.bySet[set.SetKey]}
 	b.Health, b.said = c.effectiveHealth(region, set)
 	return b
 }
 
-// effectiveHealth computes an endpoint's health. In rising precedence, the inputs are the
-// source, the committed health, newer gossip and this replica's own probes. If the source
-// marks an endpoint as draining, no probe overrides that, whether local or by the health
-// owner. In a set without a check, committed and gossiped health also come from the source.
-// said holds that value when a local probe overrides it.
+// effectiveHealth computes an endpoint's health. In rising precedence, the inputs are the source, the committed health, newer
+// gossip and this replica's own probes. If the source marks an endpoint as draining, no probe overrides that, whether local or by
+// the health owner. In a set without a check, committed and gossiped health also come from the source. reported holds that value
+// when a local probe overrides it.
 func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, said []Health) {
 	var table map[string]Health
 	if r := c.records.regions[region].setRecord(RecordHealth, set.SetKey); r != nil {

@@ -13,7 +13,7 @@ import (
 // objects caches the winning versions of all objects, because a write changes only one of
 // possibly thousands.
 type objects struct {
-	all      []*Object // deleted ones included, ordered by key; never changed, but replaced
+	all      []*Object // ordered by key, with tombstones; the slice is replaced, never modified
 	policies map[*Object]*Policy
 	// distances caches the distances of all regions. It is nil until first used.
 	distances map[string]map[string]time.Duration
@@ -28,7 +28,7 @@ type acceptedObjects struct {
 	objects
 	records    *regionRecords
 	signers    Signers
-	signatures map[ObjectKey]*signed // the newest valid ones
+	signatures map[ObjectKey]*signed // the newest valid version of each signature
 }
 
 func newObjects() objects {
@@ -140,7 +140,7 @@ func (o *Object) newer(other *Object) bool {
 	return other == nil || o.Version.Compare(other.Version) > 0
 }
 
-// policy reads a policy once; nil if it cannot be read.
+// policy decodes a policy and caches the result. It returns nil if the spec cannot be decoded.
 func (all *objects) policy(o *Object) *Policy {
 	p, known := all.policies[o]
 	if !known {
@@ -153,7 +153,7 @@ func (all *objects) policy(o *Object) *Policy {
 	return p
 }
 
-// compare orders keys as their strings are.
+// compare orders keys like their string forms.
 func (k ObjectKey) compare(other ObjectKey) int {
 	if k.Kind == other.Kind {
 		return strings.Compare(k.Name, other.Name)

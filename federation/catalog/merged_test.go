@@ -11,9 +11,8 @@ import (
 	"time"
 )
 
-// Whatever regions write, delete, publish anew or are removed, the winners are those that
-// a walk over everything finds.
-func TestTheWinnersOfObjectsAreKeptUpToDate(t *testing.T) {
+// After any sequence of writes, deletions, snapshots and removed regions, the cached winners must equal those of a full scan.
+func TestObjectWinnersMatchFullScan(t *testing.T) {
 	const seed = 13
 	luck := rand.New(rand.NewPCG(seed, 1))
 	regions := []string{"east", "south", "west"}
@@ -75,7 +74,7 @@ func TestTheWinnersOfObjectsAreKeptUpToDate(t *testing.T) {
 	}
 }
 
-// walk finds the winners the slow way.
+// walk finds the winning versions by a full scan.
 func walk(c *Catalog) []*Object {
 	best := map[ObjectKey]*Object{}
 	for region, st := range c.records.regions {

@@ -30,7 +30,7 @@ type MTLS struct {
 	Default traffic.Origin `json:"-"`
 }
 
-// Servers are SPIFFE IDs, and the ports that they listen on; both in order.
+// Servers holds the SPIFFE IDs of a service's servers and the ports that they listen on. Both lists are sorted.
 type Servers struct {
 	Identities []string `json:"identities,omitempty"`
 	Ports      []uint16 `json:"ports,omitempty"`
@@ -40,7 +40,7 @@ type Servers struct {
 func ReadMTLS(o *Object) *MTLS {
 	var m MTLS
 	if json.Unmarshal(o.Spec, &m) != nil {
-		return &MTLS{Callers: []string{"-/-"}} // which is no name of an account
+		return &MTLS{Callers: []string{"-/-"}} // matches no service account
 	}
 	return &m
 }

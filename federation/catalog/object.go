@@ -120,8 +120,7 @@ type Evacuation struct {
 	Started  time.Time `json:"started"`
 	Duration Duration  `json:"duration"`
 	Reason   string    `json:"reason,omitempty"`
-	// Forced: safety rules do not limit the evacuation, but it still never leaves a service
-	// without endpoints.
+	// Forced means that safety rules do not limit the evacuation, but it still never leaves a service without endpoints.
 	Forced bool `json:"forced,omitempty"`
 }
 

@@ -4,7 +4,7 @@ import "slices"
 
 // regionRecords holds what each region has published, and what the registry of regions lets it publish.
 type regionRecords struct {
-	region  string // the local one
+	region  string // the local region
 	regions map[string]*regionState
 	// authority is the region whose registry is in effect. named is the region that is to take over.
 	authority, named string

@@ -9,7 +9,7 @@ import (
 // found without a full scan.
 type places map[string]map[string]map[ServiceName]struct{}
 
-// move notes that the backends of a service have changed from old to next.
+// move updates the index when the backends of a service change from old to next.
 func (p places) move(name ServiceName, old, next []Backend) {
 	for len(old) > 0 || len(next) > 0 {
 		order := len(next) - len(old)

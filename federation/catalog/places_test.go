@@ -35,7 +35,7 @@ func write(t *testing.T, c *Catalog, region string, records ...Record) {
 	}
 }
 
-// exported are the services that the index has of a cluster, and those a walk finds.
+// exported returns a cluster's services according to the index, and according to a full scan.
 func exported(c *Catalog, region, cluster string) (index, walk []string) {
 	for _, b := range c.Backends(region, cluster) {
 		index = append(index, b.Set.Service.Name)
@@ -51,7 +51,7 @@ func exported(c *Catalog, region, cluster string) (index, walk []string) {
 	return index, walk
 }
 
-func TestTheIndexOfBackendsFollowsEveryChange(t *testing.T) {
+func TestBackendsIndexFollowsChanges(t *testing.T) {
 	c := New("home", "home")
 	registry := func(region string, clusters ...string) Record {
 		return Record{Region: &Region{Name: region, Epoch: 1, Clusters: clusters}}
@@ -91,7 +91,7 @@ func flipOf(service, endpoint string, v HealthVersion) HealthDelta {
 	}}
 }
 
-func TestAFlipOfAnEpochThatHasNotBegunBlocksNoOther(t *testing.T) {
+func TestApplyHealthIgnoresFutureEpoch(t *testing.T) {
 	c := New("home", "home")
 	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, aSet("k", "a", "e"))
 	c.ApplyHealth(flipOf("a", "e", HealthVersion{Epoch: ^uint64(0), Term: 256, Seq: 1}), t1)
@@ -100,7 +100,7 @@ func TestAFlipOfAnEpochThatHasNotBegunBlocksNoOther(t *testing.T) {
 	}
 }
 
-func TestFlipsOfUnknownEndpointsNeitherCrowdOutGenuineOnesNorStay(t *testing.T) {
+func TestApplyHealthLimitsUnknownEndpoints(t *testing.T) {
 	c := New("home", "home")
 	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, aSet("k", "a", "e"))
 	version := HealthVersion{Epoch: 1, Term: 256}
@@ -125,13 +125,13 @@ func TestFlipsOfUnknownEndpointsNeitherCrowdOutGenuineOnesNorStay(t *testing.T) 
 	}
 }
 
-// Pod networks of clusters that are not one network are often the same.
-func TestANetworkThatSeveralClustersAnnounceIsThatOfTheOwnRegion(t *testing.T) {
+// Clusters in separate networks often use the same pod CIDR.
+func TestSharedPrefixBelongsToLocalRegion(t *testing.T) {
 	shared := netip.MustParsePrefix("10.244.0.0/24")
 	cluster := func(name, zone string) Record {
 		return Record{Cluster: &Cluster{Name: name, Prefixes: []ClientPrefix{{Prefix: shared, Zone: zone}}}}
 	}
-	for range 20 { // maps have no order
+	for range 20 { // repeat, because map iteration is random
 		c := New("m", "elsewhere")
 		write(t, c, "a", cluster("a-1", ""))
 		write(t, c, "z", cluster("z-1", ""))

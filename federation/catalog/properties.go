@@ -27,8 +27,8 @@ type Properties struct {
 	IPv6 bool `json:"ipv6,omitempty"`
 }
 
-// The bounds of [Properties]: how many labels and annotations there are of each, the
-// bytes of one annotation, and those of all keys and values together.
+// The limits of [Properties]: the number of labels and of annotations, the size of one annotation, and the total size of all keys
+// and values.
 const (
 	MaxExportedPairs   = 32
 	MaxAnnotationBytes = 2 << 10
@@ -133,7 +133,7 @@ func ValidateExportedAnnotation(key, value string) error {
 
 func isControl(r rune) bool { return r != '\n' && r != '\t' && !unicode.IsPrint(r) }
 
-// reservedDomains are those whose keys mean something to Kubernetes or to us.
+// reservedDomains returns the domains whose keys are reserved for Kubernetes or for federator.
 func reservedDomains() []string {
 	return []string{"kubernetes.io", "k8s.io", "x-k8s.io", "federator.dev"}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestKeysOfKubernetesAndOfOursAreReserved(t *testing.T) {
+func TestReservedKey(t *testing.T) {
 	for key, want := range map[string]bool{
 		"team": false, "acme.example/team": false, "kubernetes.io": false, "notkubernetes.io/x": false, "kubernetes.io.acme.example/x": false,
 		"kubernetes.io/x": true, "kubectl.kubernetes.io/last-applied-configuration": true, "multicluster.kubernetes.io/derived-service": true,
@@ -22,7 +22,7 @@ func TestKeysOfKubernetesAndOfOursAreReserved(t *testing.T) {
 	}
 }
 
-// many are n pairs of which each takes the bytes.
+// many returns n key-value pairs of the given size each.
 func many(n, bytes int) map[string]string {
 	out := map[string]string{}
 	for i := range n {
@@ -37,11 +37,11 @@ func TestPropertiesAreBounded(t *testing.T) {
 	note := func(k, v string) *Properties { return &Properties{Annotations: map[string]string{k: v}} }
 	for name, c := range map[string]struct {
 		p    *Properties
-		says string // "" if they are within bounds
+		says string // a part of the error, or "" if the properties are valid
 	}{
 		"none":                   {nil, ""},
 		"all there may be":       {&Properties{Labels: many(32, 64), Annotations: many(32, 192), NodeLocal: true}, ""},
-		"a reserved key":         {label("kubernetes.io/x", "v"), ""}, // not taken over, see permitted
+		"a reserved key":         {label("kubernetes.io/x", "v"), ""}, // valid, but never imported
 		"labels":                 {&Properties{Labels: many(33, 5)}, "33 labels and 0 annotations, expected at most 32"},
 		"annotations":            {&Properties{Annotations: many(33, 5)}, "33 annotations"},
 		"bytes":                  {&Properties{Annotations: many(32, 257)}, "8224 bytes, expected at most 8192"},
@@ -71,7 +71,7 @@ func TestPropertiesAreBounded(t *testing.T) {
 	}
 }
 
-func TestPropertiesThatSayNothingAreAsNone(t *testing.T) {
+func TestEmptyPropertiesEqualNil(t *testing.T) {
 	var none *Properties
 	empty, said := &Properties{Labels: map[string]string{}}, &Properties{NodeLocal: true}
 	if !none.Empty() || !empty.Empty() || said.Empty() || !none.Equal(empty) || !empty.Equal(none) || none.Equal(said) || said.Equal(empty) || none.Bytes() != 0 {
@@ -82,7 +82,7 @@ func TestPropertiesThatSayNothingAreAsNone(t *testing.T) {
 	}
 }
 
-func TestTheOldestExportDecidesWhatIsSaidOfAServiceBesides(t *testing.T) {
+func TestPropertiesOfOldestExportWin(t *testing.T) {
 	old, young := set("w1", "a"), set("w2", "b")
 	young.CreatedAt = t0.Add(time.Hour)
 	old.Properties = &Properties{
@@ -113,7 +113,7 @@ func TestTheOldestExportDecidesWhatIsSaidOfAServiceBesides(t *testing.T) {
 	}
 }
 
-func TestNobodyDisagreesAboutTrafficToAHeadlessService(t *testing.T) {
+func TestHeadlessServiceHasNoTrafficConflicts(t *testing.T) {
 	old, young := set("w1", "a"), set("w2", "b")
 	old.Headless = true
 	young.Properties = &Properties{NodeLocal: true, TrafficDistribution: "PreferClose", Labels: map[string]string{"a": "b"}}
@@ -122,7 +122,7 @@ func TestNobodyDisagreesAboutTrafficToAHeadlessService(t *testing.T) {
 	}
 }
 
-func TestTheTwoNamesOfATrafficDistributionAreNoConflict(t *testing.T) {
+func TestTrafficDistributionAliasIsNoConflict(t *testing.T) {
 	for _, tt := range []struct {
 		old, young string
 		conflict   bool

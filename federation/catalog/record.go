@@ -74,10 +74,10 @@ type Snapshot struct {
 	Region  string   `json:"region"`
 	Version Version  `json:"version"`
 	Records []Record `json:"records"`
-	// Partial: the records were imported by a release that did not know all their fields, so
-	// some may be missing. A complete snapshot of the same version replaces a partial one.
+	// Partial means that the records were imported by a release that did not know all their fields, so some may be missing. A
+	// complete snapshot of the same version replaces a partial one.
 	Partial bool `json:"-"`
-	// Repair: the stored state is known to be wrong, so the snapshot also replaces one of the same version.
+	// Repair means that the stored state is known to be wrong, so the snapshot also replaces one of the same version.
 	Repair bool `json:"-"`
 }
 

@@ -171,9 +171,8 @@ func (c *Catalog) Set(region string, k SetKey) *EndpointSet {
 	return c.services.accepted(region, k)
 }
 
-// Exports calls yield for the sets of all clusters, refused or not, in no order,
-// with the region that each cluster is of, until it returns false. It must not
-// call the catalog.
+// Exports calls yield for the set of every cluster and the region that owns it, until yield returns false. It includes refused
+// sets, and has no order. yield must not call the catalog.
 func (c *Catalog) Exports(yield func(region string, k SetKey) bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -11,17 +11,16 @@ import (
 	"pgregory.net/rapid"
 )
 
-// ruleObject is a rule that names the services and allows the clusters, or its
-// tombstone if it names none.
+// ruleObject returns an export rule that allows the clusters to export the services. Without services, it returns a tombstone.
 func ruleObject(name string, generation uint64, region string, services, clusters []string) Record {
 	o := &Object{ObjectKey: ObjectKey{KindExportRule, name}, Version: ObjectVersion{Generation: generation, HLC: int64(generation), Region: region}, Deleted: services == nil}
 	if services != nil {
-		o.Spec, _ = json.Marshal(ExportRule{services, clusters}) // strings always can be
+		o.Spec, _ = json.Marshal(ExportRule{services, clusters})
 	}
 	return Record{Object: o}
 }
 
-// exporter are the clusters that export shop/checkout now, in order.
+// exporters returns the clusters that export shop/checkout, in order.
 func exporters(c *Catalog) []string {
 	var out []string
 	if s := c.Service(checkout); s != nil {
@@ -64,7 +63,7 @@ func wantExporters(t *testing.T, c *Catalog, want ...string) {
 	}
 }
 
-func TestARefusedSetIsKeptAndPutBackWhenTheRuleGoes(t *testing.T) {
+func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 	c, east := federated(t)
 	wantExporters(t, c, "e1", "w1")
 	w := c.Watch()
@@ -101,7 +100,7 @@ func TestARefusedSetIsKeptAndPutBackWhenTheRuleGoes(t *testing.T) {
 	}
 }
 
-func TestAServiceThatOnlyRefusedClustersExportDoesNotExist(t *testing.T) {
+func TestRefusedServiceIsAbsent(t *testing.T) {
 	c, east := federated(t)
 	east(ruleObject("deny", 1, "east", []string{"*/*"}, nil))
 	if s := c.Service(checkout); s != nil || len(c.Services()) > 0 || len(c.Backends("east", "e1")) > 0 || len(c.Exporting("east")) > 0 {
@@ -112,9 +111,8 @@ func TestAServiceThatOnlyRefusedClustersExportDoesNotExist(t *testing.T) {
 	}
 }
 
-// Its owner goes on looking after what is refused, so that it is right when it is
-// put back, and can be deleted meanwhile.
-func TestTheOwnerOfARefusedSetStillSeesIt(t *testing.T) {
+// The health owner must keep maintaining a refused set, so that the set can be deleted, and is current when the rule is lifted.
+func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
 	c, east := federated(t)
 	east(Record{Cluster: &Cluster{Name: "e1"}}, ruleObject("deny", 1, "east", []string{"*/*"}, nil))
 	c.ApplyHealth(HealthDelta{Cluster: "e1", Changes: []HealthChange{{Service: checkout, Endpoint: "b", Health: Unhealthy, Version: HealthVersion{1, 1, 1}}}}, t0)
@@ -136,10 +134,10 @@ func TestTheOwnerOfARefusedSetStillSeesIt(t *testing.T) {
 	}
 }
 
-func TestARuleOfARegionHoldsUntilANewerVersionOrItsRemoval(t *testing.T) {
+func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
 	c, east := federated(t)
 	east(ruleObject("deny", 2, "east", []string{"*/*"}, []string{"w1"}))
-	// West still holds the version before: it lags, and gets nothing by that.
+	// West lags behind and still holds the previous version, which has no effect.
 	if err := c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{ruleObject("deny", 1, "west", []string{"*/*"}, []string{"*"})}}, t0); err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +154,7 @@ func TestARuleOfARegionHoldsUntilANewerVersionOrItsRemoval(t *testing.T) {
 	}
 }
 
-func TestTheRegistryDecidesWhichClustersARegionSelectorMeans(t *testing.T) {
+func TestRegionSelectorFollowsRegistry(t *testing.T) {
 	c, east := federated(t)
 	east(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
 	wantExporters(t, c, "e1")
@@ -169,7 +167,7 @@ func TestTheRegistryDecidesWhichClustersARegionSelectorMeans(t *testing.T) {
 	}
 }
 
-func TestARuleThatThisBuildCannotReadIsNotEnforced(t *testing.T) {
+func TestExportRuleIsIgnoredIfUnreadable(t *testing.T) {
 	c, east := federated(t)
 	for i, spec := range []string{`{`, `{"services":["**"]}`, `{"services":[]}`, `{"services":["*/*"],"clusters":[1]}`} {
 		o := &Object{ObjectKey: ObjectKey{KindExportRule, "new"}, Version: ObjectVersion{Generation: uint64(i + 1), Region: "east"}, Spec: json.RawMessage(spec)}
@@ -178,8 +176,8 @@ func TestARuleThatThisBuildCannotReadIsNotEnforced(t *testing.T) {
 	}
 }
 
-// Whatever the order in which sets, rules, tombstones and the registry arrive, and
-// however they are cut into changes, the view is that of the simple rule.
+// Sets, rules, tombstones and the registry arrive in any order and in any batches. The result must match a reference
+// implementation.
 func TestRefusalsDoNotDependOnTheOrderOfArrival(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		clusters := []string{"c1", "c2", "d1"}
@@ -254,8 +252,8 @@ func drawRules(t *rapid.T, records map[string][]Record) map[string]ExportRule {
 	return rules
 }
 
-// deliver brings the records of a region, the registry among them if it is west,
-// in some order and in several changes. What comes twice keeps its order.
+// deliver applies a region's records in random order and batches, and for west also the registry. Versions of the same record keep
+// their order.
 func deliver(t *rapid.T, c *Catalog, region string, records, registry []Record) {
 	if region == "west" {
 		records = slices.Concat(registry, records)
@@ -284,7 +282,7 @@ func deliver(t *rapid.T, c *Catalog, region string, records, registry []Record) 
 	}
 }
 
-// allowed is the rule for the patterns of the test, spelled out.
+// allowed is the reference implementation of export rules for the patterns in this test.
 func allowed(rules map[string]ExportRule, region, cluster, service string) bool {
 	names := map[string]bool{"*/*": true, "s*/*": true, "shop/api": service == "api", "shop/w*": service == "web", "*/web": service == "web"}
 	allows := map[string]bool{"c1": cluster == "c1", "c*": cluster[0] == 'c', "*1": cluster[1] == '1', "region:east": region == "east", "region:west": region == "west"}

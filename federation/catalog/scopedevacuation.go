@@ -88,7 +88,7 @@ func (s Scope) Key(kind ObjectKind) ObjectKey {
 // ActiveEvacuation is a [ScopedEvacuation] that has not ended.
 type ActiveEvacuation struct {
 	ScopedEvacuation
-	// Object holds it. Its key is unique among the active evacuations.
+	// Object is the object that stores the evacuation. Its key is unique among the active evacuations.
 	Object *Object
 	Phase  DrillPhase
 	// Share is the part of its traffic that the scope has lost now, in parts per million.
@@ -98,8 +98,8 @@ type ActiveEvacuation struct {
 // FromCluster reports whether a namespace of a Kubernetes cluster has asked for the evacuation.
 func (e *ActiveEvacuation) FromCluster() bool { return e.Object.Kind == KindClusterEvacuation }
 
-// ScopedEvacuations returns the active ones: those of operators first, and otherwise the oldest first. The caller
-// must not change the result.
+// ScopedEvacuations returns the active evacuations: those of operators first, and otherwise the oldest first. The caller must not
+// change the result.
 func (c *Catalog) ScopedEvacuations() []*ActiveEvacuation {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -110,7 +110,7 @@ func (c *Catalog) ScopedEvacuations() []*ActiveEvacuation {
 type evacuationIndex struct {
 	stored map[objectVersionKey]*storedEvacuation
 	active []*ActiveEvacuation
-	// byService has the same by the service of their scope, which is zero for those of all services.
+	// byService indexes the active evacuations by the service of their scope. Those for all services are under the zero name.
 	byService map[ServiceName][]*ActiveEvacuation
 	// due is when the next share may change. It is zero if none will.
 	due time.Time

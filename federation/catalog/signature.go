@@ -58,9 +58,9 @@ func Digests(region string, objects []*Object) (parts [SignatureParts][]byte) {
 
 func (k ObjectKey) part() int { return int(sha256.Sum256([]byte(k.String()))[0]) % SignatureParts }
 
-// header leaves out the acknowledgements, which others add.
+// header returns the metadata of an object that a signature covers. It omits the acknowledgements, because other regions add them.
 func (o *Object) header() []byte {
-	actor := strings.Map(func(r rune) rune { // as it is sent
+	actor := strings.Map(func(r rune) rune { // replace unprintable characters, as replication does
 		if !unicode.IsPrint(r) {
 			return ' '
 		}
@@ -83,7 +83,7 @@ type signed struct {
 
 func (s *signed) lists(o *Object) bool { return s != nil && s.digests[[digestSize]byte(o.digest())] }
 
-// verified reads a signature; nil unless a CA of its region made it.
+// verified decodes a signature. It returns nil unless a CA of the signature's region made it.
 func (a *acceptedObjects) verified(o *Object) *signed {
 	if s := a.signatures[o.ObjectKey]; s != nil && bytes.Equal(s.header(), o.header()) && bytes.Equal(s.Spec, o.Spec) {
 		return s

@@ -3,7 +3,7 @@ package catalog
 // size counts the endpoint sets of a region and their endpoints.
 type size struct{ sets, endpoints int }
 
-// add counts a record in or, with a sign of -1, out.
+// add adds a record to the counts, or subtracts it if sign is -1.
 func (s *size) add(r *Record, sign int) {
 	if r != nil && r.Set != nil {
 		s.sets += sign

@@ -32,12 +32,12 @@ func ParseStatuses(s string) (Statuses, error) {
 	return out, nil
 }
 
-// Has reports whether a status is one of them.
+// Has reports whether a status is in one of the ranges.
 func (s Statuses) Has(status int) bool {
 	return slices.ContainsFunc(s, func(r [2]int) bool { return r[0] <= status && status <= r[1] })
 }
 
-// String writes them as people do.
+// String formats the ranges for a message.
 func (s Statuses) String() string {
 	parts := make([]string, len(s))
 	for i, r := range s {

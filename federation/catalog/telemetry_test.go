@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-func TestTheTelemetryPolicyOfANamespaceFollowsItsServicesAndItsCollector(t *testing.T) {
+func TestNamespaceTelemetryFollowsServicesAndCollector(t *testing.T) {
 	c, collector := New("west", "west"), ServiceName{"monitoring", "otel"}
 	spec := traffic.Telemetry{TelemetrySettings: traffic.TelemetrySettings{Tracing: &traffic.Tracing{Collector: traffic.Collector{Service: "otel.monitoring:80"}}}}
 	policy := jsonRecord(traffic.TelemetryPolicy.StoredAs(), "shop/all", spec)

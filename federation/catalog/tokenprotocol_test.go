@@ -2,7 +2,7 @@ package catalog
 
 import "testing"
 
-func TestTheOptionsOfTokensRequireTheirProtocol(t *testing.T) {
+func TestProtocolForJWTOptions(t *testing.T) {
 	for provider, want := range map[string]int{
 		`{"issuer": "a", "jwks": {"url": "https://a"}}`: ObjectKind("edgepolicy").Protocol(),
 		`{"requireExpiration": true}`:                   16,

@@ -74,13 +74,13 @@ type PathState string
 
 // The states of a path.
 const (
-	// PathUp: a ready local gateway has a tunnel to the region's gateways.
+	// PathUp means that a ready local gateway has a tunnel to the region's gateways.
 	PathUp PathState = "up"
-	// PathDown: local gateways are ready, but none of them reaches the region's gateways.
+	// PathDown means that local gateways are ready, but none of them reaches the region's gateways.
 	PathDown PathState = "down"
-	// PathNoLocalGateway: this replica's network has no gateway that is ready.
+	// PathNoLocalGateway means that this replica's network has no gateway that is ready.
 	PathNoLocalGateway PathState = "no-local-gateway"
-	// PathNoRemoteGateway: the region's network has no gateway with an advertised address.
+	// PathNoRemoteGateway means that the region's network has no gateway with an advertised address.
 	PathNoRemoteGateway PathState = "no-remote-gateway"
 )
 

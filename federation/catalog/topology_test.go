@@ -30,7 +30,7 @@ func publishIn(t *testing.T, c *Catalog, region, network string, records ...Reco
 	}
 }
 
-func TestAFederationWithoutNetworksHasNoTopology(t *testing.T) {
+func TestTopologyIsNilWithoutNetworks(t *testing.T) {
 	c := New("west", "west")
 	publishIn(t, c, "west", "")
 	publishIn(t, c, "east", "")
@@ -128,7 +128,7 @@ func TestLosingAGatewayMovesOnlyItsOwnLanes(t *testing.T) {
 	}
 }
 
-func TestAPageWithTheLongestNamesFitsIntoAnObject(t *testing.T) {
+func TestLanePageFitsIntoObject(t *testing.T) {
 	label := strings.Repeat("a", 63)
 	lane := Lane{LastLanePort - 1, LaneTarget{SetKey{label + "." + label, ServiceName{label, label}}, 65535, MaxSlots}, LaneReleased, t0.Add(time.Second - 1).In(time.FixedZone("", 3600))}
 	if spec, err := json.Marshal(LanePage{slices.Repeat([]Lane{lane}, LanesPerPage)}); err != nil || len(spec) > MaxSpec {

@@ -39,7 +39,7 @@ func routeRecord(cluster string, parent, backend ServiceName) Record {
 	return jsonRecord(traffic.HTTPRoute.StoredFromClusterAs(), cluster+"/"+parent.String(), traffic.FromCluster[traffic.Route]{Spec: route})
 }
 
-func TestAnUnexportedBackendServesOnlyItsParentWithTheParentsIdentities(t *testing.T) {
+func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 	c := New("west", "west")
 	_ = west(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, namedSet("w1", checkout, false, "shop/checkout"), namedSet("w1", canaryName, true, "shop/other"),
 		routeRecord("w1", checkout, canaryName), ruleObject("none", 1, "west", []string{"shop/canary"}, []string{}))

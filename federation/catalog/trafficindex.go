@@ -141,9 +141,9 @@ func (c *Catalog) TrafficStatusesOf(name ServiceName) []traffic.Status {
 	return slices.Clone(c.composer.traffic.statuses[name])
 }
 
-// TrafficStatuses returns what became of the routes and traffic policies, ordered by origin and
-// reference. A policy's reference to a route has one status for each parent of the route. A watch
-// reports their changes as changes of the conditions or of services.
+// TrafficStatuses returns the statuses of the routes and traffic policies, ordered by origin and reference. A policy's reference
+// to a route has one status for each parent of the route. A watch reports their changes as changes of the conditions or of
+// services.
 func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -16,15 +16,14 @@ type Reach uint8
 
 // The states of a region as seen from here.
 const (
-	// Reachable: its replicas answer.
+	// Reachable means that the region's replicas answer.
 	Reachable Reach = iota
-	// Silent: the region's replicas are unreachable, and its endpoints are still being probed.
-	// Nothing is withdrawn yet.
+	// Silent means that the region's replicas are unreachable, and its endpoints are still being probed. Nothing is withdrawn yet.
 	Silent
-	// ControlPlaneLost: the region's replicas are unreachable, but its endpoints answer. The
-	// last known state is served, marked stale.
+	// ControlPlaneLost means that the region's replicas are unreachable, but its endpoints answer. The last known state is served,
+	// marked stale.
 	ControlPlaneLost
-	// Out: neither replicas nor endpoints answer. This replica sends no clients there.
+	// Out means that neither replicas nor endpoints answer. This replica sends no clients there.
 	Out
 )
 
@@ -53,7 +52,7 @@ type Service struct {
 	Backends []Backend
 	// AffinitySeconds is that of the oldest export; 0 is no session affinity.
 	AffinitySeconds uint32
-	// Properties are those of the oldest export, without reserved keys; nil: none.
+	// Properties are those of the oldest export, without reserved keys. They may be nil.
 	Properties *Properties
 	// Conflicts describes each property on which clusters disagreed.
 	Conflicts []Conflict
@@ -89,7 +88,7 @@ type Backend struct {
 	// Withheld are the endpoints in maintenance, which Set leaves out. Only the services that clients see have any.
 	Withheld []Withheld
 
-	said []Health // what the source says, where Health may be an own probe's; else nil
+	said []Health // the health from the source if local probes may override it in Health, and otherwise nil
 }
 
 // Closed reports whether the source forbids endpoint i to serve, as for a pod that is not
@@ -137,7 +136,7 @@ func (h Health) closed() bool { return h == Unhealthy || h == Draining }
 type Conditions struct {
 	// Region is the replica's own region.
 	Region string
-	// Isolated: all other regions are unreachable, so the fault is probably local.
+	// Isolated means that all other regions are unreachable, so the fault is probably local.
 	Isolated bool
 	// Reach has an entry for every known region, RTT for every measured one.
 	Reach map[string]Reach
@@ -178,7 +177,7 @@ type Conditions struct {
 	Networks map[string][]ClientPrefix
 	// Topology has the named networks and their gateways. It is nil if there are none.
 	Topology *Topology
-	// Headless-name lookups need to know which clusters exist, by name.
+	// ClusterRegion maps each cluster to its region. Lookups of headless names use it to find out which clusters exist.
 	ClusterRegion map[string]string
 }
 

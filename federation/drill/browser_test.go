@@ -1,4 +1,4 @@
-// The race detector does not see into a browser, and would compile all of its protocol again.
+// The race detector cannot check the browser, and would recompile the large DevTools protocol package.
 //go:build e2e && !race
 
 package drill
@@ -46,13 +46,13 @@ func browser(t *testing.T) context.Context {
 	t.Cleanup(stop)
 	ctx, cancel := chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
-	must(t, chromedp.Do(ctx)) // the first use starts it, for as long as its context lives
+	must(t, chromedp.Do(ctx)) // the first call starts the browser, which runs until ctx ends
 	ctx, late := context.WithTimeout(ctx, 2*time.Minute)
 	t.Cleanup(late)
 	return ctx
 }
 
-// overheard is what a browser says of a page.
+// overheard collects the events that the browser reports for a page.
 type overheard struct {
 	mu       sync.Mutex
 	errors   []string
@@ -78,7 +78,7 @@ func (o *overheard) listen(ctx context.Context) error {
 	})
 }
 
-// seen is what the page looks like.
+// seen describes the rendered page.
 type seen struct {
 	Title     string
 	Verdict   string
@@ -99,7 +99,7 @@ type plot struct {
 	Label         string
 }
 
-// look runs in the page: what is there, how large, and what does not fit.
+// look is a script that lists the page's elements, their sizes and any overflow.
 const look = `(() => {
   const rgb = s => s.match(/[\d.]+/g).slice(0, 3).map(Number);
   const light = s => { const [r, g, b] = rgb(s).map(v => (v /= 255) <= .03928 ? v / 12.92 : ((v + .055) / 1.055) ** 2.4); return .2126 * r + .7152 * g + .0722 * b; };
@@ -130,7 +130,7 @@ const look = `(() => {
     Charts: charts, Overflow: overflow, Clipped: clipped, Ground: getComputedStyle(document.body).backgroundColor, Contrasts: contrast, Scripts: document.scripts.length};
 })()`
 
-func TestThePageIsAsItShouldBeInARealBrowser(t *testing.T) {
+func TestReportHTMLInBrowser(t *testing.T) {
 	ctx := browser(t)
 	for _, tt := range []struct {
 		name           string
@@ -172,7 +172,7 @@ func TestThePageIsAsItShouldBeInARealBrowser(t *testing.T) {
 	}
 }
 
-// prepare makes a tab tell what it does, and prefer a colour scheme.
+// prepare enables a tab's events and sets its preferred colour scheme.
 func prepare(tab context.Context, scheme string) error {
 	if _, err := chromedp.Call(tab, network.Enable, network.EnableParams{}); err != nil {
 		return err
@@ -193,8 +193,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// serve serves the page and returns its address, and which paths were asked for;
-// the data: icon keeps the browser from asking for another.
+// serve serves the report, and returns its URL and a function that lists the requested paths. The page has an inline icon, so the
+// browser requests no favicon.
 func serve(t *testing.T, r Report) (url string, asked func() []string) {
 	t.Helper()
 	var page bytes.Buffer
@@ -241,7 +241,7 @@ func (s *seen) check(t *testing.T, r Report, verdict Verdict, answers []string) 
 		}
 		points := buckets(r)
 		if slices.Contains(answers, id) {
-			points *= 2 // there and back
+			points *= 2 // an area has an upper and a lower edge
 		}
 		for _, found := range c.Series {
 			if found != points {
@@ -282,7 +282,7 @@ func buckets(r Report) (n int) {
 
 var screenshots = flag.String("screenshots", "", "the `directory` to which the tests write screenshots")
 
-// keep writes a picture where people can look at it.
+// keep saves a screenshot for manual inspection.
 func keep(t *testing.T, name string, png []byte) {
 	t.Helper()
 	dir := *screenshots

@@ -25,11 +25,11 @@ type chart struct {
 	Width, Height    float64
 	Left, Right      float64
 	Top, Bottom      float64
-	Bands            []box // behind everything
+	Bands            []box // drawn in the background
 	XTicks, YTicks   []tick
 	Rows             []rowLabel
 	Bars             []box
-	Shares           []polyline // filled, one upon the other
+	Shares           []polyline // filled and stacked
 	Lines            []polyline
 	Marks            []mark
 	Hits             []box
@@ -59,7 +59,7 @@ type polyline struct {
 	Count       int
 }
 
-// mark is a moment, as a line from top to bottom.
+// mark is a vertical line at a point in time.
 type mark struct {
 	X            float64
 	Label, Class string
@@ -79,7 +79,7 @@ func (a axis) x(t time.Time) float64 {
 // round keeps the page small: tenths of a unit are finer than a pixel.
 func round(v float64) float64 { return math.Round(v*10) / 10 }
 
-// ticks returns round moments, about eight of them.
+// ticks returns about eight tick marks at round times.
 func (a axis) ticks() []tick {
 	step := a.step()
 	var out []tick
@@ -106,7 +106,7 @@ func (a axis) step() time.Duration {
 	return max(4*time.Hour, (span / 8).Round(time.Hour))
 }
 
-// offset writes how long after the start something was.
+// offset formats a time relative to the start of the drill.
 func offset(d time.Duration) string {
 	if d == 0 {
 		return "start"
@@ -153,7 +153,7 @@ func (s scale) ticks(label func(float64) string) []tick {
 	return out
 }
 
-// number writes a value with three digits or so.
+// number formats a value with about three significant digits.
 func number(v float64) string {
 	if v >= 1000 {
 		return strconv.FormatFloat(v/1000, 'g', 3, 64) + "k"
@@ -166,7 +166,7 @@ func micros(v float64) string {
 	return time.Duration(v * float64(time.Microsecond)).Round(10 * time.Nanosecond).String()
 }
 
-// newChart returns an empty chart of a height without its axis.
+// newChart returns an empty chart. The height excludes the axis.
 func newChart(id, title, label string, height float64, a axis) *chart {
 	return &chart{
 		ID: id, Title: title, Label: label, Width: chartWidth, Height: marginTop + height + axisHeight,
@@ -186,7 +186,7 @@ func (c *chart) line(class, name string, xs, ys []float64) {
 	c.Lines = append(c.Lines, polyline{class, name, b.String(), len(xs)})
 }
 
-// share adds the part of a whole between two lines.
+// share adds a filled area between two lines.
 func (c *chart) share(class, name string, xs, below, above []float64) {
 	var b strings.Builder
 	for i := range xs {

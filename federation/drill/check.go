@@ -42,12 +42,12 @@ const (
 type Finding struct {
 	Code     string   `json:"code"`
 	Severity Severity `json:"severity"`
-	// Subject is what it is about: a service, a region, a gate, a drill.
+	// Subject is the service, region, gate or drill that the finding is about.
 	Subject string `json:"subject"`
 	// Count is the number of services with the same finding. Subject then names some of them.
 	Count int    `json:"count,omitempty"`
 	Found string `json:"found"`
-	// Do is what to do about it.
+	// Do is the advice for the operator.
 	Do string `json:"do"`
 }
 
@@ -84,7 +84,7 @@ const loadWarningFactor = 2.0
 
 // ruleResult is the result of checking the safety rules of one service.
 type ruleResult struct {
-	code  string // of the rule that would be broken, "" for none
+	code  string // the code of the rule that would be broken, or ""
 	found string
 }
 

@@ -73,7 +73,7 @@ func insideOf(at *locality.Locality, s catalog.Scope) uint32 {
 	return uint32(uint64(at.Weight) * in / all)
 }
 
-// merge adds the loads of another ledger.
+// merge adds the loads of another table.
 func (l *loadTable) merge(o *loadTable) {
 	for _, load := range o.loads {
 		k := l.at(load.Place, load.Drilled)
@@ -137,7 +137,7 @@ func signature(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.
 	if len(s.Versions)+len(s.Breakers)+len(s.Evacuations)+len(s.Holds) > 0 { // such a service is equivalent to no other
 		return append(append(b, 0xfe), s.Name.String()...)
 	}
-	if spec.Capacity != nil { // its demand is its own
+	if spec.Capacity != nil { // the result depends on this service's demand
 		b = append(append(b, s.Name.String()...), 0)
 	}
 	for _, d := range c.Drills {
@@ -145,7 +145,7 @@ func signature(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.
 			b = append(append(b, s.Name.String()...), 0)
 		}
 	}
-	if s.Traffic != nil { // its splits and versions are its own
+	if s.Traffic != nil { // the result depends on this service's splits and versions
 		b = append(append(b, s.Name.String()...), 0)
 	}
 	for i := range s.Backends {
@@ -154,7 +154,7 @@ func signature(b []byte, c *catalog.Conditions, scope catalog.Scope, s *catalog.
 			continue
 		}
 		b = append(append(b, backend.Region...), 0)
-		// Clusters count only where one of them is drilled.
+		// The cluster matters only if a drill is scoped to it.
 		for _, d := range c.Drills {
 			b = append(b, bit(d.Scope.Cluster == backend.Set.Cluster))
 		}

@@ -34,7 +34,7 @@ type Plan struct {
 	// Groups combine services with the same numbers. The group that moves the most traffic is first.
 	Groups   []Group   `json:"groups,omitempty"`
 	Findings []Finding `json:"findings,omitempty"`
-	// Assumptions say what the numbers rest on.
+	// Assumptions lists the assumptions behind the numbers.
 	Assumptions []string `json:"assumptions"`
 }
 
@@ -64,7 +64,7 @@ type Client struct {
 // Load is the traffic of one place before and during the drill, in parts per
 // million of all.
 type Load struct {
-	// Place is a region. Drilled tells its part inside the scope from the rest.
+	// Place is a region. Drilled is true for the part of the region that is inside the scope.
 	Place   string `json:"place"`
 	Drilled bool   `json:"drilled,omitempty"`
 	Before  uint32 `json:"before"`
@@ -125,7 +125,7 @@ type effect struct {
 	ruleResult ruleResult
 	gates      []string
 	crowding   string
-	key        string // of the numbers
+	key        string // see [effectKey]
 }
 
 // evaluator evaluates a drill, one service at a time.
@@ -150,7 +150,7 @@ func newEvaluator(w *World, d catalog.Drill) *evaluator {
 		j.during, j.inside = isolated(j.before, d.Scope.Region)
 	}
 	if d.Kind == catalog.DrillFault {
-		j.during = j.before // it moves no traffic
+		j.during = j.before // this kind of drill moves no traffic
 	}
 	return j
 }
@@ -220,7 +220,7 @@ func (j *evaluator) keeps(res locality.Resolution) bool {
 	})
 }
 
-// groups merges the verdicts with the same numbers.
+// groups merges the effects with the same numbers.
 func (j *evaluator) groups() []Group {
 	byKey := map[string]int{}
 	var out []Group

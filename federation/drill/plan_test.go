@@ -46,7 +46,7 @@ func loads(list []Load) string {
 	return b.String()
 }
 
-func TestAPlanSaysWhereTrafficGoesAndWhatWouldBreak(t *testing.T) {
+func TestMakePlan(t *testing.T) {
 	both := func(name string) *catalog.Service { return served(name, "us-west", "eu-central") }
 	isolate := evacuation("us-west")
 	isolate.Kind = catalog.DrillIsolate
@@ -195,7 +195,7 @@ warns load region eu-central: it would get 3.0 times its current load of the aff
 	}
 }
 
-func TestWhatADrillDoesItselfDoesNotSpeakAgainstIt(t *testing.T) {
+func TestCheckIgnoresTheDrillsOwnEffect(t *testing.T) {
 	w := newWorld(served("a", "us-west", "eu-central"))
 	d := evacuation("us-west")
 	d.Begun, d.State = noon, catalog.DrillRunning
@@ -207,7 +207,7 @@ func TestWhatADrillDoesItselfDoesNotSpeakAgainstIt(t *testing.T) {
 	}
 }
 
-func TestAScheduledDrillDoesNotHoldAnOperatorUp(t *testing.T) {
+func TestScheduledDrillDoesNotBlockOperator(t *testing.T) {
 	w := newWorld(served("a", "us-west", "eu-central"))
 	practice := evacuation("eu-central")
 	practice.ID, practice.Schedule, practice.State = "p", "weekly", catalog.DrillRunning

@@ -19,7 +19,7 @@ const maxColours = 7
 
 func (r *Report) timed() bool { return r.Kind == catalog.DrillEvacuate && r.Objective > 0 }
 
-// palette gives every region its class, the same in all charts.
+// palette assigns each region a CSS class, which is the same in all charts.
 func palette(r *Report) (classes map[string]string, order []string) {
 	names := map[string]bool{}
 	for i := range r.Regions {

@@ -30,7 +30,7 @@ type Report struct {
 	ID          string            `json:"id"`
 	Kind        catalog.DrillKind `json:"kind"`
 	Scope       string            `json:"scope"`
-	Region      string            `json:"region"` // of the scope
+	Region      string            `json:"region"` // the region of the scope
 	Fault       string            `json:"fault,omitempty"`
 	Reason      string            `json:"reason,omitempty"`
 	Actor       string            `json:"actor"`
@@ -59,7 +59,7 @@ type Report struct {
 	Totals  Tally          `json:"totals"`
 	Regions []RegionReport `json:"regions"`
 	Events  []Event        `json:"events"`
-	// Made is when the report was made.
+	// Made is when the report was generated.
 	Made time.Time `json:"made"`
 }
 
@@ -97,7 +97,7 @@ type RegionReport struct {
 	P99 catalog.Duration `json:"p99,omitempty"`
 	// Calls is nil unless the region has judged the calls of its clients.
 	Calls *calljudge.Result `json:"calls,omitempty"`
-	// Samples is what the region answered, before, during and after.
+	// Samples counts the region's answers before, during and after the drill.
 	Samples *catalog.DrillSamples `json:"samples,omitempty"`
 }
 

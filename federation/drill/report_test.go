@@ -21,8 +21,8 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 
 const hostile = "<script>alert(1)</script>\"'&\x1b[31m\u202e\npower {{.}} work"
 
-// practised is a drill of us-west as three regions lived through it: 10 s of ramp,
-// 30 s away, 10 s of return, with samples from 20 s before to 20 s after.
+// practised returns a successful drill of us-west with data from three regions. It ramps for 10 s, holds for 30 s and returns for
+// 10 s. The samples extend 20 s beyond each end.
 func practised() Story {
 	begun := noon.Add(time.Second)
 	at := func(s float64) time.Time { return begun.Add(time.Duration(s * float64(time.Second))) }
@@ -46,8 +46,7 @@ func practised() Story {
 
 func seconds(n int) catalog.Duration { return catalog.Duration(time.Duration(n) * time.Second) }
 
-// lived is what a region answered: by its own habit before and after, and less and
-// less from us-west as the drill says.
+// lived returns a region's samples, in which the share of us-west follows the shape of the drill.
 func lived(d catalog.Drill, region string, i int) catalog.DrillSamples {
 	out := catalog.DrillSamples{Drill: d.ID, Region: region, Start: d.Begun.Add(-20 * time.Second), Step: seconds(1)}
 	for s := -20; s < 70; s++ {
@@ -64,8 +63,8 @@ func lived(d catalog.Drill, region string, i int) catalog.DrillSamples {
 	return out
 }
 
-// spoiled is the same drill gone wrong: asia-east went on naming us-west, lookups
-// failed in us-west, a real failure ended it, and whoever started it is hostile.
+// spoiled returns the same drill with failures: asia-east kept answering with us-west, lookups failed in us-west, and a real
+// failure ended the drill. Its operator has entered malicious text.
 func spoiled() Story {
 	s := practised()
 	d := &s.Drill
@@ -113,7 +112,7 @@ func TestAReportIsWrittenAsTextAndJSON(t *testing.T) {
 			t.Fatal(err)
 		}
 		golden(t, name+".txt", text.Bytes())
-		for i := range r.Regions { // golden enough without the samples
+		for i := range r.Regions { // keep the golden file small
 			r.Regions[i].Samples = nil
 		}
 		b, err := json.MarshalIndent(r, "", "  ")
@@ -124,7 +123,7 @@ func TestAReportIsWrittenAsTextAndJSON(t *testing.T) {
 	}
 }
 
-func TestAReportSurvivesItsJSON(t *testing.T) {
+func TestReportJSONRoundTrip(t *testing.T) {
 	r := MakeReport(spoiled())
 	b, err := json.Marshal(r)
 	if err != nil {
@@ -139,7 +138,7 @@ func TestAReportSurvivesItsJSON(t *testing.T) {
 	}
 }
 
-func TestTheTextOfAReportHoldsNoControlCharacters(t *testing.T) {
+func TestReportTextHasNoControlCharacters(t *testing.T) {
 	r := MakeReport(spoiled())
 	var text bytes.Buffer
 	if err := r.Text(&text); err != nil {
@@ -150,7 +149,7 @@ func TestTheTextOfAReportHoldsNoControlCharacters(t *testing.T) {
 	}
 }
 
-func TestAVerdictFollowsFromWhatWasAnswered(t *testing.T) {
+func TestReportVerdict(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		make func(*Story)
@@ -201,7 +200,7 @@ func TestAVerdictFollowsFromWhatWasAnswered(t *testing.T) {
 	}
 }
 
-func TestAReportOfHardlyAnythingIsStillAReport(t *testing.T) {
+func TestReportWithSparseData(t *testing.T) {
 	for name, s := range map[string]Story{
 		"nothing":                {},
 		"pending":                {Drill: catalog.DrillView{Drill: catalog.Drill{ID: "d", Created: noon, State: catalog.DrillPending}}, Now: noon},
@@ -226,7 +225,7 @@ func TestAReportOfHardlyAnythingIsStillAReport(t *testing.T) {
 }
 
 func TestTheChartsOfAShortDrillShowTheDrill(t *testing.T) {
-	s := practised() // 50 s of 90 that were sampled
+	s := practised() // the drill covers 50 s of the 90 s with samples
 	r := MakeReport(s)
 	a := r.span()
 	drill, shown := r.Ended.Sub(r.Begun), a.to.Sub(a.from)
@@ -244,7 +243,7 @@ func TestTheChartsOfAShortDrillShowTheDrill(t *testing.T) {
 	}
 }
 
-func TestAPageIsOfBoundedSize(t *testing.T) {
+func TestReportHTMLSizeIsLimited(t *testing.T) {
 	s := practised()
 	s.Regions, s.Samples = nil, nil
 	for i := range 10 {

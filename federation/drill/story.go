@@ -97,7 +97,7 @@ func (s *Story) samplesOf(region string) *catalog.DrillSamples {
 	return nil
 }
 
-// regions returns every region that had a vote or said something, in order.
+// regions returns every region that had a vote or reported data, in order.
 func (s *Story) regions() []string {
 	names := slices.Clone(s.Regions)
 	for _, b := range s.Drill.Ballots {

@@ -46,7 +46,7 @@ func (r *Report) Text(to io.Writer) error {
 		line("calls\t%s", calls)
 	}
 	line("")
-	_ = w.Flush() // the last one reports
+	_ = w.Flush() // the final Flush returns any write error
 	for _, list := range r.callLists() {
 		line("%s, by the region of the caller:", list.Title)
 		for _, row := range list.Rows {
@@ -98,7 +98,7 @@ func reasonOf(g *RegionReport) []string {
 	return []string{g.Vote + ": " + g.Reason}
 }
 
-// what says what the drill did.
+// what describes what the drill did.
 func (r *Report) what() string {
 	if r.Kind == catalog.DrillIsolate {
 		return "isolation of " + r.Scope
@@ -124,7 +124,7 @@ func describeShape(s catalog.Shape) string {
 	return fmt.Sprintf("ramp %s, hold %s, return %s", time.Duration(s.Ramp), time.Duration(s.Hold), time.Duration(s.Return))
 }
 
-// ran says from when to when it ran.
+// ran formats the start and the end of the drill.
 func (r *Report) ran() string {
 	switch {
 	case r.Begun.IsZero():

@@ -15,7 +15,7 @@ type World struct {
 	Services []*catalog.Service
 	// Conditions are the current ones. The effect of the drill being checked is ignored.
 	Conditions *catalog.Conditions
-	// Gates by name, and the drills that are known, ended ones included.
+	// Gates holds the gates by name. Drills holds all known drills, including those that have ended.
 	Gates  map[string]catalog.Gate
 	Drills []catalog.DrillView
 	Now    time.Time

@@ -12,7 +12,7 @@ import (
 
 var noon = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-// newWorld is three regions that answer, and a gate that is open.
+// newWorld returns a world with three reachable regions and one open gate.
 func newWorld(services ...*catalog.Service) World {
 	w := World{Services: services, Now: noon, Gates: map[string]catalog.Gate{"shop": {Operators: []string{"ada"}, OpenUntil: noon.Add(time.Hour)}}}
 	w.Conditions = &catalog.Conditions{
@@ -27,8 +27,8 @@ func newWorld(services ...*catalog.Service) World {
 	return w
 }
 
-// served is a service with healthy endpoints by "region" or "region/zone/cluster";
-// a number behind "!" of them is dead.
+// served returns a service with endpoints in each location, which is REGION or REGION/ZONE/CLUSTER. The suffix !N makes N of a
+// location's endpoints unhealthy.
 func served(name string, at ...string) *catalog.Service {
 	s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: name}}
 	slices.Sort(at)
@@ -75,7 +75,8 @@ func (w World) safety(name string, s catalog.Safety) World {
 	return w.policy(name, catalog.Policy{Safety: &s})
 }
 
-// grid is many services in as many regions, each a little different if unlike.
+// grid returns a world with the given numbers of services and regions. If unlike is true, the services differ slightly from each
+// other.
 func grid(services, regions int, unlike bool) World {
 	w := newWorld()
 	for r := range regions {

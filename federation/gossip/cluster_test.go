@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-func TestAFederationOfThreeRegionsGossips(t *testing.T) {
+func TestGossipAcrossThreeRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	w := newWorld(t, "us eu asia", 2)
@@ -74,7 +74,7 @@ func TestAFederationOfThreeRegionsGossips(t *testing.T) {
 			}
 			return true
 		})
-		t.Logf("took %v", took) // within three seconds, by the test in simulated time
+		t.Logf("took %v", took) // the tests in simulated time check the limit of three seconds
 	})
 	w.sub("the last region left is isolated", func(*testing.T) {
 		w.setCut("us", "eu", true)
@@ -82,9 +82,8 @@ func TestAFederationOfThreeRegionsGossips(t *testing.T) {
 	})
 }
 
-// flipTen emits ten flips, and waits until gossip has brought so many of them to
-// replicas: to nearly all. Who is passed over by chance, of those whom a packet can
-// miss, is told when the digests are compared.
+// flipTen emits ten health changes, and waits for the given number of deliveries. Gossip can miss a replica by chance, which then
+// catches up when digests are compared.
 func flipTen(w *world, name string, first uint64, pairs int) {
 	w.t.Helper()
 	var names []string
@@ -99,11 +98,11 @@ func flipTen(w *world, name string, first uint64, pairs int) {
 	w.until("all flips everywhere", func() bool { return w.holding(names...) == len(names)*len(w.all()) })
 }
 
-// detour cuts one way of two.
+// detour cuts one of the two paths between regions.
 func detour(t *testing.T, w *world) {
 	us := w.get("us", 0)
 	w.setCut("us", "asia", true)
-	flipTen(w, "detour", 50, 50) // 40 are in us and eu
+	flipTen(w, "detour", 50, 50) // the replicas of us and eu account for only 40 deliveries
 	took := w.until("asia silent for us only", func() bool {
 		us, _ := w.get("us", 0).Reach()
 		eu, _ := w.get("eu", 0).Reach()
@@ -120,7 +119,7 @@ func lossy(_ *testing.T, w *world) {
 	flipTen(w, "lossy", 70, 55)
 }
 
-// rotate puts a new key into use while flips go on.
+// rotate changes the gossip key while health changes are being sent.
 func rotate(t *testing.T, w *world) {
 	next := []byte("another key of thirty-two bytes.")
 	for _, n := range w.all() {
@@ -152,9 +151,9 @@ func rotate(t *testing.T, w *world) {
 	}
 }
 
-// flood flips more endpoints than gossip carries.
+// flood changes the health of more endpoints than gossip carries.
 func flood(t *testing.T, w *world) {
-	w.noDigests.Store(false) // a resync that fails is made up for by them
+	w.noDigests.Store(false) // digests make up for a resync that fails
 	d := catalog.HealthDelta{Cluster: testCluster}
 	for i := range uint64(2000) {
 		d.Changes = append(d.Changes, flip(fmt.Sprintf("f%d", i), 100+i).Changes...)
@@ -166,7 +165,7 @@ func flood(t *testing.T, w *world) {
 	t.Logf("2000 flips took %v", took)
 }
 
-func TestALateReplicaLearnsByDigestWhatItMissed(t *testing.T) {
+func TestDigestsCatchUpLateReplica(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 1)
 	w.get("us", 0).emit(flip("before", 1))
@@ -176,7 +175,7 @@ func TestALateReplicaLearnsByDigestWhatItMissed(t *testing.T) {
 	w.until("the late one has the flip", func() bool { _, ok := late.view.health("before"); return ok })
 }
 
-func TestALeavingReplicaIsGoneFromTheGossipAtOnce(t *testing.T) {
+func TestLeaveRemovesMemberImmediately(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 1)
 	w.until("all see all", w.converged)
@@ -193,9 +192,9 @@ func TestALeavingReplicaIsGoneFromTheGossipAtOnce(t *testing.T) {
 	}
 }
 
-// A pod has another address after every start. memberlist takes the new address of a
-// replica that left, and otherwise only once it is sure that the old one is dead.
-func TestAReplicaThatLeftAndComesBackElsewhereIsFoundThereAtOnce(t *testing.T) {
+// A pod gets a new address at every start. memberlist accepts it immediately if the replica has left, and otherwise only after it
+// has declared the old address dead.
+func TestRejoinAtNewAddressAfterLeave(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 2)
 	w.until("all see all", w.converged)
@@ -205,7 +204,7 @@ func TestAReplicaThatLeftAndComesBackElsewhereIsFoundThereAtOnce(t *testing.T) {
 	if err := before.Leave(ctx); err != nil {
 		t.Fatal(err)
 	}
-	// It still answers, so nobody finds it dead: they have heard that it left.
+	// The replica still answers, so only its leave message can have removed it.
 	w.until("all know that it left", w.everyone(func(n *node) bool { return n == before || !n.directory.member(before.name) }))
 	before.kill()
 	after := w.add(before.name)
@@ -219,11 +218,11 @@ func TestAReplicaThatLeftAndComesBackElsewhereIsFoundThereAtOnce(t *testing.T) {
 	w.until("all see all again", w.converged)
 }
 
-// What a replica behind a load balancer tells memberlist is fixed when it starts. The
-// name of the balancer may have had no address then, and gets others.
-func TestMemberlistFindsAReplicaWhereItsNameLeadsAndNotWhereItSaidAtItsStart(t *testing.T) {
+// A replica announces its address to memberlist once, at startup. Its load balancer's host name may not resolve yet, or may get
+// other addresses later.
+func TestGossipPrefersHostNameToAnnouncedAddress(t *testing.T) {
 	t.Parallel()
-	deaf, err := net.ListenPacket("udp", "127.0.0.1:0") // nobody reads it
+	deaf, err := net.ListenPacket("udp", "127.0.0.1:0") // never read
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -247,7 +246,7 @@ func TestMemberlistFindsAReplicaWhereItsNameLeadsAndNotWhereItSaidAtItsStart(t *
 	}
 }
 
-func TestAReplicaOfAnotherTrustDomainOrKeyStaysOut(t *testing.T) {
+func TestGossipRejectsOtherTrustDomainOrKey(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 1)
 	w.until("all see all", w.converged)
@@ -275,7 +274,7 @@ func TestAReplicaOfAnotherTrustDomainOrKeyStaysOut(t *testing.T) {
 	}
 }
 
-func TestAnAddressThatCannotBeReachedIsRefused(t *testing.T) {
+func TestNewRejectsUnreachableAddress(t *testing.T) {
 	udp, err := net.ListenPacket("udp", "0.0.0.0:0")
 	if err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 
 // Config is what a [Gossip] needs. Fields marked optional may be zero.
 type Config struct {
-	// Region and Name are this replica's; TrustDomain keeps federations apart.
+	// Region and Name identify this replica. TrustDomain keeps federations apart.
 	Region, Name, TrustDomain string
 	// Conn is the UDP socket, which Run closes. Advertise is its address as other replicas
 	// reach it, by default the local address of Conn. Peers use Advertise unless this

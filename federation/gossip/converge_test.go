@@ -12,17 +12,17 @@ import (
 // Replicas of several regions receive the same deltas in any order, some lost,
 // some twice, over the wire format; then each compares digests with the next one
 // until nothing changes, as push/pull does.
-func TestAnyOrderLossAndDuplicationOfDeltasConverges(t *testing.T) {
+func TestDeltasConvergeDespiteReorderingLossAndDuplicates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		views := make([]overlay, rapid.IntRange(2, 6).Draw(t, "replicas"))
 		flips := rapid.SliceOfN(rapid.Custom(drawFlip), 1, 40).Draw(t, "flips")
 		for seq, d := range flips {
-			d.Changes[0].Version.Seq = uint64(seq + 1) // the owner never gives one twice
+			d.Changes[0].Version.Seq = uint64(seq + 1) // the owner never reuses a sequence number
 		}
 		var reference overlay
 		for _, d := range flips {
 			reference.apply(d)
-			views[0].apply(d) // the owner's own
+			views[0].apply(d) // the first view is the owner's
 		}
 		for i := 1; i < len(views); i++ {
 			for _, k := range rapid.SliceOfN(rapid.IntRange(0, len(flips)-1), 0, 2*len(flips)).Draw(t, "received") {
@@ -55,7 +55,7 @@ func receiveOverTheWire(t *rapid.T, view *overlay, d catalog.HealthDelta) {
 	}
 }
 
-// antiEntropy lets neighbours in a ring exchange what their digests say differs.
+// antiEntropy makes neighbours in a ring exchange their changes if their digests differ.
 func antiEntropy(t *rapid.T, views []overlay) {
 	for range views {
 		for i := range views {

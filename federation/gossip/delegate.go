@@ -9,11 +9,9 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// delegate is what memberlist calls back. memberlist holds locks meanwhile, so
-// nothing here calls memberlist.
+// delegate implements memberlist's callbacks. memberlist holds locks while it calls them, so they must not call memberlist.
 //
-// There is no merge delegate: memberlist passes it unchecked versions, and every
-// node that it would be asked about passes NotifyAlive anyway.
+// There is no merge delegate. memberlist would pass it unchecked versions, and NotifyAlive checks the same nodes anyway.
 type delegate struct{ g *Gossip }
 
 var (
@@ -23,7 +21,7 @@ var (
 	_ memberlist.ConflictDelegate = delegate{}
 )
 
-// NodeMeta implements memberlist.Delegate: where our streams are accepted.
+// NodeMeta implements memberlist.Delegate. It returns the address at which this replica accepts streams.
 func (d delegate) NodeMeta(limit int) []byte {
 	meta := appendText([]byte{wireVersion}, d.g.cfg.PeerAddress)
 	if len(meta) > limit {
@@ -49,7 +47,7 @@ func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return d.g.outbox.queue.GetBroadcasts(overhead, limit)
 }
 
-// LocalState implements memberlist.Delegate: digests only.
+// LocalState implements memberlist.Delegate. It returns the health digests.
 func (d delegate) LocalState(bool) []byte {
 	d.g.metrics.message("out", "digests")
 	return encodeDigests(d.g.self, d.g.cfg.Digest())

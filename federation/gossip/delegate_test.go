@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestOnlyReplicasOfThisFederationAreTakenIn(t *testing.T) {
+func TestDelegateAcceptsOnlyReplicasOfFederation(t *testing.T) {
 	removed := errors.New("the region was removed")
 	d := delegate{&Gossip{cfg: Config{Allowed: func(region, _ string) error {
 		if region == "gone" {
@@ -44,7 +44,7 @@ func TestOnlyReplicasOfThisFederationAreTakenIn(t *testing.T) {
 	}
 }
 
-func TestTheDirectoryFindsStreamsByNameInBothSpellingsAndByAddress(t *testing.T) {
+func TestDirectoryDial(t *testing.T) {
 	d := newDirectory(NodeName{"us", "r0"})
 	d.setMember(target{NodeName: NodeName{"eu", "r0"}, UDP: netip.MustParseAddrPort("192.0.2.1:7946"), TCP: "old:7443"})
 	d.record([]target{{NodeName: NodeName{"eu", "r0"}, UDP: netip.MustParseAddrPort("192.0.2.2:7946"), TCP: "new:7443"}})
@@ -58,13 +58,13 @@ func TestTheDirectoryFindsStreamsByNameInBothSpellingsAndByAddress(t *testing.T)
 	}
 }
 
-func TestPacketsFollowTheNameInARecordAndElseWhatMemberlistSays(t *testing.T) {
+func TestDirectoryPrefersResolvedHostName(t *testing.T) {
 	at := netip.MustParseAddrPort
 	d := newDirectory(NodeName{"us", "r0"})
 	d.record([]target{
 		{NodeName: NodeName{"eu", "balanced"}, UDP: at("192.0.2.2:7946"), Named: true},
-		{NodeName: NodeName{"eu", "unknown"}},                          // its name was never found
-		{NodeName: NodeName{"eu", "moved"}, UDP: at("192.0.2.3:7946")}, // the record does not say so yet
+		{NodeName: NodeName{"eu", "unknown"}},                          // its host name never resolved
+		{NodeName: NodeName{"eu", "moved"}, UDP: at("192.0.2.3:7946")}, // its record still has the old address
 	})
 	for name, want := range map[string]string{
 		"eu/balanced": "192.0.2.2:7946", "eu/unknown": "10.0.0.1:7946", "eu/moved": "10.0.0.1:7946", "eu/new": "10.0.0.1:7946", "": "10.0.0.1:7946",
@@ -75,7 +75,7 @@ func TestPacketsFollowTheNameInARecordAndElseWhatMemberlistSays(t *testing.T) {
 	}
 }
 
-func TestAHostNameIsLookedUpOnceAndKeptWhenTheLookupFails(t *testing.T) {
+func TestDirectoryCachesLookups(t *testing.T) {
 	d := newDirectory(NodeName{"us", "r0"})
 	lookups, fail := 0, error(nil)
 	d.lookup = func(context.Context, string) (netip.Addr, error) {
@@ -117,7 +117,7 @@ func TestAResyncIsAnnouncedOncePerVersion(t *testing.T) {
 	}
 }
 
-func TestANewerChangeTakesThePlaceOfAnOlderOne(t *testing.T) {
+func TestOutboxReplacesOlderChange(t *testing.T) {
 	o := newOutbox(func() int { return 3 })
 	for seq := range uint64(10) {
 		o.change(testCluster, flip("e1", seq).Changes[0])

@@ -17,21 +17,20 @@ import (
 )
 
 const (
-	// resolvedFor is how long a resolved host name is believed.
+	// resolvedFor is how long a resolved host name is cached.
 	resolvedFor    = 30 * time.Second
 	resolveTimeout = 2 * time.Second
-	// resolveAtOnce bounds the lookups under way.
+	// resolveAtOnce limits the number of concurrent lookups.
 	resolveAtOnce = 16
 )
 
-// address is the target as memberlist addresses it.
+// address returns the target's address in memberlist's form.
 func (t target) address() memberlist.Address {
 	return memberlist.Address{Addr: t.UDP.String(), Name: t.NodeName.String()}
 }
 
-// joinAddress is the target as memberlist.Join wants it: NAME/IP:PORT, where
-// NAME ends at the first slash. A dot stands for the slash in ours; [directory.dial]
-// understands both.
+// joinAddress returns the address in the form that memberlist.Join requires: NAME/IP:PORT. NAME ends at the first slash, so the
+// slash in REGION/NAME is replaced by a dot. [directory.dial] accepts both spellings.
 func (t target) joinAddress() string {
 	return t.Region + "." + t.Name + "/" + t.UDP.String()
 }
@@ -44,9 +43,9 @@ type directory struct {
 
 	mu       sync.RWMutex
 	recorded map[NodeName]target
-	members  map[NodeName]target // alive by memberlist
+	members  map[NodeName]target // the replicas that memberlist considers alive
 	resolved map[string]resolution
-	sorted   []target // what all returns; nil after a change
+	sorted   []target // the cached result of all; nil after a change
 }
 
 type resolution struct {
@@ -233,6 +232,6 @@ func lookupHost(ctx context.Context, host string) (netip.Addr, error) {
 	if len(addrs) == 0 {
 		return netip.Addr{}, errors.New("no address for " + host)
 	}
-	// Of IPv4 if there is one, as where a replica listens.
+	// Prefer IPv4, as a replica does when it chooses its listen address.
 	return addrs[max(slices.IndexFunc(addrs, func(a netip.Addr) bool { return a.Unmap().Is4() }), 0)].Unmap(), nil
 }

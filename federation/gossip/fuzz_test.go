@@ -26,7 +26,7 @@ var (
 	someDigests = []catalog.HealthDigest{{Cluster: "eu-1", Confirmed: someVersion, Highest: someVersion, Hash: 42}}
 )
 
-func TestMessagesSurviveTheWire(t *testing.T) {
+func TestMessageRoundTrip(t *testing.T) {
 	d := flip("e1", 3)
 	wire, refused := encodeDelta(d, maxPacketMessage)
 	if got, err := decodeDelta(wire[0]); refused != 0 || err != nil || !reflect.DeepEqual(got, d) {
@@ -51,7 +51,7 @@ func TestMessagesSurviveTheWire(t *testing.T) {
 	}
 }
 
-func TestALargeDeltaIsSplitAndWhatTheWireCannotCarryIsCounted(t *testing.T) {
+func TestEncodeDeltaSplitsAndCountsRefusedChanges(t *testing.T) {
 	d := catalog.HealthDelta{Cluster: testCluster}
 	for i := range uint64(100) {
 		d.Changes = append(d.Changes, flip("an-endpoint-with-a-long-name", i).Changes...)

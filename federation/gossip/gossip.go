@@ -81,7 +81,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("gossip: %w", err), g.transport.Shutdown())
 	}
-	wait.Realign(ctx) // with the tickers that memberlist has just started
+	wait.Realign(ctx) // align with the tickers that memberlist has just started
 	g.list.Store(list)
 	var work sync.WaitGroup
 	for _, loop := range []func(context.Context){g.observe, g.keepDirectory, g.join, g.pull, g.keepTunnels} {
@@ -98,7 +98,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 func (g *Gossip) Leave(ctx context.Context) error {
 	list := g.list.Load()
 	if list == nil || g.transport.ctx.Err() != nil {
-		return nil // not begun, or ended already
+		return nil // gossip has not started, or has already stopped
 	}
 	timeout := 5 * time.Second
 	if deadline, ok := ctx.Deadline(); ok {
@@ -143,10 +143,10 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 // passes reports whether packets from or to the address may pass now.
 func (g *Gossip) passes(a netip.AddrPort) bool { return !g.cfg.Shut() || g.directory.sibling(a) }
 
-// since is the moment on the observer's clock.
+// since converts a time to the observer's monotonic clock.
 func (g *Gossip) since(t time.Time) time.Duration { return t.Sub(g.began) }
 
-// moment returns now on the observer's clock and on the wall.
+// moment returns the current time on the observer's monotonic clock and on the wall clock.
 func (g *Gossip) moment() (now time.Duration, clock int64) {
 	return g.since(g.cfg.Clock()), g.cfg.WallClock().UnixNano()
 }
@@ -204,7 +204,7 @@ func (g *Gossip) locate(ctx context.Context, r catalog.Replica) target {
 	return target{NodeName: n, UDP: netip.AddrPortFrom(udp.Addr().Unmap(), udp.Port()), TCP: r.PeerAddress, Named: literal != nil}
 }
 
-// permitted is the directory without replicas that are no longer allowed.
+// permitted returns the replicas in the directory that Config.Allowed accepts.
 func (g *Gossip) permitted() []target {
 	var list []target
 	for _, t := range g.directory.all() {

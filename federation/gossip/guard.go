@@ -10,7 +10,7 @@ import (
 	"net"
 )
 
-// The types of memberlist's messages that are told apart here.
+// The types of memberlist messages that the validation distinguishes.
 const (
 	memberlistPushPull   = 6
 	memberlistCompound   = 7
@@ -31,7 +31,7 @@ const (
 	checksumBytes = 5
 )
 
-// errUnsafeMessage is what memberlist would not survive, or only at great cost.
+// errUnsafeMessage marks a message that would make memberlist panic or use excessive resources.
 var errUnsafeMessage = errors.New("unsafe memberlist message")
 
 func unsafeMessagef(format string, args ...any) error {
@@ -74,9 +74,8 @@ func (t *transport) guard(conn net.Conn) net.Conn {
 	}}
 }
 
-// readMessage reads one message: nodes and what the delegate says, or an error
-// that the peer answers with. We send neither pings nor user messages on streams,
-// and compress nothing.
+// readMessage reads and validates one message, which is either a push/pull with nodes and the delegate's state, or an error
+// response. Replicas send no pings, user messages or compressed data on streams.
 func readMessage(from io.Reader) ([]byte, error) {
 	m := &messageReader{from: bufio.NewReader(from)}
 	kind, err := m.byte()

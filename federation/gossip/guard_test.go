@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// packed is a map in MessagePack, made from names and values in turn.
+// packed encodes alternating names and values as a MessagePack map.
 func packed(pairs ...any) []byte {
 	b := []byte{packFixMap | byte(len(pairs)/2)}
 	for _, p := range pairs {
@@ -38,7 +38,7 @@ func appendPacked(b []byte, v any) []byte {
 			return append(b, packTrue)
 		}
 		return append(b, packFalse)
-	case []byte: // as it is
+	case []byte: // already encoded
 		return append(b, v...)
 	}
 	return append(b, packNil)
@@ -56,13 +56,13 @@ func pushPull(user string, nodes ...[]byte) []byte {
 	return append(append(b, bytes.Join(nodes, nil)...), user...)
 }
 
-func TestAStreamPassesOnlyIfAllOfItIsAsMemberlistWritesIt(t *testing.T) {
+func TestReadMessageValidatesStream(t *testing.T) {
 	header := func(pairs ...any) []byte { return append([]byte{memberlistPushPull}, packed(pairs...)...) }
 	good := packedNode(goodVersions)
 	tests := []struct {
 		name    string
 		message []byte
-		words   string // of the refusal; "" if it passes
+		words   string // a part of the error, or "" if the message is valid
 	}{
 		{"two nodes and a state", pushPull("state", good, good), ""},
 		{"nothing", pushPull(""), ""},
@@ -107,7 +107,7 @@ func TestAStreamPassesOnlyIfAllOfItIsAsMemberlistWritesIt(t *testing.T) {
 	}
 }
 
-func TestAPacketPassesUnlessItWouldBeInflatedOrHoldsPartsInParts(t *testing.T) {
+func TestCheckPacketRejectsCompressionAndNesting(t *testing.T) {
 	compound := func(parts ...string) []byte {
 		b := []byte{memberlistCompound, byte(len(parts))}
 		for _, p := range parts {
@@ -147,7 +147,7 @@ func shortVersions() []byte { return pushPull("", packedNode("\x01")) }
 
 var unguarded = flag.Bool("unguarded", false, "be the child process in which memberlist panics; the test sets it")
 
-func TestShortVersionsMakeMemberlistPanicAndTheGuardKeepsThemFromIt(t *testing.T) {
+func TestGuardPreventsMemberlistPanicOnShortVersions(t *testing.T) {
 	if *unguarded {
 		sendUnguarded(t)
 		return
@@ -164,7 +164,7 @@ func TestShortVersionsMakeMemberlistPanicAndTheGuardKeepsThemFromIt(t *testing.T
 			t.Errorf("%q was answered", message)
 		}
 	}
-	// It lives, and answers what is well-formed with what passes the guard itself.
+	// The replica is still running, and its response to a valid message passes the validation too.
 	answer, err := exchange(attacked, pushPull(""))
 	if err != nil {
 		t.Fatal(err)
@@ -174,7 +174,7 @@ func TestShortVersionsMakeMemberlistPanicAndTheGuardKeepsThemFromIt(t *testing.T
 	}
 }
 
-// sendUnguarded hands memberlist a stream as it came.
+// sendUnguarded passes a stream to memberlist without validation.
 func sendUnguarded(t *testing.T) {
 	w := newWorld(t, "us", 1)
 	n := w.get("us", 0)
@@ -182,7 +182,7 @@ func sendUnguarded(t *testing.T) {
 	ours, theirs := net.Pipe()
 	n.transport.streams <- theirs
 	_, _ = ours.Write(shortVersions())
-	_, _ = io.ReadAll(ours) // until it has taken the message in, or panics
+	_, _ = io.ReadAll(ours) // returns when memberlist has processed the message, unless it panics
 }
 
 // exchange sends a message to a replica as a peer does, and returns the answer.
@@ -203,8 +203,8 @@ func exchange(n *node, message []byte) ([]byte, error) {
 	return io.ReadAll(conn)
 }
 
-// A peer that is asked may answer with harm as well.
-func TestAnswersAreGuardedToo(t *testing.T) {
+// A peer's response can be malformed too.
+func TestGuardValidatesResponses(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -233,7 +233,7 @@ func TestAnswersAreGuardedToo(t *testing.T) {
 	}
 }
 
-// deaf is a transport on which only streams come in.
+// deaf is a transport that only receives streams.
 type deaf struct {
 	streams chan net.Conn
 	packets chan *memberlist.Packet
@@ -250,7 +250,7 @@ func (d *deaf) DialTimeout(string, time.Duration) (net.Conn, error) {
 	return nil, errShutdown
 }
 
-// What passes the guard goes to a real memberlist, which must live.
+// A message that passes the validation must not crash a real memberlist.
 func FuzzWhatPassesTheGuardDoesMemberlistNoHarm(f *testing.F) {
 	tr := &deaf{streams: make(chan net.Conn), packets: make(chan *memberlist.Packet)}
 	c := memberlist.DefaultWANConfig()

@@ -100,7 +100,7 @@ func (g *Gossip) apply(d catalog.HealthDelta) {
 	}
 }
 
-// receive takes in a user message.
+// receive handles a memberlist user message.
 func (g *Gossip) receive(b []byte) {
 	if len(b) < 2 || len(b) > maxReceivedMessage {
 		g.metrics.drop(dropUndecodable)

@@ -98,7 +98,7 @@ func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, by *tunnel) 
 			return
 		}
 		if _, ok := g.observer.reply(now, clock, r); !ok {
-			if t == nil { // else it came the other way already
+			if t == nil { // with a tunnel, the reply is a duplicate from the other path
 				g.metrics.drop(dropUnknown)
 			}
 			return
@@ -113,7 +113,7 @@ func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, by *tunnel) 
 // from a peer that has a tunnel is a test of UDP, so the reply is also sent through the
 // tunnel.
 func (g *Gossip) answerHeartbeat(now time.Duration, clock int64, plain []byte, from netip.AddrPort, by *tunnel) {
-	if by == nil && !g.limiter.allow(now, from) { // a stream's sender is not forged
+	if by == nil && !g.limiter.allow(now, from) { // only UDP needs the limit, because a tunnel's sender cannot be forged
 		g.metrics.drop(dropRate)
 		return
 	}

@@ -43,8 +43,8 @@ type heartbeatReply struct {
 	Nonce     uint64
 	From      NodeName
 	Sent      int64 // repeated from the request
-	Received  int64 // the answerer's clock when the request came
-	Answered  int64 // and when the answer left
+	Received  int64 // the responder's clock when the request arrived
+	Answered  int64 // the responder's clock when it sent the reply
 	Summaries []summary
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/federation/gossip/verdict"
 )
 
-func TestAReplicaThatAnswersAgainAfterALongOutageIsJoinedAtOnce(t *testing.T) {
+func TestJoinSkipsBackoffWhenReplicaAnswers(t *testing.T) {
 	self, away := NodeName{"us-west", "r0"}, NodeName{"eu-central", "r0"}
 	began := time.Unix(1e9, 0)
 	now := began
@@ -31,7 +31,7 @@ func TestAReplicaThatAnswersAgainAfterALongOutageIsJoinedAtOnce(t *testing.T) {
 	if tries < 10 || tries > 60 {
 		t.Fatalf("expected a replica that does not answer to be tried about every %v, found %d tries in ten minutes", maxBackoff, tries)
 	}
-	for len(g.dueJoins(attempts)) == 0 { // a try has just failed: it is not due for long
+	for len(g.dueJoins(attempts)) == 0 { // advance to the next attempt, after which the backoff is long
 		now = now.Add(joinPeriod)
 	}
 

@@ -30,13 +30,12 @@ var (
 	errUnopened    = errors.New("no installed gossip key decrypts the packet")
 )
 
-// Keyring holds the keys that gossip is sealed with (AES-GCM). Every installed
-// key opens, the primary seals. To rotate: install the new key on every replica,
-// use it on every replica, then remove the old one. All methods are safe for
+// Keyring holds the keys that gossip is sealed with (AES-GCM). The primary key encrypts, and every installed key can decrypt. To
+// rotate: install the new key on every replica, use it on every replica, then remove the old one. All methods are safe for
 // concurrent use, and take effect with the next packet.
 //
-// A random nonce of 96 bits bounds a key to about 2^32 packets: a federation of
-// 30 replicas should rotate at least every two weeks.
+// A random nonce of 96 bits bounds a key to about 2^32 packets: a federation of 30 replicas should rotate at least every two
+// weeks.
 type Keyring struct {
 	change sync.Mutex
 	keys   atomic.Pointer[[]ringKey] // primary first
@@ -83,8 +82,8 @@ func (k *Keyring) Replace(primary []byte, others ...[]byte) error {
 	return nil
 }
 
-// Install adds a key, so that what others seal with it can be opened, and
-// returns its id. Installing a key twice changes nothing.
+// Install adds a key, so that packets encrypted with it can be decrypted, and returns its id. Installing a key twice changes
+// nothing.
 func (k *Keyring) Install(secret []byte) (id string, err error) {
 	key, err := newRingKey(secret)
 	if err != nil {

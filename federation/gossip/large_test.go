@@ -108,7 +108,7 @@ func TestRepliesTogetherDescribeEveryRegion(t *testing.T) {
 }
 
 // An older release always describes the same first regions.
-func TestRegionsThatNoOtherReplicaReportsGetAllHeartbeatsFromThisOne(t *testing.T) {
+func TestHeartbeatsAreNotSharedForUnreportedRegions(t *testing.T) {
 	f := newLargeFabric(99, 2, 1)
 	o, reported, unreported := f.observers[f.home[0]], f.others[0], f.others[98]
 	o.regions[reported].state.Silent, o.regions[unreported].state.Silent = true, true

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// logWriter turns memberlist's lines into structured ones, a few a second.
+// logWriter converts memberlist's log lines to structured ones, and limits their rate.
 type logWriter struct {
 	log   *slog.Logger
 	limit *rate.Limiter

@@ -15,8 +15,8 @@ type MemberState string
 // The states of a member.
 const (
 	MemberAlive   MemberState = "alive"   // answered a heartbeat recently
-	MemberSilent  MemberState = "silent"  // did not
-	MemberUnknown MemberState = "unknown" // never has
+	MemberSilent  MemberState = "silent"  // has not answered recently
+	MemberUnknown MemberState = "unknown" // has never answered
 )
 
 // memberTimeout is how long a live replica can go without replying. With large regions, each
@@ -26,13 +26,13 @@ const memberTimeout = 10 * time.Second
 // Member is one other replica, as this replica sees it.
 type Member struct {
 	Region, Name string
-	// Address is where its gossip is reached.
+	// Address is the replica's gossip address.
 	Address string
 	State   MemberState
-	// Gossiping: memberlist considers the replica alive.
+	// Gossiping is true if memberlist considers the replica alive.
 	Gossiping bool
-	// LostThere: UDP from here does not arrive there. LostHere: UDP from there does not
-	// arrive here. TCP passes in both cases, and carries the gossip meanwhile.
+	// LostThere is true if UDP packets to the member are blocked, and LostHere if those from the member are. A TCP tunnel carries
+	// the gossip meanwhile.
 	LostThere, LostHere bool
 	// RTT is the shortest recent round-trip time, 0 before the first answer, and Skew how
 	// far its clock is ahead of ours.
@@ -92,7 +92,7 @@ func (g *Gossip) Skew() map[string]time.Duration {
 	return skew
 }
 
-// observed is a member with the age of its evidence.
+// observed is a member together with the time since its last reply.
 type observed struct {
 	Member
 	age time.Duration

@@ -13,7 +13,7 @@ const wireVersion = 1
 // The kinds of message.
 const (
 	kindDelta   = 1 // health changes of one cluster
-	kindResync  = 2 // too many changes: ask for them
+	kindResync  = 2 // there are too many changes to gossip, so the receiver must fetch them
 	kindDigests = 3 // the state exchanged by push/pull
 	kindAsk     = 4 // the reliable request for pending changes
 
@@ -35,7 +35,7 @@ const (
 type resync struct {
 	Cluster string
 	Version catalog.HealthVersion
-	Origin  NodeName // who has them
+	Origin  NodeName // the replica that has the changes
 }
 
 // NodeName names a replica across the federation.
@@ -66,7 +66,7 @@ func (r *reader) cluster() string {
 	return c
 }
 
-// appendChange appends one change; minChange is the least it can take.
+// appendChange encodes one change, which takes at least minChange bytes.
 func appendChange(b []byte, c catalog.HealthChange) []byte {
 	b = appendText(b, c.Service.Namespace)
 	b = appendText(b, c.Service.Name)
@@ -162,7 +162,7 @@ func decodeResync(b []byte) (resync, error) {
 
 const minDigest = 2 + 3 + 3 + 8
 
-// encodeDigests encodes what push/pull carries: whose it is, and the digests.
+// encodeDigests encodes the state that push/pull exchanges: the sender's name and its digests.
 func encodeDigests(from NodeName, digests []catalog.HealthDigest) []byte {
 	if len(digests) > maxDigests {
 		digests = digests[:maxDigests]

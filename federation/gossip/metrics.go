@@ -7,13 +7,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Why something was dropped.
+// The reasons for dropping a packet or a message.
 const (
 	dropOversize      = "oversize"
 	dropUndecodable   = "undecodable"
 	dropUndecryptable = "undecryptable"
 	dropOverflow      = "overflow"
-	dropShut          = "cut-off" // by a drill
+	dropShut          = "cut-off" // an isolation drill is running
 	dropRate          = "rate"
 	dropUnknown       = "unknown" // an unexpected heartbeat reply
 )
@@ -29,7 +29,7 @@ type metrics struct {
 	pauses   prometheus.Counter
 
 	mu           sync.Mutex
-	echoCounters map[echoLabels]prometheus.Counter // those of echoes, which are slow to look up
+	echoCounters map[echoLabels]prometheus.Counter // caches the heartbeat counters, which are slow to look up
 }
 
 type echoLabels struct{ region, result string }

@@ -15,32 +15,30 @@ type messageReader struct {
 	read bytes.Buffer
 }
 
-// kind is what a value is.
+// kind is the type of a MessagePack value.
 type kind byte
 
 const (
-	aNumber kind = iota // not negative
-	aText               // or bytes
+	aNumber kind = iota // a non-negative integer
+	aText               // a string or a byte array
 	aFlag
 	nothing
 )
 
-// field is what is expected of a value: its kind, and the highest number or
-// length.
+// field describes an expected value: its kind, and its maximum value or length.
 type field struct {
 	kind kind
 	max  uint64
 }
 
 const (
-	// maxText bounds a text that is not bounded otherwise: memberlist's own bound of
-	// a node's meta.
+	// maxText is the default limit for the length of a string. It equals memberlist's limit for a node's metadata.
 	maxText   = 512
 	maxFields = 32
 	maxKey    = 64
 )
 
-// The first bytes of what is read, from the MessagePack specification.
+// The format bytes, from the MessagePack specification.
 const (
 	packFixMap, packFixMapEnd   = 0x80, 0x8f
 	packFixText, packFixTextEnd = 0xa0, 0xbf
@@ -54,7 +52,7 @@ const (
 	packMap16, packMap32        = 0xde, 0xdf
 )
 
-// take reads n bytes, which must not be kept.
+// take reads n bytes. The caller must not retain them.
 func (m *messageReader) take(n uint64) ([]byte, error) {
 	if n > uint64(maxStreamBytes-m.read.Len()) {
 		return nil, unsafeMessagef("more than %d bytes", maxStreamBytes)
@@ -74,7 +72,7 @@ func (m *messageReader) byte() (byte, error) {
 	return b[0], nil
 }
 
-// unexpected is the error of a message that ends early.
+// unexpected returns the error for a truncated message.
 func unexpected(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -93,9 +91,8 @@ func (m *messageReader) uint(size uint64) (uint64, error) {
 	return binary.BigEndian.Uint64(wide[:]), nil
 }
 
-// record reads a map and returns the numbers, the lengths of the texts and the
-// flags of the fields that are expected. Others are passed over: a newer
-// memberlist may write more.
+// record reads a map and returns the expected fields: the value of each number and flag, and the length of each string. It skips
+// other fields, because a newer memberlist may add some.
 func (m *messageReader) record(expected map[string]field) (map[string]uint64, error) {
 	n, err := m.mapLength()
 	if err != nil {
@@ -200,7 +197,7 @@ func (m *messageReader) head() (kind, uint64, error) {
 	return 0, 0, unsafeMessagef("expected a number, a text or a flag, found 0x%02x", head)
 }
 
-// signed reads a number that is written with a sign and has none.
+// signed reads a signed integer, and rejects a negative one.
 func (m *messageReader) signed(size uint64) (kind, uint64, error) {
 	n, err := m.uint(size)
 	if err == nil && n>>(8*size-1) != 0 {

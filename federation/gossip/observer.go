@@ -31,12 +31,12 @@ const (
 	maxBurst = 2.5
 )
 
-// Reach is the verdict of this replica on the other regions.
+// Reach is the result of this replica's failure detection for the other regions.
 type Reach struct {
 	// Silent has an entry for every other region, which is true while that region is
 	// unreachable.
 	Silent map[string]bool
-	// Isolated: all other regions are unreachable, so the fault is probably local.
+	// Isolated means that all other regions are unreachable, so the fault is probably local.
 	Isolated bool
 }
 
@@ -51,11 +51,11 @@ type observer struct {
 	nonce func() uint64
 
 	mu       sync.Mutex
-	regions  map[string]*region  // the others
-	names    []string            // of regions, in order
-	siblings map[string]*sibling // by name
-	tick     time.Duration       // the last
-	period   time.Duration       // until the next
+	regions  map[string]*region  // the other regions, by name
+	names    []string            // the sorted keys of regions
+	siblings map[string]*sibling // the other replicas of the local region, by name
+	tick     time.Duration       // the time of the last tick
+	period   time.Duration       // the interval until the next tick
 	paused   time.Duration       // when the last pause ended
 	pauses   [verdict.MaxPauses]verdict.Pause
 	reach    Reach
@@ -65,13 +65,13 @@ type region struct {
 	name         string
 	peers        []*peer // ordered by name
 	peerSelector peerSelector
-	credit       float64 // echoes due
+	credit       float64 // the number of heartbeats that are due
 	window       verdict.Window
-	known        time.Duration // when it was first heard of
+	known        time.Duration // when this replica learned of the region
 	echoed       time.Duration // the last reply to one of our heartbeats
 	streamed     time.Duration // the last data on our stream; reset in a one-way partition
 	dialed       time.Duration // when its replicas were last dialed because of a silence
-	refused      time.Duration // the last such moment at which all of them refused
+	refused      time.Duration // when the last dial began that all its replicas refused
 	state        verdict.State
 	rtt          rttFilter
 	// published is the round-trip time that consumers know.
@@ -84,7 +84,7 @@ func (r *region) evidence() time.Duration { return max(r.echoed, r.streamed) }
 
 type sibling struct {
 	*peer
-	heard  time.Duration // any evidence: an answer, or a request of its own
+	heard  time.Duration // when the last reply or request arrived from the replica
 	credit float64
 	// nextSummary is the index of the first region in the next reply; see [sibling.nextRegions].
 	nextSummary int
@@ -135,7 +135,7 @@ func (o *observer) setPeers(now time.Duration, targets []target) {
 	o.prune()
 }
 
-// takePeers empties the regions and siblings of their peers.
+// takePeers removes all peers from the regions and the local replicas, and returns them.
 func (o *observer) takePeers() map[NodeName]*peer {
 	known := map[NodeName]*peer{}
 	for _, r := range o.regions {
@@ -169,7 +169,7 @@ func (o *observer) place(now time.Duration, p *peer) {
 	r.peers = append(r.peers, p)
 }
 
-// prune forgets regions and siblings without peers, and orders the rest.
+// prune drops the regions and local replicas that have no peer, and sorts the rest.
 func (o *observer) prune() {
 	maps.DeleteFunc(o.siblings, func(_ string, s *sibling) bool { return s.peer == nil })
 	maps.DeleteFunc(o.regions, func(_ string, r *region) bool { return len(r.peers) == 0 })

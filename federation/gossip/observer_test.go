@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/federation/gossip/verdict"
 )
 
-// fabric joins observers in simulated time, every packet over the wire format.
+// fabric connects observers in simulated time. Every packet is encoded and decoded.
 type fabric struct {
 	rng       *rand.Rand
 	loss      float64
@@ -18,7 +18,7 @@ type fabric struct {
 	down      map[NodeName]bool
 	clocks    map[NodeName]time.Duration // how far each clock is ahead
 	now       time.Duration
-	flight    []packet // in order of arrival, because all take as long
+	flight    []packet // in order of arrival, because all packets have the same delay
 	verdicts  []string
 	// stream is when the observed region's stream last brought bytes to the observer.
 	stream func(observer NodeName, region string) time.Duration
@@ -95,7 +95,7 @@ func (f *fabric) names() []NodeName {
 func (f *fabric) tick(n NodeName) {
 	o := f.observers[n]
 	due, _ := o.due(f.now, f.clock(n))
-	slices.SortFunc(due, func(a, b dispatch) int { return compareNames(a.to.NodeName, b.to.NodeName) }) // the same with every run
+	slices.SortFunc(due, func(a, b dispatch) int { return compareNames(a.to.NodeName, b.to.NodeName) }) // for a deterministic order
 	for _, d := range due {
 		f.send(n, d.to.NodeName, encodeRequest(d.request))
 	}
@@ -129,7 +129,7 @@ func compareNames(a, b NodeName) int {
 	return slices.Compare([]string{a.Region, a.Name}, []string{b.Region, b.Name})
 }
 
-func TestObserversAtTwentyPercentLossSeeOnlyRealLosses(t *testing.T) {
+func TestObserverToleratesPacketLoss(t *testing.T) {
 	const seed = 42
 	f := newFabric(seed, []string{"asia", "eu", "us"}, 3)
 	f.loss = 0.2
@@ -138,8 +138,7 @@ func TestObserversAtTwentyPercentLossSeeOnlyRealLosses(t *testing.T) {
 		length = 2 * time.Minute
 	}
 	f.run(t, length)
-	// Two of three replicas down is no silence of the region, and neither is one
-	// replica left to observe.
+	// A region stays reachable with two of its three replicas down, even if only one replica is left to observe it.
 	f.down[NodeName{"eu", "r0"}], f.down[NodeName{"eu", "r2"}] = true, true
 	f.run(t, length/2)
 	if len(f.verdicts) != 0 {
@@ -164,8 +163,8 @@ func TestObserversAtTwentyPercentLossSeeOnlyRealLosses(t *testing.T) {
 	}
 }
 
-// Until the echoes know which replicas are down, most of them go there.
-func TestARegionThatHasJustLostMostReplicasIsNotSilent(t *testing.T) {
+// Until the observer knows which replicas are down, most heartbeats go to them.
+func TestObserverToleratesLossOfMostReplicas(t *testing.T) {
 	for seed := range uint64(150) {
 		f := newFabric(seed, []string{"asia", "eu", "us"}, 3)
 		f.loss = 0.25
@@ -178,7 +177,7 @@ func TestARegionThatHasJustLostMostReplicasIsNotSilent(t *testing.T) {
 	}
 }
 
-func TestAReplicaThatStartsAnewKnowsFromItsSiblingsWhatIsLost(t *testing.T) {
+func TestObserverLearnsFromLocalReplicasAfterRestart(t *testing.T) {
 	f := newFabric(6, []string{"asia", "eu", "us"}, 2)
 	f.run(t, 10*time.Second)
 	f.down[NodeName{"eu", "r0"}], f.down[NodeName{"eu", "r1"}] = true, true
@@ -190,7 +189,7 @@ func TestAReplicaThatStartsAnewKnowsFromItsSiblingsWhatIsLost(t *testing.T) {
 	}
 	o := newObserver(anew, verdict.Standard(), f.rng.Uint64)
 	o.setPeers(f.now, targets)
-	o.tick, o.paused = f.now, f.now // its clock begins with it, that of the fabric does not
+	o.tick, o.paused = f.now, f.now // a real observer's clock would start at zero, but the fabric's keeps running
 	o.pauses[0] = verdict.Pause{From: f.now, To: f.now}
 	f.observers[anew], f.verdicts = o, nil
 	f.run(t, time.Second)
@@ -199,7 +198,7 @@ func TestAReplicaThatStartsAnewKnowsFromItsSiblingsWhatIsLost(t *testing.T) {
 	}
 }
 
-func TestAStoppedObserverFindsNobodySilentWhenItGoesOn(t *testing.T) {
+func TestObserverReportsNoFailureAfterPause(t *testing.T) {
 	f := newFabric(3, []string{"asia", "eu", "us"}, 2)
 	f.loss = 0.2
 	for _, n := range f.names() {
@@ -214,7 +213,7 @@ func TestAStoppedObserverFindsNobodySilentWhenItGoesOn(t *testing.T) {
 	}
 }
 
-func TestEvidenceOfAStreamCountsUntilItIsTakenBack(t *testing.T) {
+func TestObserverUsesStreamEvidence(t *testing.T) {
 	f := newFabric(1, []string{"a", "b", "c"}, 1)
 	f.run(t, 3*time.Second)
 	f.down[NodeName{"b", "r0"}] = true
@@ -235,7 +234,7 @@ func TestEvidenceOfAStreamCountsUntilItIsTakenBack(t *testing.T) {
 	}
 }
 
-func TestTheEchoesOfARegionAreSharedByThoseThatLive(t *testing.T) {
+func TestHeartbeatsAreSharedByLiveReplicas(t *testing.T) {
 	f := newFabric(4, []string{"eu", "us"}, 3)
 	us, eu := NodeName{"us", "r0"}, "eu"
 	rate := func() float64 {
@@ -274,7 +273,7 @@ func TestSkewAndRoundTripTimeAreMeasured(t *testing.T) {
 	}
 }
 
-func TestAnAnswerCountsOnceAndOnlyFromWhomItWasAsked(t *testing.T) {
+func TestPeerAcceptsOnlyMatchingReplyOnce(t *testing.T) {
 	p := newPeer(target{NodeName: someNode})
 	q, _ := p.send(time.Second, 100, 7)
 	good := heartbeatReply{Seq: q.Seq, Nonce: 7, Sent: 100, Received: 150, Answered: 160}
@@ -294,7 +293,7 @@ func TestAnAnswerCountsOnceAndOnlyFromWhomItWasAsked(t *testing.T) {
 	}
 }
 
-func TestAnOldRequestDoesNotMakeASiblingLookAlive(t *testing.T) {
+func TestObserverIgnoresReplayedRequest(t *testing.T) {
 	o := newObserver(NodeName{"eu", "r0"}, verdict.Standard(), func() uint64 { return 1 })
 	o.setPeers(0, []target{{NodeName: NodeName{"eu", "r1"}}})
 	q := heartbeatRequest{From: NodeName{"eu", "r1"}, Sent: 5}
@@ -308,7 +307,7 @@ func TestAnOldRequestDoesNotMakeASiblingLookAlive(t *testing.T) {
 	}
 }
 
-func TestARegionThatLeavesTheDirectoryIsForgotten(t *testing.T) {
+func TestObserverForgetsRemovedRegion(t *testing.T) {
 	o := newObserver(NodeName{"us", "r0"}, verdict.Standard(), func() uint64 { return 1 })
 	o.setPeers(0, []target{{NodeName: NodeName{"eu", "r0"}}, {NodeName: NodeName{"us", "r1"}}})
 	o.setPeers(0, nil)

@@ -28,14 +28,14 @@ func newOutbox(members func() int) *outbox {
 	}
 }
 
-// full reports that n more changes of the cluster would be too many.
+// full reports whether n more changes would exceed the cluster's limit.
 func (o *outbox) full(cluster string, n int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.queued[cluster]+n > maxQueued
 }
 
-// pending is how many changes wait, of all clusters.
+// pending returns the number of queued messages.
 func (o *outbox) pending() float64 { return float64(o.queue.NumQueued()) }
 
 // change queues one change.

@@ -11,28 +11,27 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// carriedAnywhere is the payload of UDP that every path carries over IPv6, tunnels included.
+// carriedAnywhere is the largest UDP payload that fits the minimum MTU of IPv6.
 const carriedAnywhere = 1280 - 40 - 8
 
-// Where ICMP is filtered, nobody tells a sender that its packets are too large for a tunnel
-// on the way: they are lost, one and all.
-func TestEveryPacketFitsEveryPath(t *testing.T) {
+// Where ICMP is filtered, packets that exceed the path MTU are dropped without notice.
+func TestPacketsFitMinimumMTU(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 2)
 	w.until("all see all", w.converged)
-	sink, err := net.ListenPacket("udp", "127.0.0.1:0") // what is sent there stays there
+	sink, err := net.ListenPacket("udp", "127.0.0.1:0") // discards what it receives
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer sink.Close()
 	w.mu.Lock()
-	for i := range maxSummaries { // siblings tell each other of each region
+	for i := range maxSummaries { // replies within a region carry a summary of every other region
 		w.others = append(w.others, catalog.Replica{Name: "r0", Region: fmt.Sprintf("a-region-with-a-long-name-%d", i), GossipAddress: sink.LocalAddr().String()})
 	}
 	w.mu.Unlock()
 	w.noDigests.Store(true)
 	var names []string
-	for i := range uint64(400) { // fewer than become a resync
+	for i := range uint64(400) { // below the threshold for a resync
 		names = append(names, fmt.Sprintf("%s%d", strings.Repeat("e", int(i%200)), i))
 		w.get("us", 0).emit(flip(names[i], i+1))
 	}
@@ -53,7 +52,7 @@ func TestEveryPacketFitsEveryPath(t *testing.T) {
 	for _, n := range w.all() {
 		registry := prometheus.NewRegistry()
 		registry.MustRegister(n.metrics.dropped)
-		n.metrics.dropped.WithLabelValues(dropOversize) // so that there is a family
+		n.metrics.dropped.WithLabelValues(dropOversize) // create the metric
 		families, err := registry.Gather()
 		if err != nil {
 			t.Fatal(err)
@@ -66,8 +65,8 @@ func TestEveryPacketFitsEveryPath(t *testing.T) {
 	}
 }
 
-// A build that does not know the smaller limit yet sends larger packets, and is heard.
-func TestLargerPacketsOfOlderBuildsAreTakenIn(t *testing.T) {
+// Older releases have a higher size limit for the packets that they send.
+func TestLargePacketsOfOlderReleasesAreAccepted(t *testing.T) {
 	old := make([]byte, 1300)
 	copy(old, encodeRequest(someRequest))
 	q, err := decodeRequest(old)

@@ -14,12 +14,12 @@ const (
 	// A reply that takes longer than staleRTT is not used as a sample, because it waited in a
 	// buffer while a process was paused.
 	staleRTT = 3 * time.Second
-	// answering is how recently a peer must have answered to be asked by turns.
+	// answering is how recently a peer must have replied to stay in the round-robin selection.
 	answering = 3 * time.Second
 	// In a region of more than crowdedRegion replicas, one round can take longer than that. A peer then
 	// counts as answering until it misses a heartbeat.
 	crowdedRegion = 5
-	// retryTurn: every so many turns go to a peer that does not answer.
+	// One heartbeat in retryTurn goes to a peer that does not reply.
 	retryTurn = 8
 )
 
@@ -28,14 +28,14 @@ type target struct {
 	NodeName
 	UDP netip.AddrPort
 	TCP string
-	// Named: UDP is where a host name led when it was last looked up.
+	// Named is true if the UDP address was resolved from a host name.
 	Named bool
 }
 
-// peer is another replica as the heartbeats know it.
+// peer holds the heartbeat state of another replica.
 type peer struct {
 	target
-	evidence time.Duration // of the last heartbeat reply; verdict.Never before the first
+	evidence time.Duration // the time of the last reply, or verdict.Never
 	rtt      rttFilter
 	skew     skewFilter
 	clock    peerClock

@@ -20,19 +20,18 @@ const (
 	// maxAsk bounds the clusters in one request, maxFrames the frames of an answer.
 	maxAsk    = 256
 	maxFrames = 512
-	// maxWanted bounds the clusters that wait to be asked for.
+	// maxWanted limits the number of clusters that wait to be fetched.
 	maxWanted = 4096
 	// askTimeout bounds one request with its answer.
 	askTimeout = 5 * time.Second
 	// pullJitter spreads out the requests that one message triggers on all replicas, and lets
 	// a replica batch several clusters into one request.
 	pullJitter = 200 * time.Millisecond
-	// fallbacks is how many others are asked when the one that announced the
-	// changes cannot be reached.
+	// fallbacks is the number of other peers to try if the replica that announced the changes is unreachable.
 	fallbacks = 2
 )
 
-// puller remembers which clusters differ, and from whom to ask their changes.
+// puller tracks the clusters whose digests differ, and the peer from which to fetch their changes.
 type puller struct {
 	mu      sync.Mutex
 	wanted  map[string]NodeName
@@ -63,12 +62,12 @@ func (p *puller) announce(m resync) bool {
 	return true
 }
 
-// want notes that a cluster is to be asked for.
+// want schedules a fetch of a cluster's changes.
 func (p *puller) want(from NodeName, cluster string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.wanted) >= maxWanted {
-		return // push/pull brings the difference up again
+		return // the next push/pull finds the difference again
 	}
 	p.wanted[cluster] = from
 	wait.Wake(p.pending)

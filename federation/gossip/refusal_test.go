@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/federation/gossip/verdict"
 )
 
-func TestOnlyARefusalOfAllReplicasShortensASilence(t *testing.T) {
+func TestRefusedConnectionsSpeedUpDetection(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
 		refusing []string

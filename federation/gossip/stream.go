@@ -74,7 +74,7 @@ func (t *transport) admit(conn net.Conn) {
 	t.work.Go(func() { t.serve(s) })
 }
 
-// serve reads the preamble and hands the stream to whom it is for.
+// serve reads the preamble and passes the stream to the handler for its kind.
 func (t *transport) serve(s *stream) {
 	if t.ctx.Err() != nil {
 		s.Close()
@@ -173,5 +173,5 @@ func (t *transport) DialAddressTimeout(addr memberlist.Address, timeout time.Dur
 	if err != nil {
 		return nil, err
 	}
-	return t.guard(conn), nil // the answer comes from outside, too
+	return t.guard(conn), nil // the peer's response is untrusted input too
 }

@@ -30,7 +30,7 @@ func TestTicksAreFrequentOnlyDuringASilence(t *testing.T) {
 	}
 }
 
-func TestALongTickIsNoMoreLikelyToCountAsAPause(t *testing.T) {
+func TestPauseDetectionIsIndependentOfTickPeriod(t *testing.T) {
 	for _, period := range []time.Duration{tickPeriod, idleTickPeriod} {
 		o := newFabric(1, []string{"west"}, 1).observers[NodeName{"west", "r0"}]
 		o.period = period
@@ -40,7 +40,7 @@ func TestALongTickIsNoMoreLikelyToCountAsAPause(t *testing.T) {
 	}
 }
 
-func TestASingleReplicaKeepsTheRateOfHeartbeatsWithUnevenTicks(t *testing.T) {
+func TestHeartbeatRateWithUnevenTicks(t *testing.T) {
 	o := newFabric(1, []string{"west", "east"}, 1).observers[NodeName{"west", "r0"}]
 	sent := 0
 	for i := range 100 {

@@ -32,8 +32,8 @@ const (
 	maxPacket = 1232
 	// maxReceived limits a received packet. Older releases send larger ones.
 	maxReceived = 1400
-	// maxMemberlistPacket is what is left for memberlist, which does not count its checksum of
-	// five bytes, nor the length of the first part of a packet that has several.
+	// maxMemberlistPacket is the packet size that memberlist is configured with. It leaves room for two things that memberlist
+	// does not count: its five-byte checksum, and the length of the first part of a compound packet.
 	maxMemberlistPacket = maxPacket - 1 - sealOverhead - 5 - 2
 	// packetQueue bounds the packets that wait for memberlist.
 	packetQueue = 1024
@@ -46,23 +46,21 @@ const (
 
 var errShutdown = errors.New("gossip is shut down")
 
-// transport carries memberlist's packets, sealed, and its streams, and beside
-// them the heartbeats and the reliable messages. It is a
-// memberlist.NodeAwareTransport.
+// transport is a memberlist.NodeAwareTransport that encrypts packets. It also carries the heartbeats and the reliable messages.
 type transport struct {
 	conn      net.PacketConn
 	listener  Listener
 	dial      func(ctx context.Context, to memberlist.Address, address string) (net.Conn, error)
-	resolve   func(memberlist.Address) (string, error) // to a TCP address
-	where     func(memberlist.Address) string          // to a UDP address
-	passes    func(netip.AddrPort) bool                // whether packets from or to it do now
+	resolve   func(memberlist.Address) (string, error) // returns a replica's TCP address
+	where     func(memberlist.Address) string          // returns a replica's UDP address
+	passes    func(netip.AddrPort) bool                // reports whether packets from or to an address are allowed now
 	advertise netip.AddrPort
 	keyring   *Keyring
 	domain    []byte
 	tunnels   *tunnels
 	echo      func(plain []byte, from netip.AddrPort, by *tunnel)
 	reliable  func(net.Conn) // must return soon after the conn is closed
-	tunnelled func(net.Conn) // likewise
+	tunnelled func(net.Conn) // must return soon after the conn is closed
 	log       *slog.Logger
 	metrics   *metrics
 
@@ -189,7 +187,7 @@ func (t *transport) sendBy(by *tunnel, kind byte, plain []byte, to netip.AddrPor
 	}
 	if !t.admits(by, to) {
 		t.metrics.drop(dropShut)
-		return nil // as if it were lost on the way
+		return nil // drop the packet silently, as a network would
 	}
 	b := make([]byte, 1, 1+sealOverhead+len(plain))
 	b[0] = kind

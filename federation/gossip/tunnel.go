@@ -36,7 +36,7 @@ const (
 	// tunnelQueue bounds the packets that wait for a slow stream. The rest is lost, as it
 	// would be on UDP.
 	tunnelQueue = 256
-	// tunnelIdle is how long a living tunnel can be without a frame.
+	// tunnelIdle is how long a tunnel may go without a frame before it is closed.
 	tunnelIdle = 5 * time.Second
 	// UDP is tested every tryUDPEvery. It counts as working after udpRecoveredAfter consecutive
 	// replies. A direction counts as blocked after udpLost without a packet.
@@ -47,8 +47,8 @@ const (
 
 // tunnel carries packets between this replica and another one over a stream.
 type tunnel struct {
-	peer   target   // the other one; what it sends counts as from its UDP address
-	dialer NodeName // who opened the stream
+	peer   target   // the other end; its packets are attributed to its UDP address
+	dialer NodeName // the replica that opened the stream
 	conn   net.Conn
 	out    chan []byte
 	done   chan struct{} // closed with the tunnel
@@ -248,7 +248,7 @@ func (g *Gossip) openTunnel(ctx context.Context, to target) error {
 	if err := writeFrame(conn, []byte(g.self.String())); err != nil {
 		return err
 	}
-	// A build that knows no tunnels closes the stream instead.
+	// An older release without tunnels closes the stream instead of answering.
 	if name, err := readFrame(conn); err != nil || string(name) != to.NodeName.String() || !g.isFrom(conn, to.NodeName) {
 		return errors.Join(err, fmt.Errorf("expected %s to answer, found %.64q", to.NodeName, name))
 	}
@@ -286,7 +286,7 @@ func (g *Gossip) isFrom(conn net.Conn, who NodeName) bool {
 	return !ok || who == NodeName{Region: region, Name: name}
 }
 
-// carry takes packets out of a tunnel until it ends.
+// carry reads and dispatches the packets of a tunnel until it ends.
 func (g *Gossip) carry(t *tunnel) {
 	t.permanent = g.transport.tcpOnly(t.peer.UDP)
 	if !g.tunnels.add(t) {
@@ -319,7 +319,7 @@ func (g *Gossip) feed(t *tunnel) {
 	g.tryUDP(t)
 	told := false
 	for {
-		var frame []byte // an empty one says that this end lives
+		var frame []byte // an empty frame is a keepalive
 		select {
 		case <-t.done:
 			return
@@ -355,7 +355,7 @@ func (g *Gossip) tryUDP(t *tunnel) bool {
 	}
 	at := t.peer.UDP
 	if now, ok := g.directory.find(t.peer.NodeName); ok && now.UDP.IsValid() {
-		at = now.UDP // the name of a load balancer may lead elsewhere by now
+		at = now.UDP // the host name of a load balancer may have a new address
 	}
 	_, clock := g.moment()
 	if err := g.transport.sendBy(nil, kindEcho, encodeRequest(heartbeatRequest{Nonce: nonce, From: g.self, Sent: clock}), at); err != nil {

@@ -21,10 +21,10 @@ func (n *node) member(other NodeName) Member {
 	return Member{}
 }
 
-// A firewall lets the TCP of one replica pass, and not its UDP.
-func TestGossipGoesOnOverStreamsWhileUDPIsFiltered(t *testing.T) {
+// A firewall allows one replica's TCP traffic, but blocks its UDP.
+func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 	suite.Long.Require(t)
-	for name, way := range map[string]struct{ out, in bool }{ // of the replica behind the firewall
+	for name, way := range map[string]struct{ out, in bool }{ // directions as seen from the replica behind the firewall
 		"both ways":          {true, true},
 		"only what it sends": {out: true},
 		"only what it gets":  {in: true},
@@ -83,9 +83,9 @@ func TestGossipGoesOnOverStreamsWhileUDPIsFiltered(t *testing.T) {
 	}
 }
 
-// Behind a firewall or a NAT a replica may get answers over UDP, and nothing that it did not
-// ask for. It misses nothing, and must not end the tunnel that the others need.
-func TestATunnelStaysWhileOneEndGetsOnlyAnswersOverUDP(t *testing.T) {
+// Behind a stateful firewall or NAT, a replica receives UDP replies but no requests. UDP seems to work from its side, but it must
+// not close the tunnel that its peers need.
+func TestTunnelStaysOpenBehindStatefulFirewall(t *testing.T) {
 	t.Parallel()
 	nowhere, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -106,8 +106,8 @@ func TestATunnelStaysWhileOneEndGetsOnlyAnswersOverUDP(t *testing.T) {
 	w.until("all see all", w.converged)
 }
 
-// Whoever calls says who it is, and has proven it: one replica cannot speak for another.
-func TestATunnelIsOpenedOnlyToWhomTheCallerHasProvenToBe(t *testing.T) {
+// The name that a caller claims must match its authenticated identity, so that one replica cannot impersonate another.
+func TestTunnelRequiresAuthenticatedName(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us", 2)
 	one := w.addAs(NodeName{"eu", "r0"}, func(cfg *Config, _ *catalog.Replica) {
@@ -139,7 +139,7 @@ func TestATunnelIsOpenedOnlyToWhomTheCallerHasProvenToBe(t *testing.T) {
 	}
 }
 
-func TestTwoTunnelsThatAreOpenedAtOnceBecomeOne(t *testing.T) {
+func TestTunnelsOpenedConcurrentlyAreMerged(t *testing.T) {
 	a, b := target{NodeName: NodeName{"eu", "a"}}, target{NodeName: NodeName{"eu", "b"}}
 	open := func(peer target, dialer NodeName) *tunnel {
 		conn, other := net.Pipe()
@@ -169,7 +169,7 @@ func TestTwoTunnelsThatAreOpenedAtOnceBecomeOne(t *testing.T) {
 	}
 }
 
-func TestUDPCountsAsBackAfterTriesInARowThatWereAnsweredOverIt(t *testing.T) {
+func TestTunnelDetectsUDPRecovery(t *testing.T) {
 	one := newTunnel(target{}, NodeName{}, nil, 0)
 	try := func(nonce uint64, answered, overUDP bool) bool {
 		passes := one.next(nonce)
@@ -179,7 +179,7 @@ func TestUDPCountsAsBackAfterTriesInARowThatWereAnsweredOverIt(t *testing.T) {
 		return passes
 	}
 	for i, step := range []struct{ answered, overUDP, passes bool }{
-		{true, true, false}, {true, true, false}, {true, false, false}, // the last came by the tunnel
+		{true, true, false}, {true, true, false}, {true, false, false}, // the last reply came through the tunnel
 		{true, true, false}, {true, true, false}, {true, true, false}, {true, true, true},
 	} {
 		if got := try(uint64(i+1), step.answered, step.overUDP); got != step.passes {

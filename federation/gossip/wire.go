@@ -11,8 +11,7 @@ import (
 // maxString bounds every string on the wire, in bytes.
 const maxString = 255
 
-// reader takes values off the front of a message. After the first failure it
-// yields zero values, and done reports the failure.
+// reader decodes values from the front of a message. After the first failure it returns zero values, and done returns the error.
 type reader struct {
 	rest   []byte
 	failed bool
@@ -97,7 +96,7 @@ func (r *reader) check(err error) {
 	}
 }
 
-// done reports whether the message was whole and had nothing after it.
+// done returns an error if the message was malformed or has trailing bytes.
 func (r *reader) done() error {
 	if r.failed || len(r.rest) != 0 {
 		return errUndecodable

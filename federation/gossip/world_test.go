@@ -27,19 +27,18 @@ func TestMain(m *testing.M) {
 
 // world is a federation on the loopback interface, whose links can be cut.
 type world struct {
-	t     *testing.T // of the subtest that runs
+	t     *testing.T // the running subtest
 	mu    sync.Mutex
 	nodes map[NodeName]*node
 	cuts  map[[2]string]bool // regions that cannot reach each other
-	// noUDP: no packet of the first replica arrives at the second.
+	// noUDP drops all packets from the first replica to the second.
 	noUDP map[[2]NodeName]bool
 	// others are replicas that exist in the records only.
 	others []catalog.Replica
 	// largest is the size of the largest packet so far, by its first byte.
 	largest [256]int
 	loss    atomic.Int64 // percent of packets lost
-	// noDigests: what replicas tell each other of all that they know, every ten
-	// seconds, holds nothing, so that what arrives has come with the gossip.
+	// noDigests empties the digests of push/pull, so that changes can arrive only by gossip.
 	noDigests atomic.Bool
 }
 
@@ -54,7 +53,7 @@ type node struct {
 	done   chan error
 }
 
-// overlay is the dumb reference of what the catalog does with health.
+// overlay is a simple reference implementation of the catalog's health overlay.
 type overlay struct {
 	mu      sync.Mutex
 	changes map[string]catalog.HealthChange
@@ -215,7 +214,7 @@ func (w *world) add(name NodeName) *node {
 	return w.addAs(name, func(*Config, *catalog.Replica) {})
 }
 
-// addAs is add with something changed of how the replica runs, and of its record.
+// addAs is like add, and lets the caller change the replica's configuration and record.
 func (w *world) addAs(name NodeName, change func(*Config, *catalog.Replica)) *node {
 	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -315,13 +314,13 @@ func (n *node) kill() {
 	n.stop = nil
 }
 
-// emit flips an endpoint as its owner does.
+// emit applies and broadcasts a health change, as a health owner does.
 func (n *node) emit(d catalog.HealthDelta) {
 	n.view.apply(d)
 	n.BroadcastHealth(d)
 }
 
-// sub runs a subtest, whose failures are its own.
+// sub runs a subtest, and reports the world's failures to it meanwhile.
 func (w *world) sub(name string, step func(t *testing.T)) {
 	whole := w.t
 	defer func() { w.t = whole }()
@@ -331,8 +330,7 @@ func (w *world) sub(name string, step func(t *testing.T)) {
 	})
 }
 
-// patience is for what takes milliseconds or seconds, on a machine that may stand
-// still meanwhile.
+// patience is generous, because a loaded machine can pause the test.
 const patience = time.Minute
 
 // until waits for a condition, and returns how long that took.
@@ -348,7 +346,7 @@ func (w *world) until(what string, ok func() bool) time.Duration {
 	return time.Since(begin)
 }
 
-// holding is how many of the replicas have a flip of each of the endpoints.
+// holding counts the pairs of a replica and an endpoint whose health change it has received.
 func (w *world) holding(endpoints ...string) (pairs int) {
 	for _, n := range w.all() {
 		for _, e := range endpoints {
@@ -360,13 +358,13 @@ func (w *world) holding(endpoints ...string) (pairs int) {
 	return pairs
 }
 
-// everywhere waits until every replica has the flip.
+// everywhere waits until every replica has the endpoint's health change.
 func (w *world) everywhere(endpoint string) time.Duration {
 	w.t.Helper()
 	return w.until(endpoint+" everywhere", func() bool { return w.holding(endpoint) == len(w.all()) })
 }
 
-// converged: every replica sees every other one, in both ways.
+// converged reports whether every replica sees every other one, both through memberlist and through heartbeats.
 func (w *world) converged() bool {
 	nodes := w.all()
 	for _, n := range nodes {

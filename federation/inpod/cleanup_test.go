@@ -16,13 +16,13 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
-// refusals are those of an API server, of one verb on one resource.
+// refusals makes the API server reject one verb on one resource.
 type refusals struct {
 	over atomic.Bool
 	said atomic.Int64
 }
 
-// refuse has the API server answer with an error until that is over.
+// refuse makes the API server answer with an error until the test lifts the refusal.
 func (c *cluster) refuse(verb, resource string, err error) *refusals {
 	r := &refusals{}
 	c.core.PrependReactor(verb, resource, func(k8stesting.Action) (bool, runtime.Object, error) {
@@ -39,9 +39,8 @@ func forbidden(resource string) error {
 	return apierrors.NewForbidden(schema.GroupResource{Resource: resource}, "", nil)
 }
 
-// What a join leaves behind says of a member that it has lost its disk: should it be
-// silent for a while, weeks later, it would be taken out.
-func TestWhatAJoinLeavesBehindIsClearedWithoutARestart(t *testing.T) {
+// Leftover join credentials mark a member as having lost its volume. It would be removed after any later outage.
+func TestCleanupIsRetriedWithoutRestart(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs real replicas; run without -short")
@@ -60,9 +59,9 @@ func TestWhatAJoinLeavesBehindIsClearedWithoutARestart(t *testing.T) {
 	c.tidy()
 }
 
-// A pod that was killed after it had founded the trust domain and before that was noted
-// would found a second one, should its disk be lost.
-func TestThatTheTrustDomainIsFoundedIsNotedWithoutARestart(t *testing.T) {
+// A pod may be killed after it has created the trust domain, but before it has recorded that. Without the record, it would create
+// a second trust domain after losing its volume.
+func TestCleanupRecordsTrustDomainWithoutRestart(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs real replicas; run without -short")
@@ -82,7 +81,7 @@ func TestThatTheTrustDomainIsFoundedIsNotedWithoutARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := c.refuse("update", "configmaps", forbidden("configmaps"))
-	c.start(0, "disk-0").ready() // also while that cannot be noted
+	c.start(0, "disk-0").ready() // the pod becomes ready even though it cannot write the record
 	if refused.said.Load() == 0 {
 		t.Fatal("expected the pod to try to note it")
 	}

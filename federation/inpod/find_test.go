@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// waitsFor waits until the pod is not ready, and says that it waits for this.
+// waitsFor waits until the pod reports that it is not ready for the given reason.
 func (r *running) waitsFor(what string) {
 	r.Helper()
 	await.Until(r, 60*time.Second, r.name+" to say that it waits for "+what, func() error {
@@ -33,7 +33,7 @@ func (r *running) waitsFor(what string) {
 	})
 }
 
-func TestAPodOnTheDiskOfAReplicaThatHasLeftWaitsForItsLoadBalancer(t *testing.T) {
+func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -51,7 +51,8 @@ func TestAPodOnTheDiskOfAReplicaThatHasLeftWaitsForItsLoadBalancer(t *testing.T)
 	balancer, another := c.block+"200", c.block+"201"
 	second = c.start(1, "disk-1", func(o *inpod.Options) {
 		o.Expose = pod.ByLoadBalancer
-		o.Config.Listen.Peer, o.Config.Listen.Gossip = balancer+":7443", another+":7946" // what the balancers hand on
+		// the addresses to which the load balancers forward
+		o.Config.Listen.Peer, o.Config.Listen.Gossip = balancer+":7443", another+":7946"
 	})
 	await.Until(c, 60*time.Second, "the disk to be emptied", func() error {
 		_, err := os.Stat(filepath.Join(second.disk, "left"))
@@ -70,7 +71,7 @@ func TestAPodOnTheDiskOfAReplicaThatHasLeftWaitsForItsLoadBalancer(t *testing.T)
 	first.sees(first, &reached)
 }
 
-// balancer makes a Service that passes a protocol and has no address yet.
+// balancer creates a load balancer's Service for a protocol, without an address.
 func (c *cluster) balancer(name string, protocol corev1.Protocol) *corev1.Service {
 	c.Helper()
 	s, err := c.core.CoreV1().Services(space).Create(c.Context(), &corev1.Service{
@@ -91,9 +92,8 @@ func (c *cluster) reach(s *corev1.Service, address string) {
 	}
 }
 
-// As after an upgrade of the manifests: the Service for gossip is new, and its balancer
-// takes a while.
-func TestAMemberIsReachedAtItsLoadBalancersOnceTheyHaveAnAddress(t *testing.T) {
+// After an upgrade of the manifests, the Service for gossip is new and its load balancer has no address yet.
+func TestMemberFollowsLoadBalancerAddresses(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -105,7 +105,7 @@ func TestAMemberIsReachedAtItsLoadBalancersOnceTheyHaveAnAddress(t *testing.T) {
 	peer, gossip := c.balancer("federator-0", corev1.ProtocolTCP), c.balancer("federator-0-gossip", corev1.ProtocolUDP)
 	c.reach(peer, c.block+"200")
 	again := c.start(0, "disk-0", func(o *inpod.Options) { o.Expose = pod.ByLoadBalancer })
-	again.ready() // it does not wait for that
+	again.ready() // a member does not wait for its load balancer
 	at := func(address string) {
 		t.Helper()
 		await.Until(c, 60*time.Second, "the region to know that gossip is at "+address, func() error {
@@ -122,7 +122,7 @@ func TestAMemberIsReachedAtItsLoadBalancersOnceTheyHaveAnAddress(t *testing.T) {
 	c.reach(gossip, c.block+"201")
 	at(c.block + "201")
 	again.ready()
-	c.reach(gossip, c.block+"202") // it was made anew
+	c.reach(gossip, c.block+"202") // the load balancer was recreated
 	at(c.block + "202")
 }
 
@@ -138,7 +138,7 @@ func TestANewPodDoesNotJoinBeforeItsZoneIsKnown(t *testing.T) {
 	first.waitsFor("the zone of node node-1")
 	away.over.Store(true)
 	first.ready()
-	first.sees(first) // in its zone
+	first.sees(first) // also checks the zone
 }
 
 func TestANewPodThatMayNotReadItsNodeJoinsWithoutAZone(t *testing.T) {

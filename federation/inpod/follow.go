@@ -13,11 +13,11 @@ import (
 // follow watches the addresses of the pod's load balancers, and passes changes to the replica. The replica
 // may have started before they had an address, and a recreated load balancer gets a new one.
 func (r *runner) follow(ctx context.Context, moved chan<- federation.Advertise) error {
-	at := r.Config.Advertise // its addresses are "" if they are not known yet
+	at := r.Config.Advertise // an address is "" while it is unknown
 	var seen federation.Advertise
 	for wait.For(ctx, 10*r.pollInterval()) {
 		now := r.look(ctx, at)
-		if last := seen; now == (federation.Advertise{}) || now != last { // it may be for a moment
+		if last := seen; now == (federation.Advertise{}) || now != last { // act only on a change that two consecutive polls have seen
 			seen = now
 			continue
 		}

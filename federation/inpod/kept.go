@@ -13,7 +13,7 @@ import (
 func (r *runner) mayResume(ctx context.Context) error {
 	stored, err := datadir.Dir(r.Config.DataDir).ReplicaInfo()
 	if err != nil {
-		return nil // the replica reports it
+		return nil // the replica reports the error when it starts
 	}
 	if is := stored.Replica; is.Region != r.Region || is.Cluster != r.Cluster {
 		r.Log.Warn("the configured region and cluster are ignored, because the volume holds a replica with others", "region", is.Region, "cluster", is.Cluster)

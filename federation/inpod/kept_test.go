@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
-func TestAKeptVolumeDoesNotPassForANewTrustDomain(t *testing.T) {
+func TestKeptVolumeIsRejectedForNewTrustDomain(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	_, err := federation.Init(federation.InitOptions{TrustDomain: "old.example", Place: federation.Place{

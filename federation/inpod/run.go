@@ -50,7 +50,7 @@ type Options struct {
 	Patience time.Duration
 }
 
-// Ports are those on which a replica is reached.
+// Ports are the ports on which other machines reach a replica.
 type Ports struct{ Peer, Gossip, DNS string }
 
 // The pauses between attempts to join, and how long a replica may take to leave.
@@ -81,7 +81,7 @@ func Run(ctx context.Context, o Options) error {
 	r := &runner{Options: o}
 	if err := r.settle(ctx); err != nil {
 		if ctx.Err() != nil {
-			return nil // told to end while it waited
+			return nil // the pod was stopped while it waited
 		}
 		return err
 	}
@@ -92,7 +92,7 @@ func Run(ctx context.Context, o Options) error {
 type runner struct {
 	Options
 	cleanupErr error // why the join credentials could not be deleted
-	follows    bool  // its load balancers say where it is
+	follows    bool  // the advertised addresses come from the pod's load balancers
 	mu         sync.Mutex
 	waiting    string
 }

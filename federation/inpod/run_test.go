@@ -43,8 +43,7 @@ func TestMain(m *testing.M) {
 
 const space = "federator-system"
 
-// patience is short of the usual minute, and longer than a pod that was just admitted
-// takes on a slow machine to be heard of.
+// patience is shorter than the default of one minute, but long enough for a newly admitted pod to answer on a slow machine.
 const patience = 5 * time.Second
 
 // cluster is a Kubernetes cluster whose API server is client-go's fake; its pods are
@@ -65,7 +64,7 @@ func newCluster(t *testing.T, replicas int32) *cluster {
 	if testing.Verbose() {
 		level = slog.LevelInfo
 	}
-	dir, err := os.MkdirTemp("", "pods-") // short, for the sockets
+	dir, err := os.MkdirTemp("", "pods-") // socket paths must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +74,7 @@ func newCluster(t *testing.T, replicas int32) *cluster {
 	), log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))}
 	for c.lock == nil {
 		c.block = fmt.Sprintf("127.%d.%d.", 192+rand.IntN(60), rand.IntN(256))
-		c.lock, _ = net.Listen("tcp", c.block+"254:7400") // nobody else may use the block
+		c.lock, _ = net.Listen("tcp", c.block+"254:7400") // reserves the address block for this test
 	}
 	t.Cleanup(func() {
 		_ = c.lock.Close()
@@ -84,7 +83,7 @@ func newCluster(t *testing.T, replicas int32) *cluster {
 	return c
 }
 
-// scale sets how many pods there are to be.
+// scale sets the replica count of the StatefulSet.
 func (c *cluster) scale(replicas int32) {
 	c.Helper()
 	s, err := c.core.AppsV1().StatefulSets(space).Get(c.Context(), "federator", metav1.GetOptions{})
@@ -97,7 +96,7 @@ func (c *cluster) scale(replicas int32) {
 	}
 }
 
-// running is a pod that runs.
+// running is a pod that the test has started.
 type running struct {
 	*cluster
 	name, ip, disk string
@@ -105,8 +104,7 @@ type running struct {
 	done           chan error
 }
 
-// start starts the pod of an ordinal on a disk, at an address that it never had; with
-// says what is not as usual.
+// start starts the pod with the given ordinal on a volume, at a new address. The functions in with change its options.
 func (c *cluster) start(ordinal int, disk string, with ...func(*inpod.Options)) *running {
 	c.Helper()
 	c.taken++
@@ -134,7 +132,7 @@ func (c *cluster) start(ordinal int, disk string, with ...func(*inpod.Options)) 
 	return r
 }
 
-// end tells the pod to end, as the kubelet does, and waits until it has.
+// end stops the pod as the kubelet does, and waits for it to exit.
 func (r *running) end() {
 	r.Helper()
 	r.stop()
@@ -149,7 +147,7 @@ func (r *running) end() {
 	}
 }
 
-// probe asks as the kubelet does.
+// probe sends an HTTP probe, as the kubelet does.
 func (r *running) probe(path string) (status int, waitingFor []string, err error) {
 	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	answer, err := client.Get("http://" + r.ip + ":7480" + path)
@@ -175,7 +173,7 @@ func (r *running) ready() {
 	})
 }
 
-// ask asks the replica over its socket.
+// ask calls the replica over its Unix socket.
 func (r *running) ask(question func(context.Context, pb.OperatorClient) error) error {
 	conn, err := grpc.NewClient("unix:"+filepath.Join(r.dir, r.name+".sock"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -258,7 +256,7 @@ func (r *running) allVote() {
 	})
 }
 
-// tidy waits until nothing that was needed to join is left.
+// tidy waits until all join credentials have been deleted.
 func (c *cluster) tidy() {
 	c.Helper()
 	await.Until(c, 60*time.Second, "nothing to be left of the joins", func() error {
@@ -274,7 +272,7 @@ func (c *cluster) tidy() {
 	})
 }
 
-// found lets the first pod found the trust domain.
+// found allows the first pod to create the trust domain.
 func (c *cluster) found() {
 	c.Helper()
 	_, recipient, err := federation.NewRecoveryKey()
@@ -290,7 +288,7 @@ func (c *cluster) found() {
 	}
 }
 
-func TestPodsBecomeAndCeaseToBeMembersAsTheStatefulSetIsScaled(t *testing.T) {
+func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -314,7 +312,7 @@ func TestPodsBecomeAndCeaseToBeMembersAsTheStatefulSetIsScaled(t *testing.T) {
 	pods[0].sees(pods...)
 	c.tidy()
 
-	for i := range pods { // a restart, at another address
+	for i := range pods { // restart each pod at a new address
 		pods[i].end()
 		pods[i] = c.start(i, fmt.Sprintf("disk-%d", i))
 		pods[i].ready()
@@ -326,27 +324,27 @@ func TestPodsBecomeAndCeaseToBeMembersAsTheStatefulSetIsScaled(t *testing.T) {
 	for _, p := range pods {
 		p.allVote()
 	}
-	pods[1].end() // its disk is lost: not the trust domain, and not its name
+	pods[1].end() // the pod loses its volume, and rejoins the trust domain under the same name
 	pods[1] = c.start(1, "disk-1-new")
 	pods[1].ready()
 	pods[1].sees(pods...)
 	c.tidy()
 
-	c.scale(1) // both at once
+	c.scale(1) // two pods leave at once
 	pods[1].stop()
 	pods[2].stop()
 	pods[1].end()
 	pods[2].end()
 	pods[0].sees(pods[0])
 
-	c.scale(2) // the old disk, of a replica that has left
+	c.scale(2) // the pod reuses the volume of a replica that has left
 	pods[1] = c.start(1, "disk-1-new")
 	pods[1].ready()
 	pods[0].sees(pods[0], pods[1])
 	c.tidy()
 }
 
-func TestALostDiskOfTheFirstPodFoundsNoSecondTrustDomain(t *testing.T) {
+func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs real replicas; run without -short")
@@ -373,8 +371,8 @@ func TestALostDiskOfTheFirstPodFoundsNoSecondTrustDomain(t *testing.T) {
 	}
 }
 
-// The first pod waits for nothing while it learns where it is and founds the trust
-// domain. It is not ready for that: Kubernetes would send it queries.
+// The first pod waits for nothing external while it creates the trust domain. It must still not be ready, or Kubernetes would send
+// it queries.
 func TestAPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

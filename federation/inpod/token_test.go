@@ -13,9 +13,8 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
-// A pod that is killed between the redemption of its token and the end of its join comes
-// back with a token that lets nobody in any more.
-func TestATokenThatIsSpentIsReplacedUnlessSomebodyElsePutItThere(t *testing.T) {
+// A pod that is killed after redeeming its token, but before finishing its join, restarts with a used token.
+func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	for name, annotations := range map[string]map[string]string{
@@ -54,7 +53,7 @@ func TestATokenThatIsSpentIsReplacedUnlessSomebodyElsePutItThere(t *testing.T) {
 	}
 }
 
-// tokens are those that a pod is given.
+// tokens returns a channel with the tokens that are issued to a pod.
 func (c *cluster) tokens(name string) <-chan []byte {
 	given := make(chan []byte, 16)
 	c.core.PrependReactor("create", "secrets", func(a k8stesting.Action) (bool, runtime.Object, error) {

@@ -11,8 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// asNobody runs f without any rights. Only the thread that f runs on loses them, and it
-// ends with f.
+// asNobody runs f without privileges. Only f's thread drops them, and that thread exits with f.
 func asNobody(t *testing.T, f func()) {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -20,7 +19,7 @@ func asNobody(t *testing.T, f func()) {
 	}
 	done := make(chan unix.Errno)
 	go func() {
-		runtime.LockOSThread() // and never unlocked
+		runtime.LockOSThread() // never unlocked, so that the thread exits
 		const nobody = 65534
 		_, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, nobody, nobody, nobody)
 		if errno == 0 {
@@ -33,8 +32,8 @@ func asNobody(t *testing.T, f func()) {
 	}
 }
 
-// An agent that was run once by root leaves such a log.
-func TestALogOfAnotherUserIsNotCalledCorrupt(t *testing.T) {
+// Running the agent once as root leaves a log that its usual user cannot open.
+func TestOpenDoesNotReportPermissionErrorAsCorruption(t *testing.T) {
 	r := newTestRegion(t, nil)
 	solo(t, r, 0)
 	r.stop("a")

@@ -11,7 +11,7 @@ func affine(seconds uint32) *PutSets {
 	return cmd
 }
 
-func TestASessionAffinityNeedsItsProtocolAndASetWithoutItDoesNot(t *testing.T) {
+func TestAffinityRequiresProtocol(t *testing.T) {
 	for seconds, want := range map[uint32]int{0: MinProtocol, 10800: AffinityProtocol} {
 		env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, affine(seconds))
 		if err != nil || env.Version != want {
@@ -20,7 +20,7 @@ func TestASessionAffinityNeedsItsProtocolAndASetWithoutItDoesNot(t *testing.T) {
 	}
 }
 
-func TestASessionAffinityIsRefusedWhileAReplicaOfTheRegionDoesNotKnowIt(t *testing.T) {
+func TestAffinityIsRefusedWithOlderReplica(t *testing.T) {
 	r := founded(t)
 	r.refuse(affine(60), ErrProtocol)
 	r.ok(affine(0))
@@ -34,7 +34,7 @@ func TestASessionAffinityIsRefusedWhileAReplicaOfTheRegionDoesNotKnowIt(t *testi
 	r.refuse(affine(86401), ErrInvalid)
 }
 
-func TestACommandThatHidesANewFieldBehindAnOldProtocolIsRefused(t *testing.T) {
+func TestEnvelopeRejectsNewFieldWithOldProtocol(t *testing.T) {
 	env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, affine(60))
 	if err != nil {
 		t.Fatal(err)

@@ -87,7 +87,7 @@ func (c *change) run(cmd Command, version int) (any, error) {
 	return value, err
 }
 
-// get reads a record through the pending writes.
+// get returns a record, taking the pending writes into account.
 func (c *change) get(key catalog.RecordKey) (catalog.Record, bool) {
 	if w, ok := c.writes[key]; ok {
 		if w == nil {
@@ -117,7 +117,7 @@ func (c *change) drop(key catalog.RecordKey) {
 	delete(c.writes, key)
 }
 
-// then has f run once the command is accepted.
+// then schedules f to run if the command is accepted.
 func (c *change) then(f func()) { c.after = append(c.after, f) }
 
 // commit applies the writes and returns them as a delta.
@@ -178,7 +178,7 @@ func (c *change) log(cmd Command) {
 	}
 }
 
-// encodeValue writes a value of our own types, which always encode.
+// encodeValue encodes a value of this package's types, which cannot fail.
 func encodeValue(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestNothingHappensBeforeTheRegionIsFounded(t *testing.T) {
+func TestApplyRequiresFoundedRegion(t *testing.T) {
 	r := newRig(t)
 	r.refuse(&AddCluster{Cluster: "west-1"}, ErrNotFounded)
 	if _, ok := r.s.Export(); ok {
@@ -30,7 +30,7 @@ func TestFoundingIsIdempotentForTheFounderOnly(t *testing.T) {
 	r.refuse(other, ErrFounded)
 }
 
-func TestEveryExportedChangeIsExactlyOneDelta(t *testing.T) {
+func TestApplyProducesOneDeltaPerChange(t *testing.T) {
 	r := founded(t)
 	before := r.s.Version()
 	_, delta := r.ok(putSet("west-1", "file", "checkout", "e1", "e2"))
@@ -48,7 +48,7 @@ func TestEveryExportedChangeIsExactlyOneDelta(t *testing.T) {
 	}
 }
 
-func TestARepeatedCommandIDReturnsTheRecordedResult(t *testing.T) {
+func TestApplyDeduplicatesCommandIDs(t *testing.T) {
 	r := founded(t)
 	first, _, err := r.doID("same", &GrantLease{Cluster: "west-1", Owner: "a"})
 	if err != nil {
@@ -73,7 +73,7 @@ func TestDedupeIsBounded(t *testing.T) {
 	}
 }
 
-func TestOnlyRegisteredServersSpeakRaft(t *testing.T) {
+func TestAdmitsOnlyRegisteredServers(t *testing.T) {
 	if !NewState().Admits("leader.disk") {
 		t.Fatal("a new replica must hear its leader")
 	}
@@ -108,7 +108,7 @@ func TestReplicaNames(t *testing.T) {
 	r.ok(&AdmitReplica{stranger})
 }
 
-func TestUpdateReplicaKeepsWhatItMayNotChange(t *testing.T) {
+func TestUpdateReplicaKeepsImmutableFields(t *testing.T) {
 	r := founded(t)
 	next := replica("a", "elsewhere")
 	next.PeerAddress, next.PublicKey, next.Recipient = "127.0.0.1:9", nil, ""
@@ -119,7 +119,7 @@ func TestUpdateReplicaKeepsWhatItMayNotChange(t *testing.T) {
 	}
 }
 
-func TestASourceOwnsItsServices(t *testing.T) {
+func TestPutSetsEnforcesSourceOwnership(t *testing.T) {
 	r := founded(t)
 	r.ok(putSet("west-1", "file", "checkout", "e1"))
 	r.refuse(putSet("west-1", "api", "checkout", "e9"), ErrSourceTaken)
@@ -136,7 +136,7 @@ func TestASourceOwnsItsServices(t *testing.T) {
 	r.ok(putSet("west-1", "api", "checkout", "e9"))
 }
 
-func TestAnOldTermIsFencedOff(t *testing.T) {
+func TestLeaseFencesOldTerm(t *testing.T) {
 	r := founded(t)
 	r.ok(&GrantLease{Cluster: "west-1", Owner: "a"})
 	r.ok(&GrantLease{Cluster: "west-1", Owner: "a"})
@@ -168,7 +168,7 @@ func TestFoldedHealth(t *testing.T) {
 	if len(r.s.Health(key).Health) != 1 {
 		t.Fatal("an unknown endpoint has health")
 	}
-	r.refuse(fold(256, 1, "e2"), ErrStale) // folded already up to 2
+	r.refuse(fold(256, 1, "e2"), ErrStale) // already committed up to sequence 2
 	r.refuse(fold(255, 9, "e2"), ErrStale) // an earlier lease
 	r.refuse(fold(600, 1, "e2"), ErrInvalid)
 	r.ok(fold(258, 1, "e2")) // a takeover of this lease
@@ -214,7 +214,7 @@ func TestClusterStatusAndRemoval(t *testing.T) {
 	}
 }
 
-func TestSecretsAreComparedAndSet(t *testing.T) {
+func TestPutSecretsCompareAndSet(t *testing.T) {
 	r := founded(t)
 	write := func(expect uint64) *PutSecrets {
 		return &PutSecrets{Secrets: []SecretWrite{{Name: "keyring", Blob: []byte("sealed"), Recipients: []string{"age1a"}, Expect: expect}}}
@@ -245,7 +245,7 @@ func TestTheProtocolNeverRisesAboveTheOldestReplica(t *testing.T) {
 	r.refuse(&RaiseProtocol{Protocol: 1}, ErrProtocol)
 }
 
-func TestAnUnknownCommandStopsTheState(t *testing.T) {
+func TestApplyFailsOnUnknownCommand(t *testing.T) {
 	r := founded(t)
 	before := snapshotOf(t, r.s)
 	for name, env := range map[string]Envelope{
@@ -262,7 +262,7 @@ func TestAnUnknownCommandStopsTheState(t *testing.T) {
 	}
 }
 
-func TestTheAuditLogIsARingThatSaysWhoAndWhence(t *testing.T) {
+func TestAuditLogIsLimitedAndRecordsActor(t *testing.T) {
 	r := founded(t)
 	for i := range AuditLimit + 5 {
 		r.ok(&Audit{Action: "drill", Target: fmt.Sprint(i)})
@@ -288,7 +288,7 @@ func TestErrorsKeepTheirMeaningWhenForwarded(t *testing.T) {
 	}
 }
 
-func TestANewEpochStartsTheSequenceOver(t *testing.T) {
+func TestSetEpochRestartsSequence(t *testing.T) {
 	r := founded(t)
 	r.ok(putSet("west-1", "file", "checkout", "e1"))
 	if err := r.s.resetForNewEpoch(OfflineOptions{RaftID: "a.da"}); err != nil {
@@ -315,7 +315,7 @@ func TestANewEpochStartsTheSequenceOver(t *testing.T) {
 	}
 }
 
-func TestBoundsAreRefusedBeforeTheyAreLogged(t *testing.T) {
+func TestNewEnvelopeEnforcesLimits(t *testing.T) {
 	big := putSet("west-1", "file", "checkout")
 	for i := range maxEndpoints + 1 {
 		e := set("west-1", "file", "checkout", "e").Endpoints[0]

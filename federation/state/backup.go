@@ -23,7 +23,7 @@ type Manifest struct {
 	Authority   bool            `json:"authority,omitempty"`
 	Version     catalog.Version `json:"version"`
 	Protocol    int             `json:"protocol"`
-	// Index is the Raft log index the backup is of.
+	// Index is the Raft log index at which the backup was taken.
 	Index uint64    `json:"index"`
 	Taken time.Time `json:"taken"`
 }
@@ -81,7 +81,7 @@ func backupError(err error) error {
 
 // OfflineOptions configure the recovery or restore of a region.
 type OfflineOptions struct {
-	// RaftID of the replica that carries on alone.
+	// RaftID identifies the replica that becomes the region's only member.
 	RaftID string
 	// Replica is the record of a replica that is not registered in the state, as when a region
 	// is restored on a new machine. Optional.
@@ -89,7 +89,7 @@ type OfflineOptions struct {
 	// DropObjects discards the last-writer-wins objects, so that they are fetched again from
 	// the other regions. Otherwise they are kept and marked suspect.
 	DropObjects bool
-	// Note is the line of the audit trail; its Seq is filled in.
+	// Note is the entry for the audit log. Its Seq is set automatically.
 	Note AuditEntry
 }
 
@@ -114,7 +114,7 @@ func Restore(dir string, archive io.Reader, opts OfflineOptions) (Manifest, erro
 	return m, nil
 }
 
-// emptyOfState refuses a directory that holds a state already.
+// emptyOfState returns an error if the directory already contains Raft state.
 func emptyOfState(dir string) error {
 	for _, name := range []string{logFile, snapshotDir} {
 		path := filepath.Join(dir, name)
@@ -127,8 +127,13 @@ func emptyOfState(dir string) error {
 	return nil
 }
 
-// resetForNewEpoch resets a state after a recovery or restore. It keeps one replica, requires
-// a new epoch, and drops whatever may have been used or granted since the state was saved.
+// resetForNewEpoch prepares a state for use after a recovery or restore.
+//
+// The state may be older than what the region has already published, and a version must never stand for two different states.
+// Continuing in the old epoch would reuse sequence numbers, and other regions would ignore the new deltas as already applied. So
+// the region publishes nothing until it has a new epoch, and no stream can resume from its old deltas. Tokens are dropped because
+// they may have been redeemed since the state was saved, and health leases because their owners may no longer be members. Objects
+// are marked as suspect, so that one which was deleted in the meantime does not spread again.
 func (s *State) resetForNewEpoch(opts OfflineOptions) error {
 	if opts.Replica != nil {
 		replica := *opts.Replica
@@ -179,7 +184,7 @@ func (s *State) noteOffline(note AuditEntry) {
 	s.audit = append(s.audit, note)
 }
 
-// restoredIndex is where the log of a restored region begins: anything above 0.
+// restoredIndex is the first log index of a restored region. Any value above 0 works.
 const restoredIndex = 1
 
 // seed writes the state as the first snapshot of a new Raft.

@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestABatchIsOneDeltaOrNothing(t *testing.T) {
+func TestBatchIsAtomic(t *testing.T) {
 	put := func(name string) *PutObject {
 		return &PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: name}, Spec: []byte("{}")}
 	}

@@ -60,10 +60,9 @@ func BenchmarkLargeState(b *testing.B) {
 	})
 }
 
-// BenchmarkWrites is how long a write of a region of three takes, alone and among others
-// at the same time.
+// BenchmarkWrites measures the latency of sequential and concurrent writes in a region of three replicas.
 func BenchmarkWrites(b *testing.B) {
-	r := newRegion(b, func(o *Options) { o.Timing.Heartbeat = 2 * time.Second }) // the leader stays it on a busy machine
+	r := newRegion(b, func(o *Options) { o.Timing.Heartbeat = 2 * time.Second }) // avoids elections on a busy machine
 	r.three()
 	_, leader := r.mustLead()
 	var n atomic.Int64

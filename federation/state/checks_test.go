@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// overTLS is a set whose check has details, or none.
+// overTLS returns a command with a set whose health check has the given details.
 func overTLS(d catalog.CheckDetail) *PutSets {
 	cmd := putSet("west-1", "file", "checkout", "e1")
 	cmd.Upserts[0].Check = &catalog.Check{}
@@ -17,7 +17,7 @@ func overTLS(d catalog.CheckDetail) *PutSets {
 	return cmd
 }
 
-func TestDetailsOfChecksNeedTheirProtocolAndACheckWithoutThemDoesNot(t *testing.T) {
+func TestCheckDetailRequiresProtocol(t *testing.T) {
 	for _, c := range []struct {
 		detail catalog.CheckDetail
 		want   int
@@ -32,7 +32,7 @@ func TestDetailsOfChecksNeedTheirProtocolAndACheckWithoutThemDoesNot(t *testing.
 	}
 }
 
-func TestDetailsOfChecksAreRefusedWhileAReplicaOfTheRegionDoesNotKnowThem(t *testing.T) {
+func TestCheckDetailIsRefusedWithOlderReplica(t *testing.T) {
 	r := founded(t)
 	all := replica("a", "west-1")
 	all.MaxProtocol = PropertiesProtocol
@@ -48,8 +48,7 @@ func TestDetailsOfChecksAreRefusedWhileAReplicaOfTheRegionDoesNotKnowThem(t *tes
 	if check.Detail != said || check.Kind != catalog.CheckTCP || r.s.About().Protocol != ChecksProtocol {
 		t.Fatalf("check %+v, protocol %d", check, r.s.About().Protocol)
 	}
-	// What a build before reads of it in a snapshot's JSON, or from another region, is a
-	// check that it can make.
+	// An older release that reads the check from a snapshot or from another region must get one that it can run.
 	b, err := json.Marshal(check.Plain())
 	if err != nil || !strings.Contains(string(b), `"kind":"tcp"`) || strings.Contains(string(b), "detail") {
 		t.Fatalf("found %s, %v", b, err)

@@ -62,7 +62,7 @@ func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	n := r.start(lag, false)
 	changed, cancel := n.Subscribe()
 	defer cancel()
-	if services(n) < 30 { // what comes after the subscription wakes who subscribed
+	if services(n) < 30 { // a change after the subscription must notify the subscriber
 		select {
 		case <-changed:
 		case <-time.After(patience):
@@ -71,7 +71,7 @@ func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	}
 	r.holds(n, 30)
 	r.stop(lag)
-	n = r.start(lag, false) // from its own snapshot now
+	n = r.start(lag, false) // restarts from its own snapshot
 	var index uint64
 	await.True(r.t, patience, "a barrier", func() (ok bool) {
 		if l := r.leader(); l != nil {
@@ -84,7 +84,7 @@ func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	if err := n.WaitApplied(context.Background(), index); err != nil || index == 0 {
 		t.Fatalf("index %d: %v", index, err)
 	}
-	await.True(r.t, patience, "the same as the leader has", func() bool { // who leads may have changed, too
+	await.True(r.t, patience, "the same as the leader has", func() bool { // the leader may have changed meanwhile
 		_, l := r.mustLead()
 		got, want := mirrorOf(n.Own()), mirrorOf(l.Own())
 		return got.version == want.version && len(got.records) == len(want.records)
@@ -98,7 +98,7 @@ func TestLeaderLossIsShortAndLosesNothing(t *testing.T) {
 	name, _ := r.mustLead()
 	began := time.Now()
 	r.stop(name)
-	r.write(1) // waits so long that it fails if this hangs
+	r.write(1) // times out if no new leader is elected
 	t.Logf("leader stopped, next write confirmed after %v", time.Since(began))
 	_, l := r.mustLead()
 	r.holds(l, 2)
@@ -113,7 +113,7 @@ func TestAFollowerNamesTheLeader(t *testing.T) {
 		n := r.nodes[name]
 		await.True(r.t, patience, "the leader is named, by all others", func() bool {
 			if n.IsLeader() {
-				return true // it may take the lead at any time
+				return true // the follower can become the leader at any time
 			}
 			_, err := n.Propose(ctx, Meta{}, &AddCluster{Cluster: "x"})
 			_, barrier := n.Barrier(ctx)
@@ -162,7 +162,7 @@ func TestARemovedReplicaLeavesTheVoters(t *testing.T) {
 		return l != nil && len(l.Servers()) == 4 && r.voters(l) == 3
 	})
 	lead, _ := r.mustLead()
-	r.do(&RemoveReplica{Name: lead}) // the leader itself: it hands over first
+	r.do(&RemoveReplica{Name: lead}) // the leader must transfer the leadership before it leaves
 	await.True(r.t, patience, "the leader is gone and the standby votes", func() bool {
 		l := r.leader()
 		return l != nil && l.opts.RaftID != lead+".d"+lead && len(l.Servers()) == 3 && r.voters(l) == 3
@@ -170,7 +170,7 @@ func TestARemovedReplicaLeavesTheVoters(t *testing.T) {
 	r.write(0)
 }
 
-func TestAReplicaThatCannotUnsealDoesNotVote(t *testing.T) {
+func TestMaintainVotersRequiresUnsealProof(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.start("a", true)
 	r.do(foundUSWest())
@@ -226,7 +226,7 @@ func TestAnUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 	r.holds(r.nodes["a"], 2)
 }
 
-func TestAReplicaThatLagsIsNotPromoted(t *testing.T) {
+func TestMaintainVotersSkipsLaggingReplica(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.start("a", true)
 	r.do(foundUSWest())

@@ -15,7 +15,7 @@ type MarkBallot struct {
 	Drill string `json:"drill"`
 	// Ack is a phase that took effect. Each phase is recorded once.
 	Ack *catalog.PhaseAck `json:"ack,omitempty"`
-	// Elapsed is how much of the drill is counted down; it only rises.
+	// Elapsed is how long the drill has run. The stored value never decreases.
 	Elapsed catalog.Duration `json:"elapsed,omitempty"`
 	// Extend is added to the hold, within what a drill of its kind may take.
 	Extend catalog.Duration `json:"extend,omitempty"`
@@ -91,7 +91,7 @@ func (m *MarkBallot) apply(c *change) (any, error) {
 	return b, nil
 }
 
-// alreadyRecorded reports whether the ballot is there as it is.
+// alreadyRecorded reports whether an identical ballot is already stored.
 func (c *change) alreadyRecorded(b catalog.Ballot) bool {
 	r, ok := c.get(objectKey(c.ballotKey(b.Drill)))
 	return ok && !r.Object.Deleted && string(r.Object.Spec) == string(encodeValue(b))

@@ -11,8 +11,8 @@ import (
 // The bounds of a cluster and of what it exports.
 const (
 	maxPrefixes  = 4096
-	maxSets      = 10_000 // of one command
-	maxEndpoints = 10_000 // of one set
+	maxSets      = 10_000 // per command
+	maxEndpoints = 10_000 // per set
 	maxPorts     = 128
 )
 
@@ -107,7 +107,7 @@ type SetClusterStatus struct {
 	SourceError string `json:"sourceError,omitempty"`
 	// Since is when the source was lost; zero means the time of the command.
 	Since time.Time `json:"since,omitzero"`
-	// Term fences off a replica that lost the lease; 0 is not fenced.
+	// Term is the writer's lease term, which fences off a replica that lost the lease. 0 disables the check.
 	Term uint64 `json:"term,omitempty"`
 }
 
@@ -142,7 +142,7 @@ type GrantLease struct {
 	Cluster string `json:"cluster"`
 	// Owner is a replica of the cluster; empty takes the lease away.
 	Owner string `json:"owner"`
-	// Expect, when set, is the term the caller saw; another gives [ErrConflict].
+	// Expect, if set, is the term that the caller last read. Any other current term gives [ErrConflict].
 	Expect *uint64 `json:"expect,omitempty"`
 }
 

@@ -33,7 +33,7 @@ type StartDrill struct {
 
 func (*StartDrill) kind() Type { return TypeStartDrill }
 
-// needs keeps a fault and a budget away from the replicas of earlier releases, which do not know these fields.
+// needs returns the protocol that the command requires. Earlier releases do not know the fields for a fault and a call budget.
 func (s *StartDrill) needs() int {
 	if s.Drill.Calls != (catalog.CallBudget{}) {
 		return kindindex.FailoverProtocol
@@ -220,7 +220,7 @@ func (b *CastBallot) apply(c *change) (any, error) {
 	}
 	next := catalog.Ballot{Drill: b.Drill, Region: c.about.Region}
 	if c.readSpec(c.ballotKey(b.Drill), &next) && (next.Granted || next.Reason != "" || next.End != nil) {
-		return next, nil // it has voted, or wants it to end
+		return next, nil // the region has already voted, or has asked to end the drill
 	}
 	if held := c.holding(b.Scope, b.Drill); b.Granted && len(held) > 0 {
 		return nil, c.heldBy(held[0])
@@ -230,7 +230,7 @@ func (b *CastBallot) apply(c *change) (any, error) {
 	return next, nil
 }
 
-// mayVote refuses while the region may have forgotten how it voted.
+// mayVote returns an error after a restore, while the region's earlier votes may be missing from its state.
 func (c *change) mayVote() error {
 	if c.about.NeedsEpoch || c.about.ObjectsSuspect {
 		return ErrConflict.withf("region %s was restored or recovered and does not know yet how it voted; wait until it has heard from every other region", c.about.Region)
@@ -262,7 +262,7 @@ func (c *change) holding(scope catalog.Scope, id string) []catalog.Ballot {
 	return out
 }
 
-// readSpec decodes the spec of a living object through the pending writes.
+// readSpec decodes the spec of an object that is not deleted, taking the pending writes into account.
 func (c *change) readSpec(key catalog.ObjectKey, into any) bool {
 	r, ok := c.get(objectKey(key))
 	return ok && !r.Object.Deleted && json.Unmarshal(r.Object.Spec, into) == nil

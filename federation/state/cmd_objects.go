@@ -21,7 +21,7 @@ const tombstoneGrace = time.Minute
 type Overwritten struct {
 	Object catalog.Object `json:"object"`
 	At     time.Time      `json:"at"`
-	// Conflict: another region wrote at the same time, so this write was lost.
+	// Conflict is true if another region wrote at the same time, so this write was lost.
 	Conflict bool `json:"conflict,omitempty"`
 }
 
@@ -100,10 +100,10 @@ func (p *PutObject) apply(c *change) (any, error) {
 // [MergeReport]. [State.Adoptable] selects the objects that are worth proposing.
 type MergeObjects struct {
 	Objects []catalog.Object `json:"objects,omitempty"`
-	// Regions are all registered regions; a tombstone that all of them have
-	// acknowledged is dropped. Empty: not known, nothing is dropped.
+	// Regions are all registered regions; a tombstone that all of them have acknowledged is dropped. If the list is empty, no
+	// tombstone is dropped.
 	Regions []string `json:"regions,omitempty"`
-	// Replace drops every object that is not listed: the refill after a restore.
+	// Replace drops every object that is not listed. It is used to fetch the objects again after a restore.
 	Replace bool `json:"replace,omitempty"`
 	// Trusted keeps the objects and clears their suspect mark. It is used after restoring the
 	// only region, when no newer versions can exist.
@@ -125,7 +125,7 @@ type MergeReport struct {
 // RefusedObject is an object that is never adopted as it is.
 type RefusedObject struct {
 	catalog.ObjectKey
-	// Region wrote it.
+	// Region is the region that wrote the object.
 	Region string `json:"region"`
 	Reason string `json:"reason"`
 	// Skew is how far ahead of the command's time it is, if that is the reason.
@@ -143,7 +143,7 @@ func (m *MergeObjects) validate() error {
 	return nil
 }
 
-// refusal says why an object is never adopted; nil if it may be.
+// refusal returns the reason why an object cannot be adopted, or nil.
 func refusal(o *catalog.Object, now time.Time) *RefusedObject {
 	no := RefusedObject{ObjectKey: o.ObjectKey, Region: brief.Prefix(o.Version.Region, 64)}
 	skew := time.Duration(o.Version.HLC - now.UnixNano())
@@ -223,8 +223,14 @@ func (s *State) tombstoneDropped(o catalog.Object) bool {
 	return ok && v.Compare(o.Version) >= 0
 }
 
-// adopted applies last-writer-wins. It returns the version that the region holds after seeing
-// o, and whether that differs from the previous one, which may be nil.
+// adopted applies last-writer-wins. It returns the version that the region holds after seeing o, and whether that differs from the
+// previous one, which may be nil.
+//
+// A deletion must not be undone by an older copy, and its tombstone must not stay forever. Each region therefore adds its
+// acknowledgement to a tombstone, and drops it some time after all regions have done so. The regions do not drop it at the same
+// moment. A fully acknowledged tombstone is not adopted again, or the regions would pass it back and forth indefinitely. If the
+// sender still lacks some acknowledgements, the tombstone is published once more with all of them, because the sender could
+// otherwise never drop it.
 func adopted(old *catalog.Object, o catalog.Object, self string, regions []string, tombstoneDropped bool) (catalog.Object, bool) {
 	o.Acks = sortedUnion(o.Acks)
 	order := 1
@@ -240,7 +246,7 @@ func adopted(old *catalog.Object, o catalog.Object, self string, regions []strin
 		o.Acks = nil
 		return o, old != nil || !tombstoneDropped
 	case old == nil && covers(o.Acks, regions):
-		return catalog.Object{}, false // all have seen it, and it is gone here
+		return catalog.Object{}, false // all regions have acknowledged the tombstone, and it was dropped here
 	case old == nil && tombstoneDropped:
 		// The tombstone was dropped here after all regions acknowledged it. The sender does
 		// not know that yet.
@@ -305,7 +311,7 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 		o, key := r.Object, r.Object.ObjectKey
 		since, noted := c.acked[key]
 		if !covers(o.Acks, regions) {
-			if noted && len(regions) > 0 { // a region came since
+			if noted && len(regions) > 0 { // a region has joined since all the others acknowledged
 				c.then(func() { delete(c.acked, key) })
 			}
 			continue

@@ -67,9 +67,8 @@ func (f *Found) apply(c *change) (any, error) {
 	return c.about, nil
 }
 
-// SetEpoch begins a new epoch of the own region after a recovery or restore;
-// the authority region issued it ([NextEpoch]). The sequence starts over and
-// the region may publish again.
+// SetEpoch begins a new epoch of the local region after a recovery or restore; the authority region issued it ([NextEpoch]). The
+// sequence starts over and the region may publish again.
 type SetEpoch struct {
 	Epoch uint64 `json:"epoch"`
 }

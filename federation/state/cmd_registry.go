@@ -31,7 +31,7 @@ type RegisterRegion struct {
 	Clusters []string `json:"clusters,omitempty"`
 	// Intermediate is the DER of the region's CA certificate, if it has one yet.
 	Intermediate []byte `json:"intermediate,omitempty"`
-	// Seed is the founding replica, where the others reach the region at first.
+	// Seed is the region's first replica, at which other regions initially reach it.
 	Seed *catalog.Replica `json:"seed,omitempty"`
 	// Epoch and Removed are set when a restored registry catches up with the other regions.
 	// The given record is stored only if it is newer.
@@ -116,7 +116,7 @@ func (r *RegisterRegion) restoreRegistryRecord(c *change) (Issued, error) {
 	case old.Authority || old.Epoch > r.Epoch || old.Epoch == r.Epoch && old.Removed:
 		return Issued{Region: old.Name, Epoch: old.Epoch}, nil
 	case old.Epoch < r.Epoch:
-	default: // of the same epoch: removed, or with more clusters, since the backup
+	default: // the epoch is the same, but the region may have been removed or gained clusters since the backup
 		next = *old
 		next.Removed = r.Removed
 	}
@@ -124,7 +124,7 @@ func (r *RegisterRegion) restoreRegistryRecord(c *change) (Issued, error) {
 	next.Clusters = nil
 	for _, cluster := range claims {
 		if !next.Removed {
-			_ = c.claim(&next, cluster) // taken: it stays with its new owner
+			_ = c.claim(&next, cluster) // a cluster that another region has claimed stays with that region
 		}
 	}
 	c.put(catalog.Record{Region: &next})
@@ -233,12 +233,12 @@ type NextEpoch struct {
 	Region string `json:"region"`
 	// Founder is the hex SHA-256 of the SPKI of the replica that recovered it.
 	Founder string `json:"founder"`
-	// Attempt names this recovery; the same one gets the same epoch again.
+	// Attempt identifies this recovery, so that a retry gets the same epoch.
 	Attempt string `json:"attempt"`
 	// AtLeast, if higher, is the epoch to issue. A restored authority region sets it when its
 	// registry is behind the other regions.
 	AtLeast uint64 `json:"atLeast,omitempty"`
-	// Seed is the replica that carries the region on, where the others reach it.
+	// Seed is the recovered replica, at which other regions reach the region.
 	Seed *catalog.Replica `json:"seed,omitempty"`
 }
 

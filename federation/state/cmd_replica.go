@@ -34,7 +34,7 @@ func (a *AdmitReplica) apply(c *change) (any, error) {
 	return c.admit(a.Replica), nil
 }
 
-// admissible reports why a replica may not be admitted.
+// admissible returns an error if the replica cannot be admitted.
 func (c *change) admissible(r *catalog.Replica) error {
 	if r.Region != c.about.Region {
 		return ErrInvalid.withf("replica %s asks to join region %q, this is region %q", r.Name, r.Region, c.about.Region)
@@ -45,7 +45,7 @@ func (c *change) admissible(r *catalog.Replica) error {
 	return cmp.Or(c.checkProtocolRange(r), c.checkSameNetwork(r))
 }
 
-// checkProtocolRange reports whether the replica understands the protocol in force.
+// checkProtocolRange returns an error unless the replica understands the protocol in force.
 func (c *change) checkProtocolRange(r *catalog.Replica) error {
 	if r.MinProtocol > c.about.Protocol || r.MaxProtocol < c.about.Protocol {
 		return ErrProtocol.withf("replica %s understands protocols %d to %d, region %s has %d in force: run a build that understands it", r.Name, r.MinProtocol, r.MaxProtocol, c.about.Region, c.about.Protocol)

@@ -16,7 +16,7 @@ const MaxFormerKeys = 8
 // still be valid, so a revocation has to name them too.
 func (s *State) FormerKeys(name string) []identity.KeyID { return slices.Clone(s.formerKeys[name]) }
 
-// ReplaceKey puts the next key of a replica on record. Repeating it changes nothing.
+// ReplaceKey registers a new public key for a replica. Repeating it changes nothing.
 type ReplaceKey struct {
 	Name      string `json:"name"`
 	PublicKey []byte `json:"publicKey"`
@@ -63,7 +63,7 @@ type MoveAuthority struct {
 	To       string           `json:"to"`
 	Registry []catalog.Region `json:"registry,omitempty"`
 	List     []byte           `json:"list,omitempty"`
-	// Secrets brings the root, or deletes it, in the same step.
+	// Secrets stores or deletes the root key in the same command.
 	Secrets PutSecrets `json:"secrets"`
 }
 
@@ -101,7 +101,7 @@ func (m *MoveAuthority) apply(c *change) (any, error) {
 		return nil, ErrInvalid.withf("expected a trust list, and a registry in which region %s is a member", m.To)
 	}
 	c.put(catalog.Record{Trust: &catalog.Trust{List: m.List}})
-	if c.about.Authority { // its own registry is the newer one
+	if c.about.Authority { // the region is already the authority, so its own registry is newer
 		return nil, nil
 	}
 	for _, r := range m.Registry {

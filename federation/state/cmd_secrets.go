@@ -45,8 +45,8 @@ func (s *State) Secrets() []Secret {
 	return out
 }
 
-// PutSecrets writes sealed secrets, all or none. Each names the generation it
-// replaces; another found gives [ErrConflict].
+// PutSecrets writes sealed secrets, all or none. Each write names the generation that it replaces. Any other current generation
+// gives [ErrConflict].
 type PutSecrets struct {
 	Secrets []SecretWrite `json:"secrets"`
 }

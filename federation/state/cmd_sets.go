@@ -30,7 +30,7 @@ func (*PutSets) kind() Type { return TypePutSets }
 
 func (*PutSets) audit() (string, string) { return "", "" }
 
-// needs is the protocol of the newest field that is used.
+// needs returns the protocol of the newest field that the command sets.
 func (p *PutSets) needs() int {
 	if p.isMerged() || slices.ContainsFunc(p.Upserts, func(set catalog.EndpointSet) bool { return len(set.Hosts) > 0 }) {
 		return MachineProtocol
@@ -131,7 +131,7 @@ func (c *change) replaceSet(set *catalog.EndpointSet) {
 	}
 }
 
-// owned refuses a source that does not own the set.
+// owned returns an error if another source owns the set.
 func (c *change) owned(key catalog.SetKey, source string) error {
 	if old := c.Set(key); old != nil && old.Source != source {
 		return ErrSourceTaken.withf("service %s in cluster %s is owned by source %q; delete it there before source %q may write it", key.Service, key.Cluster, old.Source, source)
@@ -228,6 +228,11 @@ func (f *FoldHealth) apply(c *change) (any, error) {
 }
 
 // current rejects health changes that are older than the committed state.
+//
+// Only the cluster's latest health owner may commit, and Confirmed must never decrease, because readers drop all gossip up to it.
+// A lower term belongs to an owner that has been replaced. A higher term is valid if it lies before the next multiple of
+// leaseStep: a replica chose it when it took over without a Raft leader. Terms from that multiple on are rejected, because they
+// belong to leases that were never granted.
 func (f *FoldHealth) current(c *change, cluster *catalog.Cluster) error {
 	if f.UpTo.Epoch != c.about.Epoch {
 		return ErrStale.withf("cluster %s: health of epoch %d, the region is in epoch %d", f.Cluster, f.UpTo.Epoch, c.about.Epoch)

@@ -38,7 +38,7 @@ type Token struct {
 	Redeemed *Redemption `json:"redeemed,omitempty"`
 }
 
-// Redemption says who used a token, when, and what came of it.
+// Redemption records who used a token, when, and with what result.
 type Redemption struct {
 	// CSRKey is the SHA-256 of the SPKI of the certificate request.
 	CSRKey []byte    `json:"csrKey"`
@@ -192,7 +192,7 @@ func (r *RedeemToken) apply(c *change) (any, error) {
 	return redemption, nil
 }
 
-// redeem does what the token is for.
+// redeem admits the replica or registers the region.
 func (r *RedeemToken) redeem(c *change) (*Redemption, error) {
 	out := &Redemption{CSRKey: r.CSRKey, At: c.meta.Time, By: c.meta.Actor, From: c.meta.From, Result: r.Result}
 	if r.Admit != nil {
@@ -231,7 +231,7 @@ func (r *RedeemToken) again(c *change, token Token) (any, error) {
 	return token.Redeemed, nil
 }
 
-// same reports whether a retry asks for what the token was used for.
+// same reports whether a retry matches the original redemption.
 func (r *RedeemToken) same(used *Redemption) bool {
 	if r.Admit == nil || used.Replica == nil {
 		return r.Admit == nil && used.Replica == nil && bytes.Equal(r.Result, used.Result)

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestOnlyEqualSetsAreShared(t *testing.T) {
+func TestShareSetsOnlyIfEqual(t *testing.T) {
 	s := NewState()
 	own := ptr(completeSet(t))
 	s.store(catalog.Record{Set: own})
@@ -39,7 +39,7 @@ func TestOnlyEqualSetsAreShared(t *testing.T) {
 }
 
 // Replicas of earlier releases compare the encodings, and must produce the same deltas.
-func TestRecordsAreTheSameIfTheirEncodingsAre(t *testing.T) {
+func TestSameRecordMatchesEncoding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := &rig{t: t, s: NewState(), now: epoch0}
 		r.ok(foundUSWest())

@@ -67,7 +67,7 @@ func allocated(runs int, prepare func(run int) func()) (count, size uint64) {
 	return count, size
 }
 
-func TestACommandCostsTheSameInALargeState(t *testing.T) {
+func TestApplyCostIsIndependentOfStateSize(t *testing.T) {
 	states := map[int]*testLog{}
 	for _, size := range []int{10, 1000} {
 		l := newLog(t)
@@ -175,7 +175,7 @@ func TestTheReplayCostCountsFromTheNewestSnapshot(t *testing.T) {
 	}
 }
 
-func TestAFewLargeEntriesCauseASnapshot(t *testing.T) {
+func TestSnapshotAfterFewLargeEntries(t *testing.T) {
 	r := newTestRegion(t, nil)
 	n := r.start("a", true)
 	r.do(foundUSWest())

@@ -152,7 +152,7 @@ func (d *decoder) endpoint() (e catalog.Endpoint) {
 		address = string(text)
 	}
 	var err error
-	if e.Address, err = netip.ParseAddr(address); err != nil && address != "" { // a host name has none
+	if e.Address, err = netip.ParseAddr(address); err != nil && address != "" { // an endpoint that is a host name has no address
 		d.fail()
 	}
 	if d.accept(`,"zone":`) {

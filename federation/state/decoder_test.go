@@ -117,7 +117,7 @@ func TestWrittenValuesTakeTheFastPath(t *testing.T) {
 	}
 }
 
-func TestTheFastPathAgreesWithEncodingJSONAfterAnyChangeOfOneByte(t *testing.T) {
+func TestDecoderMatchesEncodingJSONAfterByteMutations(t *testing.T) {
 	for _, good := range writtenValues(t) {
 		for at := range good {
 			compareDecoders(t, good[:at])

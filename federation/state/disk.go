@@ -28,7 +28,7 @@ const (
 // a corrupt one.
 const retainSnapshots = 2
 
-// disk is what Raft keeps on disk.
+// disk holds Raft's log and snapshot stores.
 type disk struct {
 	log   *raftboltdb.BoltStore
 	snaps *raft.FileSnapshotStore

@@ -27,11 +27,11 @@ type diskErrors struct {
 	now map[string]trouble
 }
 
-// trouble is one kind of write that fails.
+// trouble is the latest failure of one kind of write.
 type trouble struct {
-	err  error // of the last failure,
+	err  error
 	at   time.Time
-	past bool // and whether a write succeeded since
+	past bool // a write has succeeded since the failure
 }
 
 func newDiskErrors(clock func() time.Time) *diskErrors {

@@ -16,7 +16,7 @@ func TestACallBudgetRequiresTheFailoverProtocol(t *testing.T) {
 	}
 }
 
-func TestOnlyDrillsWithAFaultRequireTheTrafficProtocol(t *testing.T) {
+func TestDrillFaultRequiresTrafficProtocol(t *testing.T) {
 	plain, fault := versionOf(&StartDrill{}), versionOf(&StartDrill{Drill: catalog.Drill{Fault: &traffic.Fault{}}})
 	if plain != DrillProtocol || fault != TrafficProtocol {
 		t.Errorf("expected the protocols %d and %d, found %d and %d", DrillProtocol, TrafficProtocol, plain, fault)

@@ -51,10 +51,10 @@ func grant(d catalog.Drill) *CastBallot {
 	return &CastBallot{Drill: d.ID, Scope: d.Scope, Granted: true}
 }
 
-func TestADrillBeginsTogetherWithItsOwnRegionsVote(t *testing.T) {
+func TestStartDrillCastsLocalVote(t *testing.T) {
 	r := drilling(t)
 	d := drillOf("west", "us-west")
-	d.State, d.Outcome, d.Begun = catalog.DrillRunning, catalog.OutcomeSucceeded, epoch0 // not its word
+	d.State, d.Outcome, d.Begun = catalog.DrillRunning, catalog.OutcomeSucceeded, epoch0 // StartDrill must ignore these fields
 	_, delta := r.ok(&StartDrill{Drill: d})
 	if len(delta.Upserts) != 2 {
 		t.Fatalf("expected the drill and the vote in one delta, found %d records", len(delta.Upserts))
@@ -74,7 +74,7 @@ func TestADrillBeginsTogetherWithItsOwnRegionsVote(t *testing.T) {
 	}
 }
 
-func TestARegionGrantsOneOfTheDrillsThatOverlap(t *testing.T) {
+func TestCastBallotGrantsOneOfOverlappingDrills(t *testing.T) {
 	r := drilling(t)
 	shop, bank, all := drillOf("a", "eu-central", "shop"), drillOf("b", "eu-central", "bank"), drillOf("c", "eu-central")
 	r.ok(grant(shop))
@@ -94,7 +94,7 @@ func TestARegionGrantsOneOfTheDrillsThatOverlap(t *testing.T) {
 	}
 }
 
-func TestAnOperatorsDrillTakesThePlaceOfAScheduledOne(t *testing.T) {
+func TestStartDrillPreemptsScheduledDrill(t *testing.T) {
 	r := drilling(t)
 	practice := drillOf("practice-1", "us-west")
 	practice.Schedule = "practice"
@@ -112,7 +112,7 @@ func TestAnOperatorsDrillTakesThePlaceOfAScheduledOne(t *testing.T) {
 	}
 }
 
-func TestADrillThatCouldNotBeginIsRecorded(t *testing.T) {
+func TestStartDrillRecordsFailure(t *testing.T) {
 	r := drilling(t)
 	r.ok(&StartDrill{Drill: drillOf("running", "us-west")})
 	r.ok(&StartDrill{Drill: drillOf("nightly", "us-west"), Failed: "shop/checkout would have nothing left"})
@@ -125,7 +125,7 @@ func TestADrillThatCouldNotBeginIsRecorded(t *testing.T) {
 	}
 }
 
-func TestADrillOnlyGoesForward(t *testing.T) {
+func TestAdvanceDrillOnlyMovesForward(t *testing.T) {
 	r := drilling(t)
 	r.refuse(&AdvanceDrill{ID: "d", State: catalog.DrillRunning}, ErrNotFound)
 	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
@@ -143,7 +143,7 @@ func TestADrillOnlyGoesForward(t *testing.T) {
 	}
 }
 
-func TestALateMajorityBeginsNothing(t *testing.T) {
+func TestAdvanceDrillRejectsLateStart(t *testing.T) {
 	r := drilling(t)
 	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
 	r.now = r.now.Add(catalog.VoteWindow + startGrace + time.Second)
@@ -151,7 +151,7 @@ func TestALateMajorityBeginsNothing(t *testing.T) {
 	r.ok(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeRefused, Ended: r.now})
 }
 
-func TestWhatABallotSaysOnlyGrows(t *testing.T) {
+func TestMarkBallotIsMonotonic(t *testing.T) {
 	r := drilling(t)
 	r.refuse(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(time.Second)}, ErrNotFound)
 	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
@@ -179,7 +179,7 @@ func TestWhatABallotSaysOnlyGrows(t *testing.T) {
 	}
 }
 
-func TestAnIsolationIsNotExtendedPastItsBound(t *testing.T) {
+func TestMarkBallotLimitsExtensionOfIsolation(t *testing.T) {
 	r := drilling(t)
 	d := drillOf("d", "us-west")
 	d.Kind, d.Shape.Hold = catalog.DrillIsolate, catalog.Duration(9*time.Minute)
@@ -188,7 +188,7 @@ func TestAnIsolationIsNotExtendedPastItsBound(t *testing.T) {
 	r.refuse(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Second)}, ErrInvalid)
 }
 
-func TestARegionThatDidNotVoteCanEndADrill(t *testing.T) {
+func TestMarkBallotEndsDrillWithoutVote(t *testing.T) {
 	r := drilling(t)
 	r.ok(&MarkBallot{Drill: "elsewhere", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", Actor: "op", At: epoch0}})
 	if b := r.voterPlan("elsewhere"); b.Granted || b.End == nil {
@@ -211,7 +211,7 @@ func TestARestoredRegionDoesNotVote(t *testing.T) {
 	r.ok(&MarkBallot{Drill: "e", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: epoch0}})
 }
 
-func TestAnOlderReplicaHoldsDrillsUp(t *testing.T) {
+func TestDrillsAreRefusedWithOlderReplica(t *testing.T) {
 	r := drilling(t)
 	b := replica("b", "west-1")
 	r.ok(&AdmitReplica{b})
@@ -226,7 +226,7 @@ func TestAnOlderReplicaHoldsDrillsUp(t *testing.T) {
 	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
 }
 
-func TestNoClockHoldsUpTheEndOfADrill(t *testing.T) {
+func TestDrillEndsDespiteClockSkew(t *testing.T) {
 	r := drilling(t)
 	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
 	before := r.s.Object((&change{State: r.s}).ballotKey("d")).Version
@@ -237,7 +237,7 @@ func TestNoClockHoldsUpTheEndOfADrill(t *testing.T) {
 	}
 }
 
-func TestDrillsAreAuditedAndTheirCountIsNot(t *testing.T) {
+func TestDrillAuditOmitsProgress(t *testing.T) {
 	r := drilling(t)
 	start := r.s.auditSeq
 	d := drillOf("d", "us-west")
@@ -273,7 +273,7 @@ func TestSamplesAreBounded(t *testing.T) {
 	r.refuse(foreign, ErrInvalid)
 }
 
-func TestDrillCommandsOutOfBoundsAreRefusedBeforeTheyAreLogged(t *testing.T) {
+func TestDrillCommandValidation(t *testing.T) {
 	long, short := drillOf("d", "us-west"), drillOf("d", "us-west")
 	long.Shape.Hold, short.Shape.Hold = catalog.Duration(25*time.Hour), 0
 	fat := samples(1)

@@ -43,9 +43,9 @@ type Command interface {
 	audit() (target, detail string)
 }
 
-// Meta is what every command carries beside its body.
+// Meta is the metadata of a command.
 type Meta struct {
-	// ID makes retries safe: the result of an id seen lately is returned again.
+	// ID makes retries safe. A command with a recently seen ID returns the recorded result.
 	ID string `json:"id"`
 	// Time is the command's time, stamped by the leader.
 	Time time.Time `json:"time"`

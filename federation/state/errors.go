@@ -31,9 +31,9 @@ func (e *Error) withf(format string, args ...any) *Error {
 
 // The errors callers branch on.
 var (
-	// A command was malformed or broke a bound.
+	// ErrInvalid means that a command is malformed or exceeds a limit.
 	ErrInvalid = &Error{"invalid", "invalid command"}
-	// The region was not founded yet, or is founded already by another.
+	// The region has not been created yet, or another replica has already created it.
 	ErrNotFounded = &Error{"not-founded", "this region is not founded yet; create its first replica: see federator init --help and federator join --help"}
 	ErrFounded    = &Error{"founded", "this region is founded already"}
 	// Something the command names does not exist.
@@ -48,12 +48,12 @@ var (
 	ErrConflict = &Error{"conflict", "changed meanwhile; read it again and retry"}
 	// A clock is more than [MaxClockSkew] ahead.
 	ErrClock = &Error{"clock", "clock too far ahead"}
-	// Tokens.
+	// Errors of join tokens.
 	ErrTokenUnknown = &Error{"token-unknown", "the token is unknown here; create one with federator token create"}
 	ErrTokenExpired = &Error{"token-expired", "the token has expired; create a new one with federator token create"}
 	ErrTokenUsed    = &Error{"token-used", "the token was used already by another replica; create a new one with federator token create"}
 	ErrTokenPurpose = &Error{"token-purpose", "the token was made for another purpose"}
-	// The region registry.
+	// Errors of the region registry.
 	ErrNotAuthority  = &Error{"not-authority", "only the authority region may do this"}
 	ErrRegionTaken   = &Error{"region-taken", "the region name was founded by another replica; join that region, or choose another name"}
 	ErrRegionRemoved = &Error{"region-removed", "the region was removed; it must rejoin with a new token"}
@@ -96,8 +96,7 @@ func FromCode(code, message string) error {
 	return &Error{Code: code, Message: message}
 }
 
-// NotLeaderError says who leads, so that the caller can forward. It matches
-// [ErrNotLeader].
+// NotLeaderError names the leader, so that the caller can forward the command. It matches [ErrNotLeader].
 type NotLeaderError struct {
 	// Leader is the Raft id of the leader, "" when there is none.
 	Leader string

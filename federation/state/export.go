@@ -29,8 +29,8 @@ func (s *State) Own() catalog.Snapshot {
 	return snap
 }
 
-// DeltasSince returns the deltas that lead from version v to now. It is false
-// when they are not all at hand; the reader then needs a complete snapshot.
+// DeltasSince returns the deltas that lead from version v to now. It returns false if some of them are no longer kept; the reader
+// then needs a complete snapshot.
 func (s *State) DeltasSince(v catalog.Version) ([]catalog.Delta, bool) {
 	now := s.Version()
 	if v.Epoch != now.Epoch || v.Seq > now.Seq {

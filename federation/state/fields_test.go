@@ -12,13 +12,11 @@ import (
 	"testing"
 )
 
-// TestTheCommandsOfTheFirstProtocolHaveTheFieldsThatTheyHadThen compares with a
-// list that never changes. A build that does not know a field halts at it, and
-// while a region is upgraded such a build applies what a newer leader proposes.
+// The fields of protocol 1 are compared with a list that must never change. During an upgrade, an older replica applies the
+// commands of a newer leader, and halts at a field that it does not know.
 //
-// Fields that came later are listed beside it: a command that sets one needs its
-// protocol.
-func TestTheCommandsOfTheFirstProtocolHaveTheFieldsThatTheyHadThen(t *testing.T) {
+// Newer fields have a list for each protocol. A command that sets such a field must require that protocol.
+func TestCommandFieldsMatchTheirProtocol(t *testing.T) {
 	then, since := listed(t, "testdata/protocol-1-fields.txt"), map[string]bool{}
 	for _, protocol := range []int{AffinityProtocol, PropertiesProtocol, ChecksProtocol, IdentitiesProtocol, TrafficProtocol, NetworkProtocol, SidecarProtocol, MachineProtocol} {
 		maps.Copy(since, listed(t, fmt.Sprintf("testdata/protocol-%d-fields.txt", protocol)))
@@ -71,7 +69,7 @@ func fieldsOf(typ reflect.Type, prefix string, into map[string]bool) {
 	}
 }
 
-// valueOf lists a value: what writes itself is one, whatever it is made of.
+// valueOf lists the fields of a value. A type with its own marshaler counts as a single field.
 func valueOf(typ reflect.Type, at string, into map[string]bool) {
 	own := typ.Implements(reflect.TypeFor[json.Marshaler]()) || typ.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 	switch {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// fifo is a map that remembers the newest entries only, in the order they came.
+// fifo is a map of limited size that evicts its oldest entries first.
 type fifo[K comparable, V any] struct {
 	limit int
 	order []K

@@ -21,7 +21,7 @@ import (
 // that it reads.
 const formatVersion = 1
 
-// The magics, 8 bytes each.
+// The magic strings, of 8 bytes each.
 const (
 	magicSnapshot = "FEDSNAP\n"
 	magicBackup   = "FEDBACK\n"
@@ -58,7 +58,7 @@ func newFrameWriter(w io.Writer, magic string) *frameWriter {
 	return f
 }
 
-// put writes one frame; the first error sticks.
+// put writes one frame. After an error, it does nothing.
 func (f *frameWriter) put(kind string, value any) {
 	if f.err != nil {
 		return
@@ -158,7 +158,7 @@ func (f *frameReader) payload() ([]byte, error) {
 	if size > maxFrame {
 		return nil, ErrCorrupt.withf("frame %d: %d bytes exceed the bound of %d", f.count, size, maxFrame)
 	}
-	// Grow with what arrives, not with what a hostile length announces.
+	// Grow the buffer as data arrives, because the length field is untrusted.
 	f.buf.Reset()
 	if _, err := io.CopyN(&f.buf, f.r, int64(size)); err != nil {
 		return nil, f.cut(err)

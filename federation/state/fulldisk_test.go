@@ -10,8 +10,8 @@ import (
 	"github.com/federator/federator/internal/test/smalldisk"
 )
 
-// What a start writes must find room where the last run wrote, or do without.
-func TestAReplicaStartsOnAFullDisk(t *testing.T) {
+// Writes at startup must either fit into space that is already allocated, or be optional.
+func TestFullDiskAllowsRestart(t *testing.T) {
 	r := newTestRegion(t, nil)
 	dir := filepath.Join(t.TempDir(), "small")
 	release, err := smalldisk.Make(dir, 4)
@@ -37,7 +37,7 @@ func TestAReplicaStartsOnAFullDisk(t *testing.T) {
 	r.holds(a, n)
 }
 
-func TestAFirstStartThatFoundNoRoomIsTriedAgain(t *testing.T) {
+func TestFullDiskAtFirstStartIsRetried(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "small")
 	release, err := smalldisk.Make(dir, 1)
 	if errors.Is(err, smalldisk.ErrUnavailable) {
@@ -75,9 +75,8 @@ func TestAFirstStartThatFoundNoRoomIsTriedAgain(t *testing.T) {
 	}
 }
 
-// With hashicorp/raft's pipeline, which has several requests on their way at a time, this
-// follower never gets another entry.
-func TestAFollowerThatRefusedWhatWasOnItsWayCatchesUp(t *testing.T) {
+// With hashicorp/raft's pipelining, a follower that rejects one of several requests in flight never receives another entry.
+func TestFollowerCatchesUpAfterRejectingEntries(t *testing.T) {
 	g := newGate()
 	r := newTestRegion(t, func(o *Options) {
 		o.Timing.Heartbeat = time.Second
@@ -104,7 +103,7 @@ func TestAFollowerThatRefusedWhatWasOnItsWayCatchesUp(t *testing.T) {
 	c := r.nodes["c"]
 	r.holds(c, before)
 	g.holdReads()
-	for i := range meanwhile { // each is sent by itself
+	for i := range meanwhile { // one request for each entry
 		r.write(before + i)
 	}
 	if err := smalldisk.Fill(dir); err != nil {

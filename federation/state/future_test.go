@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// stuck is a state machine that applies nothing until it is let go.
+// stuck is a state machine whose Apply blocks until it is released.
 type stuck struct {
 	raft.MockFSM
 	free chan struct{}
@@ -18,7 +18,7 @@ type stuck struct {
 func (s *stuck) Apply(*raft.Log) any                           { return <-s.free }
 func (s *stuck) StoreConfiguration(uint64, raft.Configuration) {}
 
-func TestNobodyWaitsForAQueuedEntryAfterShutdown(t *testing.T) {
+func TestAwaitReturnsAfterShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		config, store, machine := raft.DefaultConfig(), raft.NewInmemStore(), &stuck{free: make(chan struct{})}
 		config.LocalID, config.LogOutput = "a", io.Discard

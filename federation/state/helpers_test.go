@@ -102,7 +102,7 @@ func (r *rig) refuse(cmd Command, want *Error) {
 	}
 }
 
-// fingerprint is the state without the memory of command ids.
+// fingerprint encodes the state without the recorded command IDs.
 func fingerprint(t interface {
 	Helper()
 	Fatalf(string, ...any)

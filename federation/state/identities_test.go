@@ -7,8 +7,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestIdentitiesAreRefusedWhileAReplicaDoesNotKnowThem(t *testing.T) {
-	// Behind a set that needs an older protocol, which must not decide.
+func TestIdentitiesAreRefusedWithOlderReplica(t *testing.T) {
+	// The first set requires an older protocol. The command must require the newest protocol of all its sets.
 	naming := func(ids ...string) *PutSets {
 		cmd := overTLS(catalog.CheckDetail{TLS: true})
 		cmd.Upserts = append(cmd.Upserts, putSet("west-1", "file", "cart", "e1").Upserts...)

@@ -34,7 +34,7 @@ type idleTransport struct {
 	followers map[raft.ServerID]*contact
 }
 
-// contact is what a follower has answered.
+// contact holds a follower's latest responses.
 type contact struct {
 	// term and committed are those of the last request, if it had no entries and the follower has accepted it.
 	term, committed uint64

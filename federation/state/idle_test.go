@@ -109,7 +109,7 @@ func TestAnIdleLeaderSendsLittleMoreThanItsHeartbeats(t *testing.T) {
 	})
 }
 
-func TestAWriteDoesNotWaitForARequestThatIsHeldBack(t *testing.T) {
+func TestIdleTransportDoesNotDelayWrites(t *testing.T) {
 	withIdlePair(t, func(p idlePair) {
 		for i := range 20 {
 			time.Sleep(time.Duration(i) * 70 * time.Millisecond)
@@ -125,7 +125,7 @@ func TestAWriteDoesNotWaitForARequestThatIsHeldBack(t *testing.T) {
 	})
 }
 
-func TestAHeartbeatThatIsStuckCausesNoElection(t *testing.T) {
+func TestIdleTransportSurvivesStuckHeartbeat(t *testing.T) {
 	withIdlePair(t, func(p idlePair) {
 		term := p.leader.raft.CurrentTerm()
 		for i := range 20 {
@@ -140,7 +140,7 @@ func TestAHeartbeatThatIsStuckCausesNoElection(t *testing.T) {
 }
 
 // A replica that halts shuts down Raft, but not the node.
-func TestTheEndOfALeadershipDoesNotWaitForARequestThatIsHeldBack(t *testing.T) {
+func TestIdleTransportDoesNotDelayEndOfLeadership(t *testing.T) {
 	withIdlePair(t, func(p idlePair) {
 		began, before := time.Now(), p.sent.requests.Load()
 		if err := p.leader.raft.Shutdown().Error(); err != nil || time.Since(began) > 0 {

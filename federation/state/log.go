@@ -11,7 +11,7 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// logSink hands the lines of hashicorp/raft to slog, a flood thinned out.
+// logSink forwards the log lines of hashicorp/raft to slog, and limits their rate.
 type logSink struct {
 	to    *slog.Logger
 	limit *rate.Limiter
@@ -46,7 +46,7 @@ func isRoutine(msg string) bool {
 	return slices.ContainsFunc(routineLines, func(start string) bool { return strings.HasPrefix(msg, start) })
 }
 
-// Accept takes one line.
+// Accept implements hclog.SinkAdapter.
 func (l *logSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	slogLevel := levelOf(level)
 	if isRoutine(msg) {

@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestOnlyWhatMachinesNeedRequiresTheirProtocol(t *testing.T) {
+func TestMachineFieldsRequireProtocol(t *testing.T) {
 	registered, replacing := putSet("west-1", "machine", "checkout", "e1", "127.10.0.2"), putSet("west-1", "file", "checkout")
 	registered.Upserts[0].Endpoints[0].Origin = "machine/token/key"
 	replacing.Replaces = true

@@ -17,8 +17,7 @@ import (
 // VoterHooks give the leader information that Raft does not have. They are called from one
 // goroutine. Alive and Ready must not block.
 type VoterHooks struct {
-	// Alive reports whether the replica answers now. Of a Raft server that is not
-	// registered any more only Name and DiskID are known.
+	// Alive reports whether the replica answers now. For a Raft server that is no longer registered, only Name and DiskID are set.
 	Alive func(catalog.Replica) bool
 	// Ready reports whether a non-voter may be promoted. If it is nil, every live replica may.
 	Ready func(catalog.Replica) bool
@@ -47,28 +46,27 @@ type VoterHooks struct {
 	ProveTimeout, ProveAgain time.Duration
 }
 
-// voterLoop is the leader's memory between looks.
+// voterLoop holds the state that the leader keeps between reconciliations of the voters.
 type voterLoop struct {
 	node   *Node
 	hooks  VoterHooks
-	dead   map[string]time.Time // since when, by Raft id
-	unfit  map[string]time.Time // until when a failed proof counts
+	dead   map[string]time.Time // since when each server has been dead, by Raft ID
+	unfit  map[string]time.Time // when a server whose proof failed may be tried again
 	warned []string
-	held   uint64    // the configuration that others are waited for to have,
-	since  time.Time // since when,
-	before uint64    // and the one before it; 0 if this replica did not lead then
+	held   uint64    // the index of the newest configuration, which the voters must catch up with
+	since  time.Time // when this loop first saw that configuration
+	before uint64    // the index of the previous configuration, or 0 if this replica did not lead then
 	notice notice
 }
 
-// notice is the log that a replica should have before it is removed from the configuration.
+// notice is the log position that a replica should reach before it is removed from the configuration.
 type notice struct {
 	id    string
 	index uint64
 	since time.Time
 }
 
-// MaintainVoters keeps the Raft configuration by the rule of [Voters], while this
-// replica leads. It returns when ctx ends.
+// MaintainVoters applies the decisions of [Voters] to the Raft configuration while this replica leads. It returns when ctx ends.
 func (n *Node) MaintainVoters(ctx context.Context, hooks VoterHooks) error {
 	l := newVoterLoop(n, hooks)
 	leadership, cancel := n.LeaderCh()
@@ -115,7 +113,7 @@ func newVoterLoop(n *Node, hooks VoterHooks) *voterLoop {
 	return &voterLoop{node: n, hooks: hooks, dead: map[string]time.Time{}, unfit: map[string]time.Time{}}
 }
 
-// forget drops what was only known while leading.
+// forget clears the state that is valid only during one leadership.
 func (l *voterLoop) forget() {
 	clear(l.dead)
 	clear(l.unfit)
@@ -130,7 +128,12 @@ func (l *voterLoop) tell(warnings []string) {
 	}
 }
 
-// look makes changes, one at a time, until there is none to make.
+// look changes the Raft configuration one step at a time, until it matches the plan or has to wait.
+//
+// Every step changes the quorum, so the region must be able to elect a leader after each one. The loop waits for the live voters
+// to receive the previous change, and promotes a replica only when it has the newest configuration. A lagging voter would raise
+// the quorum without helping to reach it. A leaving voter that is still registered is demoted instead of removed, because it must
+// keep receiving the log to learn that its record was deleted.
 func (l *voterLoop) look(ctx context.Context) {
 	for range 2 * maxVoters {
 		candidates, replicas, index, err := l.candidates()
@@ -143,13 +146,13 @@ func (l *voterLoop) look(ctx context.Context) {
 			return
 		}
 		if _, registered := replicas[plan.ID]; registered && plan.Action == ActRemove && isVoter(candidates, plan.ID) {
-			plan.Action = ActDemote // it is only about to leave
+			plan.Action = ActDemote
 		}
 		if plan.Action == ActRemove && l.awaitsNotice(candidates, plan.ID) {
 			return
 		}
 		if plan.Action == ActPromote && !l.has(replicas[plan.ID], index) {
-			return // it follows, and will have it soon
+			return // the replica is still catching up
 		}
 		if err := l.act(ctx, plan, replicas[plan.ID], index); err != nil {
 			l.node.opts.Logger.Warn("cannot change the Raft membership", "replica", plan.ID, "action", string(plan.Action), "error", err)
@@ -240,14 +243,14 @@ func (l *voterLoop) candidate(id string, replicas map[string]catalog.Replica) Ca
 // settleTime is how long a change waits for a replica that lags.
 const settleTime = 10 * time.Second
 
-// note remembers since when a configuration is in force.
+// note records when a configuration was first seen.
 func (l *voterLoop) note(index uint64) {
 	if l.held != index {
 		l.before, l.held, l.since = l.held, index, l.node.opts.Clock()
 	}
 }
 
-// settling reports whether the last change was made only just.
+// settling reports whether the last change was less than settleTime ago.
 func (l *voterLoop) settling() bool { return l.node.opts.Clock().Sub(l.since) < settleTime }
 
 // follows reports whether a replica has the newest configuration, or has the previous one and

@@ -13,7 +13,7 @@ type metrics struct {
 	commands *prometheus.CounterVec
 	writes   prometheus.Histogram
 	all      []prometheus.Collector
-	ours     []prometheus.Collector // registered by us
+	ours     []prometheus.Collector // the collectors that this node has registered
 }
 
 func newMetrics(n *Node) *metrics {

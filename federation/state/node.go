@@ -139,7 +139,7 @@ func (n *Node) bootstrap() error {
 	return nil
 }
 
-// server is a replica in Raft's configuration; the address is looked up by id.
+// server returns a replica's entry for the Raft configuration. Its real address is looked up by ID.
 func server(id string, suffrage raft.ServerSuffrage) raft.Server {
 	return raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id), Suffrage: suffrage}
 }
@@ -170,7 +170,7 @@ func (n *Node) Shutdown() error {
 	return n.closeErr
 }
 
-// abort frees what a failed start had taken.
+// abort releases the resources of a failed start.
 func (n *Node) abort() error {
 	close(n.closing)
 	return errors.Join(n.closeTransport(), n.disk.close())
@@ -220,8 +220,8 @@ func (n *Node) Leader() (string, bool) {
 // IsLeader reports whether this replica leads.
 func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader && !n.watch.hangs() }
 
-// LeaderCh returns a channel that holds a value whenever this replica may have
-// begun or ceased to lead; ask [Node.IsLeader]. Call the function when done.
+// LeaderCh returns a channel that is signalled when this replica may have gained or lost the leadership; see [Node.IsLeader]. Call
+// the returned function to unsubscribe.
 func (n *Node) LeaderCh() (<-chan struct{}, func()) { return n.leading.subscribe() }
 
 // Snapshot writes a snapshot now. Without anything new it does nothing.
@@ -236,7 +236,7 @@ func (n *Node) Snapshot() error {
 	return nil
 }
 
-// TransferLeadership hands the lead to another voter.
+// TransferLeadership transfers the leadership to another voter.
 func (n *Node) TransferLeadership() error {
 	if err := n.await(n.raft.LeadershipTransfer()); err != nil {
 		return fmt.Errorf("transfer the Raft leadership: %w", err)
@@ -244,7 +244,7 @@ func (n *Node) TransferLeadership() error {
 	return nil
 }
 
-// TransferLeadershipTo hands the lead to the voter with that Raft id.
+// TransferLeadershipTo transfers the leadership to the voter with that Raft id.
 func (n *Node) TransferLeadershipTo(raftID string) error {
 	address, err := addresses(n.opts.AddressOf).ServerAddr(raft.ServerID(raftID))
 	if err != nil {

@@ -28,7 +28,7 @@ func TestAStoredRouteRequiresItsProtocolAndADeletionDoesNot(t *testing.T) {
 	r.refuse(&UpdateReplica{self}, ErrProtocol)
 }
 
-func TestOnlyAnAccessPolicyWithPathParsingRequiresProtocol11(t *testing.T) {
+func TestPathParsingRequiresProtocol11(t *testing.T) {
 	for key, spec := range map[catalog.ObjectKey]string{
 		{Kind: catalog.KindAccessPolicy, Name: "shop/deny"}:               `{"pathParsing":{"semicolons":"Literal"}}`,
 		{Kind: catalog.KindClusterAccessPolicy, Name: "west-1/shop/deny"}: `{"spec":{"pathParsing":{"semicolons":"Literal"}}}`,

@@ -34,7 +34,7 @@ func (r *rig) merge(regions []string, objects ...catalog.Object) MergeReport {
 	return report
 }
 
-func TestTheLastWriterWinsAndTheLoserStaysInHistory(t *testing.T) {
+func TestMergeObjectsLastWriterWins(t *testing.T) {
 	r := founded(t)
 	r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("mine")})
 	theirs := object("default", "zz-later", 1, epoch0) // same generation and clock, later name
@@ -58,7 +58,7 @@ func TestTheLastWriterWinsAndTheLoserStaysInHistory(t *testing.T) {
 	}
 }
 
-func TestAClockAheadIsNeverAdopted(t *testing.T) {
+func TestMergeObjectsRejectsFutureClock(t *testing.T) {
 	r := founded(t)
 	late := object("default", "eu-central", 1, epoch0.Add(MaxClockSkew+time.Second))
 	onTime := object("other", "eu-central", 1, epoch0.Add(MaxClockSkew))
@@ -70,11 +70,11 @@ func TestAClockAheadIsNeverAdopted(t *testing.T) {
 	if adopt, refused := r.s.Adoptable([]catalog.Object{late, onTime, broken}, three, r.now); len(adopt) != 0 || len(refused) != 2 {
 		t.Fatalf("the leader would propose again: %v %v", adopt, refused)
 	}
-	r.now = epoch0.Add(-time.Minute) // our own clock went back past the bound
+	r.now = epoch0.Add(-time.Minute) // the local clock steps back, so the skew exceeds the limit
 	r.refuse(&PutObject{ObjectKey: policy("other"), Spec: spec("x")}, ErrClock)
 }
 
-func TestPutObjectComparesWhatTheWriterSaw(t *testing.T) {
+func TestPutObjectCompareAndSet(t *testing.T) {
 	r := founded(t)
 	r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("1"), Seen: &catalog.ObjectVersion{}})
 	r.refuse(&PutObject{ObjectKey: policy("default"), Spec: spec("2"), Seen: &catalog.ObjectVersion{}}, ErrConflict)
@@ -83,7 +83,7 @@ func TestPutObjectComparesWhatTheWriterSaw(t *testing.T) {
 	r.refuse(&PutObject{ObjectKey: policy("default"), Deleted: true}, ErrNotFound)
 }
 
-func TestATombstoneGoesOnceAllRegionsHaveIt(t *testing.T) {
+func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
 	r := founded(t)
 	r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
 	live := *r.s.Object(policy("default"))
@@ -102,7 +102,7 @@ func TestATombstoneGoesOnceAllRegionsHaveIt(t *testing.T) {
 	all := dead
 	all.Acks = three
 	r.merge(three, all)
-	r.merge(three) // at once: still published, so that the others learn
+	r.merge(three) // still published during the grace period, so that other regions see the acknowledgements
 	if r.s.Object(policy("default")) == nil {
 		t.Fatal("dropped before the others could know")
 	}
@@ -121,7 +121,7 @@ func TestATombstoneGoesOnceAllRegionsHaveIt(t *testing.T) {
 	if r.s.Object(policy("default")) != nil {
 		t.Fatal("a deleted object came back to life")
 	}
-	r.merge(three, partly) // eu-central does not know yet: it is told
+	r.merge(three, partly) // eu-central lacks some acknowledgements, so the tombstone is published again
 	if got := r.s.Object(policy("default")); got == nil || !slices.Equal(got.Acks, three) {
 		t.Fatalf("%+v", got)
 	}
@@ -137,8 +137,7 @@ func TestReplaceRefillsASuspectState(t *testing.T) {
 	}
 }
 
-// TestObjectsConvergeInEveryRegion lets three regions write, delete and exchange
-// what they hold in any order, and then until nothing changes.
+// Three regions write, delete and exchange objects in random order, and then keep exchanging them until nothing changes.
 func TestObjectsConvergeInEveryRegion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := epoch0
@@ -172,7 +171,7 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 				if !put.Deleted {
 					put.Spec = spec(fmt.Sprint(r.n))
 				}
-				r.do(put) // deleting what is not there is refused
+				r.do(put) // deleting a missing object is refused, which is fine here
 				continue
 			}
 			exchange(a, rapid.SampledFrom(three).Draw(t, "b"))
@@ -200,7 +199,7 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 	})
 }
 
-func TestADroppedVersionMakesRoomForAnOlderOne(t *testing.T) {
+func TestDropObjectsAllowsOlderVersion(t *testing.T) {
 	r := founded(t)
 	r.ok(&UpdateReplica{newer("a")})
 	void, good := object("default", "eu-central", 9, epoch0), object("default", "asia-east", 1, epoch0)

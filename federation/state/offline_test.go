@@ -32,7 +32,7 @@ func solo(t *testing.T, r *testRegion, snapshots int) {
 	}
 }
 
-func TestARegionThatLostItsQuorumIsRecovered(t *testing.T) {
+func TestRecoverAfterQuorumLoss(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.three()
 	for i := range 5 {
@@ -69,14 +69,14 @@ func TestARegionThatLostItsQuorumIsRecovered(t *testing.T) {
 	if snap, ok := b.Export(); !ok || snap.Version.Epoch != 2 {
 		t.Fatalf("%v %v", snap.Version, ok)
 	}
-	// It grows again, with an emptied disk under the old name.
+	// A replica joins again under its old name, with an empty disk.
 	delete(r.dirs, "c")
 	r.start("c", false)
 	r.do(&AdmitReplica{replica("c", "west-c")})
 	r.holds(r.nodes["c"], 6)
 }
 
-func TestARegionWhoseVotersRunIsNotRecovered(t *testing.T) {
+func TestRecoverIfLostRefusesLiveQuorum(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.three()
 	r.write(0)
@@ -85,7 +85,7 @@ func TestARegionWhoseVotersRunIsNotRecovered(t *testing.T) {
 		r.stop(name)
 	}
 	for _, tt := range []struct {
-		running string // of the others
+		running string // the other voters that are running
 		refused bool
 	}{{"ac", true}, {"c", true}, {"", false}} {
 		asked := ""
@@ -112,7 +112,7 @@ func TestRecoveryNeedsAState(t *testing.T) {
 	if _, err := Recover(r.dirs["a"], OfflineOptions{RaftID: "stranger.x"}); err == nil {
 		t.Fatal("a replica that is not registered recovered the region")
 	}
-	r.start("a", false) // and nothing was changed
+	r.start("a", false) // the failed recovery has changed nothing
 	r.write(0)
 }
 
@@ -179,7 +179,7 @@ func listing(t *testing.T, dir string) map[string]int64 {
 	return out
 }
 
-func TestADamagedDirectoryIsNamedAndLeftAlone(t *testing.T) {
+func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 	truncate := func(t *testing.T, path string) {
 		info, err := os.Stat(path)
 		if err != nil {
@@ -273,7 +273,7 @@ func flipEntry(t *testing.T, path string) {
 	}
 }
 
-func TestAnOlderSnapshotStandsInForACorruptOne(t *testing.T) {
+func TestOpenFallsBackToOlderSnapshot(t *testing.T) {
 	r := newTestRegion(t, nil)
 	solo(t, r, 3)
 	r.stop("a")
@@ -288,7 +288,7 @@ func TestAnOlderSnapshotStandsInForACorruptOne(t *testing.T) {
 	r.holds(r.start("a", false), 3)
 }
 
-func TestADirectoryInUseIsRefused(t *testing.T) {
+func TestOpenRejectsDirectoryInUse(t *testing.T) {
 	r := newTestRegion(t, nil)
 	solo(t, r, 0)
 	if _, err := reopen(t, r); err == nil || !strings.Contains(err.Error(), "in use") {
@@ -296,7 +296,7 @@ func TestADirectoryInUseIsRefused(t *testing.T) {
 	}
 }
 
-func TestAFullDiskShowsUntilNothingHasFailedForAWhile(t *testing.T) {
+func TestDiskErrorsClearAfterRetention(t *testing.T) {
 	now := time.Unix(1000, 0)
 	tr := newDiskErrors(func() time.Time { return now })
 	log := &watchedLog{LogStore: &roomFor{entry: 100}, diskErrors: tr}
@@ -304,7 +304,7 @@ func TestAFullDiskShowsUntilNothingHasFailedForAWhile(t *testing.T) {
 	steps := []struct {
 		name  string
 		after time.Duration
-		size  int // of the entry that is written, 0: none
+		size  int // the size of the entry to write, or 0 for no write
 		shows bool
 	}{
 		{"a small entry finds room", 0, 10, false},
@@ -331,7 +331,7 @@ func TestAFullDiskShowsUntilNothingHasFailedForAWhile(t *testing.T) {
 
 var errNoRoom = errors.New("no space left on device")
 
-// roomFor is a log on a full disk: what is small still finds room.
+// roomFor is a log on a nearly full disk, where only small writes succeed.
 type roomFor struct {
 	raft.LogStore
 	entry int
@@ -344,7 +344,7 @@ func (r *roomFor) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
-func TestTheTermAndTheVoteWaitForRoom(t *testing.T) {
+func TestWatchedStableRetriesOnFullDisk(t *testing.T) {
 	full := errNoRoom
 	now := time.Unix(1000, 0)
 	tr := newDiskErrors(func() time.Time { return now })

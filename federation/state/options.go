@@ -101,7 +101,7 @@ func (o *Options) check() error {
 	return nil
 }
 
-// raftConfig returns Raft's configuration; leading takes changes of leadership.
+// raftConfig returns Raft's configuration; leading receives changes of leadership.
 func (o *Options) raftConfig(leading chan<- bool) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(o.RaftID)

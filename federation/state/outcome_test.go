@@ -9,13 +9,13 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-func TestWhatRaftsErrorsSayOfACommand(t *testing.T) {
+func TestTranslateRaftErrors(t *testing.T) {
 	r := newTestRegion(t, nil)
 	n := r.start("a", true)
 	r.do(foundUSWest())
 	for _, c := range []struct {
 		from error
-		want *Error // ErrUncertain: it may be in the log
+		want *Error // ErrUncertain if the command may be in the log
 	}{
 		{raft.ErrNotLeader, ErrNotLeader},
 		{raft.ErrLeadershipTransferInProgress, ErrNotLeader},
@@ -46,19 +46,19 @@ func hasCommandAfter(n *Node, index uint64) bool {
 	return false
 }
 
-// A leader that is stopped with a command in its log says that it may take effect, and
-// it does.
-func TestACommandThatALeaderStoppedWithMayTakeEffect(t *testing.T) {
+// A leader shuts down with an uncommitted command in its log. It must report the outcome as uncertain, because the command is
+// committed later.
+func TestProposeIsUncertainAfterShutdown(t *testing.T) {
 	slow := true
 	r := newTestRegion(t, func(o *Options) {
-		if o.RaftID == "c.dc" && slow { // it would not notice the loss of the others
+		if o.RaftID == "c.dc" && slow { // keeps c leading after the other replicas have stopped
 			o.Timing.Heartbeat, o.Timing.Lease = slowToNotice, slowToNotice
 		}
 	})
 	r.three()
 	c := r.nodes["c"]
 	await.True(r.t, patience, "c to lead", func() bool {
-		if _, l := r.mustLead(); l != c { // what fails is tried again
+		if _, l := r.mustLead(); l != c { // a failed transfer is retried
 			_ = l.raft.LeadershipTransferToServer(raft.ServerID(c.opts.RaftID), raft.ServerAddress(c.opts.RaftID)).Error()
 		}
 		return c.IsLeader()
@@ -76,7 +76,7 @@ func TestACommandThatALeaderStoppedWithMayTakeEffect(t *testing.T) {
 		t.Errorf("expected that the outcome is open, found %q: %v", CodeOf(err), err)
 	}
 	slow = false
-	r.start("c", false) // of the two the only one whose log is complete
+	r.start("c", false) // only c has the complete log, so it wins the election
 	r.start("b", false)
 	r.holds(r.nodes["b"], 1)
 }

@@ -13,12 +13,11 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-// gate holds back what one replica receives, and then what it sends, and lets all
-// of it through afterwards, as the sockets of a process that is stopped do.
+// gate delays a replica's incoming and outgoing traffic and releases it later, like the sockets of a paused process.
 type gate struct {
 	mu           sync.Mutex
-	reads, sends chan struct{} // closed while they pass
-	held         int           // reads that wait
+	reads, sends chan struct{} // closed while traffic passes
+	held         int           // the number of blocked reads
 }
 
 func newGate() *gate {
@@ -27,14 +26,14 @@ func newGate() *gate {
 	return &gate{reads: open, sends: open}
 }
 
-// holdReads leaves what comes in from now on unread.
+// holdReads blocks incoming traffic.
 func (g *gate) holdReads() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.reads = make(chan struct{})
 }
 
-// holdSends does the same with what goes out.
+// holdSends blocks outgoing traffic.
 func (g *gate) holdSends() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -78,7 +77,7 @@ func (g *gate) waiting() int {
 	return g.held
 }
 
-// gatedStream is Raft through a gate.
+// gatedStream passes Raft's connections through a gate.
 type gatedStream struct {
 	raft.StreamLayer
 	gate *gate
@@ -111,10 +110,9 @@ func (c gatedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// A leader that was stopped for a while still believes that it leads, and finds
-// old answers of its followers in its sockets. With raft's VerifyLeader in the
-// place of the barrier it takes them for confirmations, in some runs of this.
-func TestALeaderThatWasPausedDoesNotConfirmAReadOfWhatIsOld(t *testing.T) {
+// A leader that was paused still believes that it leads, and finds old responses of its followers in its sockets. If Barrier used
+// Raft's VerifyLeader, it would sometimes mistake them for confirmations.
+func TestBarrierFailsOnPausedFormerLeader(t *testing.T) {
 	t.Parallel()
 	const tries = 5
 	for range tries {
@@ -127,13 +125,12 @@ func TestALeaderThatWasPausedDoesNotConfirmAReadOfWhatIsOld(t *testing.T) {
 	t.Fatalf("the region was never as this needs it, %d times: this proves nothing", tries)
 }
 
-// slowToNotice is how long the leader that is paused would lead without hearing its
-// followers, as if its clock stood still. They hear from it more often, because a
-// leader tells how far it has come after the CommitTimeout already.
+// slowToNotice is how long the paused leader keeps leading without responses, as if its clock had stopped. Its followers still
+// hear from it often, because it sends its commit index after every CommitTimeout.
 const slowToNotice = time.Minute
 
-// askPaused asks c for a barrier when it was paused and another one leads. It
-// returns why that was not so, on a machine that itself stood still.
+// askPaused pauses the leader c until another replica leads, and then calls Barrier on c. If a slow machine prevented that
+// situation, it returns the reason.
 func askPaused(t *testing.T) (why string) {
 	g := newGate()
 	r := newRegion(t, func(o *Options) {
@@ -148,7 +145,7 @@ func askPaused(t *testing.T) (why string) {
 	r.three()
 	old := r.nodes["c"]
 	await.True(r.t, patience, "c to lead", func() bool {
-		if _, l := r.mustLead(); l != old { // what fails is tried again
+		if _, l := r.mustLead(); l != old { // a failed transfer is retried
 			_ = l.raft.LeadershipTransferToServer(raft.ServerID(old.opts.RaftID), raft.ServerAddress(old.opts.RaftID)).Error()
 		}
 		return old.IsLeader()
@@ -174,8 +171,8 @@ func askPaused(t *testing.T) (why string) {
 		}
 		confirmed <- index
 	}()
-	// The old answers are read only when the question has been put: when its entry is
-	// in the log, or after a while if it makes none.
+	// Release the old responses only after the barrier has begun: when its entry is in the log, or after a timeout if it writes
+	// none.
 	asked := time.Now().Add(5 * time.Second)
 	await.True(r.t, patience, "the question to be put", func() bool { return old.raft.LastIndex() > last || time.Now().After(asked) })
 	led := old.IsLeader()
@@ -193,8 +190,7 @@ func askPaused(t *testing.T) (why string) {
 	return ""
 }
 
-// writeOver waits until one of the named replicas takes a write, unless old ceases
-// to lead before.
+// writeOver waits until one of the named replicas accepts a write. It gives up if old loses its leadership first.
 func (r *testRegion) writeOver(names []string, old *Node) (written Result, took bool) {
 	await.True(r.t, patience, "another leader that takes writes", func() bool {
 		for _, name := range names {

@@ -15,7 +15,7 @@ func propertied(p *catalog.Properties) *PutSets {
 	return cmd
 }
 
-func TestPropertiesNeedTheirProtocolAndASetWithoutThemDoesNot(t *testing.T) {
+func TestPropertiesRequireProtocol(t *testing.T) {
 	for _, c := range []struct {
 		properties *catalog.Properties
 		want       int
@@ -27,7 +27,7 @@ func TestPropertiesNeedTheirProtocolAndASetWithoutThemDoesNot(t *testing.T) {
 	}
 }
 
-func TestPropertiesAreRefusedWhileAReplicaOfTheRegionDoesNotKnowThem(t *testing.T) {
+func TestPropertiesAreRefusedWithOlderReplica(t *testing.T) {
 	said := &catalog.Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"a": "<b>"}, TrafficDistribution: "PreferClose"}
 	r := founded(t)
 	all := replica("a", "west-1")

@@ -62,7 +62,7 @@ func (n *Node) propose(ctx context.Context, env Envelope) (Result, error) {
 	switch response := future.Response().(type) {
 	case Result:
 		return response, response.Err()
-	case error: // halted: it is in the log, and others may run it
+	case error: // this replica has halted, but the command is in the log and other replicas may apply it
 		return Result{}, unconfirmed(response)
 	default:
 		return Result{}, fmt.Errorf("command %s: unexpected response %T", env.Type, response)
@@ -119,7 +119,7 @@ func (n *Node) enqueueTimeout(ctx context.Context) time.Duration {
 	return limit
 }
 
-// wait waits for Raft, or for the context: then the outcome is uncertain.
+// wait waits for Raft's result. If ctx ends first, the outcome is uncertain.
 func (n *Node) wait(ctx context.Context, future raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- n.await(future) }()
@@ -153,7 +153,7 @@ func (n *Node) translate(err error) error {
 		return ErrUncertain
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return ErrBusy
-	case errors.Is(err, raft.ErrRaftShutdown): // also of what was in the log by then
+	case errors.Is(err, raft.ErrRaftShutdown): // Raft also returns this for commands that are already in the log
 		return unconfirmed(cmp.Or(n.machine.haltedErr(), error(ErrShutdown)))
 	default:
 		return ErrUncertain.withf("the leader could not store the command: %v; retry with the same command id", err)

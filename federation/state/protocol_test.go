@@ -24,7 +24,7 @@ func audit(id string) Envelope {
 	return Envelope{Type: TypeAudit, Version: next, Meta: Meta{ID: id, Time: epoch0}, Body: []byte(`{"action":"a","target":"b"}`)}
 }
 
-func TestANewerCommandPutsItsProtocolInForceOnceItIsAccepted(t *testing.T) {
+func TestProtocolRisesWithAcceptedCommand(t *testing.T) {
 	r := founded(t)
 	before := r.s.About().Protocol
 	result, _, err := r.s.applyAs(audit("1"), next)
@@ -43,16 +43,16 @@ func TestANewerCommandPutsItsProtocolInForceOnceItIsAccepted(t *testing.T) {
 	}
 	old := replica("b", "west-1")
 	old.MaxProtocol = Protocol
-	r.refuse(&AdmitReplica{old}, ErrProtocol) // it could not run the log
+	r.refuse(&AdmitReplica{old}, ErrProtocol) // an old replica could not replay the log
 	old.Name, old.DiskID = "a", "da"
-	r.refuse(&UpdateReplica{old}, ErrProtocol) // it would hold the others back
+	r.refuse(&UpdateReplica{old}, ErrProtocol) // a replica cannot register a downgrade either
 	r.ok(putSet("west-1", "file", "checkout", "e1"))
 	if got := r.s.About().Protocol; got != next {
 		t.Fatalf("an older command lowered the protocol to %d", got)
 	}
 }
 
-// later is a snapshot as a newer build writes it: with a frame of its own.
+// later returns a snapshot of a newer release, with a frame that this release does not know.
 func later(t *testing.T) []byte {
 	s := founded(t).s.clone()
 	s.about.Protocol = next
@@ -66,13 +66,13 @@ func later(t *testing.T) []byte {
 	return buf.Bytes()
 }
 
-func TestASnapshotOfANewerProtocolIsNoDamage(t *testing.T) {
+func TestNewerSnapshotIsNotReportedAsCorrupt(t *testing.T) {
 	if _, err := ReadSnapshot(bytes.NewReader(later(t))); !errors.Is(err, ErrProtocol) {
 		t.Fatalf("expected to be told to upgrade, found %v", err)
 	}
 }
 
-func TestASnapshotOfANewerProtocolHaltsTheReplicaThatGetsIt(t *testing.T) {
+func TestNewerSnapshotHaltsReceiver(t *testing.T) {
 	m := newMachine(Protocol)
 	told := make(chan error, 1)
 	m.onHalt = func(err error) { told <- err }
@@ -91,7 +91,7 @@ func TestASnapshotOfANewerProtocolHaltsTheReplicaThatGetsIt(t *testing.T) {
 	}
 }
 
-func TestAReplicaThatIsRolledBackBehindASnapshotOfANewerProtocolDoesNotStart(t *testing.T) {
+func TestNewerSnapshotPreventsDowngrade(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.protocol = next })
 	n := r.start("a", true)
 	r.do(foundUSWest())

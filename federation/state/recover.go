@@ -46,13 +46,13 @@ func RecoverIfLost(dir string, opts OfflineOptions, answers func(voter *catalog.
 	return m.state.about, errors.Join(err, d.close())
 }
 
-// recovery is a machine whose snapshot is of the region starting over.
+// recovery is a state machine that resets the region for a new epoch when Raft takes its snapshot.
 type recovery struct {
 	*machine
 	opts    OfflineOptions
 	members raft.Configuration // empty if the quorum is not checked
 	answers func(*catalog.Replica) bool
-	refused error // Raft passes on only the text of it
+	refused error // kept here because Raft does not wrap the error
 }
 
 // Snapshot changes the state to that of a recovered region and copies it.

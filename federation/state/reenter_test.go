@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestARestoredRegistryTakesOverWhatTheOthersHold(t *testing.T) {
+func TestRegisterRegionCatchesUpRestoredRegistry(t *testing.T) {
 	r := founded(t)
 	r.ok(register("eu-central", "f1", "eu-1"))
 	r.ok(register("asia-east", "f2", "asia-1"))
@@ -34,7 +34,7 @@ func TestARestoredRegistryTakesOverWhatTheOthersHold(t *testing.T) {
 	r.refuse(&NextEpoch{Region: "eu-central", Founder: "f", Attempt: "x", AtLeast: MaxEpoch + 1}, ErrInvalid)
 }
 
-func TestATokenIsRetriedForTheSameReplicaOnly(t *testing.T) {
+func TestRedeemTokenRetryRequiresSameReplica(t *testing.T) {
 	r := withToken(t)
 	b := replica("b", "west-2")
 	r.ok(redeem("kb", &b))
@@ -45,7 +45,7 @@ func TestATokenIsRetriedForTheSameReplicaOnly(t *testing.T) {
 	r.ok(redeem("kb", &b))
 }
 
-func TestATokenForAnotherRegionIsRetriedForAWhileOnly(t *testing.T) {
+func TestRedeemTokenRetryExpiresAcrossRegions(t *testing.T) {
 	r := withToken(t)
 	r.ok(redeem("kb", nil))
 	r.now = r.now.Add(crossRegionRetryWindow)
@@ -54,7 +54,7 @@ func TestATokenForAnotherRegionIsRetriedForAWhileOnly(t *testing.T) {
 	r.refuse(redeem("kb", nil), ErrTokenUsed)
 }
 
-func TestAReplicaKeepsTheKeyItWasAdmittedWith(t *testing.T) {
+func TestUpdateReplicaKeepsKey(t *testing.T) {
 	r := founded(t)
 	next := replica("a", "west-1")
 	next.PublicKey, next.PeerAddress = []byte("key of another"), "127.0.0.1:9"
@@ -64,7 +64,7 @@ func TestAReplicaKeepsTheKeyItWasAdmittedWith(t *testing.T) {
 	}
 }
 
-func TestTheObjectsOfAnOnlyRegionAreTrustedAfterARestore(t *testing.T) {
+func TestMergeObjectsTrustsOnlyRegionAfterRestore(t *testing.T) {
 	r := founded(t)
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: "default"}
 	r.ok(&PutObject{ObjectKey: key, Spec: []byte(`{}`)})

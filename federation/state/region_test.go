@@ -24,7 +24,7 @@ func (stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn,
 	return net.DialTimeout("tcp", string(address), timeout)
 }
 
-// testRegion is some replicas of one region in this process.
+// testRegion runs the replicas of one region in this process.
 type testRegion struct {
 	t     testing.TB
 	mu    sync.Mutex
@@ -33,7 +33,7 @@ type testRegion struct {
 	nodes map[string]*Node
 	loops map[string]context.CancelFunc
 	tweak func(*Options)
-	hooks func(*VoterHooks) // changes those of replicas that are started from now on
+	hooks func(*VoterHooks) // changes the hooks of replicas that start later
 }
 
 func newTestRegion(t *testing.T, tweak func(*Options)) *testRegion {
@@ -186,8 +186,7 @@ func (r *testRegion) leader() *Node {
 	return nil
 }
 
-// mustLead waits for a leader: there is none while an election runs, which may be
-// at any time, on a machine that stands still for as long as a heartbeat may take.
+// mustLead waits for a leader. On a loaded machine, an election can start at any time.
 func (r *testRegion) mustLead() (name string, leader *Node) {
 	r.t.Helper()
 	await.True(r.t, patience, "somebody to lead", func() bool {
@@ -198,12 +197,10 @@ func (r *testRegion) mustLead() (name string, leader *Node) {
 	return name, leader
 }
 
-// patience is for what takes milliseconds or seconds, on a machine that may stand
-// still meanwhile.
+// patience is generous, because a loaded machine can pause the test.
 const patience = time.Minute
 
-// do proposes as a forwarder does: to whoever leads, with one id, until it is
-// accepted.
+// do proposes a command to the current leader, and retries with the same ID until it is accepted.
 func (r *testRegion) do(cmd Command) Result {
 	r.t.Helper()
 	env, err := NewEnvelope(Meta{ID: NewID(), Actor: "op"}, cmd)
@@ -242,7 +239,7 @@ func (r *testRegion) holds(n *Node, i int) {
 	await.True(r.t, patience, fmt.Sprintf("%d services", i), func() bool { return services(n) == i })
 }
 
-// services is how many of them the replica has.
+// services returns the number of services that a replica has.
 func services(n *Node) (count int) {
 	n.Read(func(s *State) { count = len(s.Sets()) })
 	return count

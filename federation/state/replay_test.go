@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// mirror is the reference of a stream's reader: snapshots and deltas, no more.
+// mirror is a reference implementation of a stream's reader, which applies snapshots and deltas.
 type mirror struct {
 	version catalog.Version
 	records map[catalog.RecordKey]string
@@ -41,7 +41,7 @@ func (m *mirror) apply(t *rapid.T, d catalog.Delta) {
 	}
 }
 
-// drawCommand makes commands over few names, so that they meet.
+// drawCommand generates a random command. It uses few names, so that commands often affect the same records.
 func drawCommand(t *rapid.T, now time.Time) Command {
 	name := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name")
 	cluster := rapid.SampledFrom([]string{"west-1", "west-2"}).Draw(t, "cluster")
@@ -86,9 +86,8 @@ func drawCommand(t *rapid.T, now time.Time) Command {
 	return rapid.SampledFrom(all).Draw(t, "command")
 }
 
-// TestReplayRestoreAndStreamAgree runs any commands and holds three readers to
-// the same end: one that replays all, one that restores a snapshot taken at any
-// point and replays the rest, and one that follows the deltas from any point.
+// After random commands, three readers must have the same state. The first replays the whole log, the second restores a snapshot
+// and replays the rest, and the third follows the deltas.
 func TestReplayRestoreAndStreamAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		full, late := NewState(), (*State)(nil)
@@ -151,7 +150,7 @@ func follow(t *rapid.T, s *State, m *mirror, delta *catalog.Delta) {
 	}
 }
 
-func TestDeltasResumeFromTheRingOrNotAtAll(t *testing.T) {
+func TestDeltasSince(t *testing.T) {
 	r := founded(t)
 	start := r.s.Version()
 	for i := range ringDeltas + 1 {
@@ -173,7 +172,7 @@ func TestDeltasResumeFromTheRingOrNotAtAll(t *testing.T) {
 	}
 }
 
-func TestACopyIsNotTouchedByLaterChanges(t *testing.T) {
+func TestCloneIsIndependent(t *testing.T) {
 	r := founded(t)
 	r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
 	copied := r.s.clone()

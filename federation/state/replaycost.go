@@ -32,7 +32,7 @@ type replayCost struct {
 	due chan struct{} // signalled when a snapshot may be due
 
 	mu            sync.Mutex
-	total         int64 // of all entries that this process has applied
+	total         int64 // the cost of all entries that this process has applied
 	covered       int64 // the part of total that the newest snapshot contains
 	snapshotBytes int64
 }

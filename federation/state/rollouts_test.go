@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestARegionWritesOnlyItsOwnRolloutObjectsAndOnlyWhatItHasRead(t *testing.T) {
+func TestPutRolloutChecksWriterAndGeneration(t *testing.T) {
 	write := func(kind catalog.ObjectKind, name string, seen uint64) RolloutWrite {
 		return RolloutWrite{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: json.RawMessage(`{}`), Seen: seen}
 	}

@@ -2,10 +2,10 @@ package state
 
 import "testing"
 
-func TestSidecarsAreRefusedWhileAReplicaDoesNotKnowThem(t *testing.T) {
+func TestSidecarsAreRefusedWithOlderReplica(t *testing.T) {
 	marked := func(account string) *PutSets {
 		cmd := putSet("west-1", "kube", "checkout", "e1")
-		cmd.Upserts[0].Endpoints[0].Slot = 1 // needs an older protocol, which must not decide
+		cmd.Upserts[0].Endpoints[0].Slot = 1 // requires an older protocol, but the newest one must win
 		cmd.Upserts = append(cmd.Upserts, putSet("west-1", "kube", "cart", "e1", "e2").Upserts...)
 		cmd.Upserts[1].Endpoints[1].Sidecar = account
 		return cmd

@@ -127,7 +127,7 @@ func checkSlots(next, old *catalog.EndpointSet) error {
 		// A group that appears when no slot is free joins the slot of another, which is then uneven.
 		mixed := slices.ContainsFunc(members[e.Slot], func(o catalog.Endpoint) bool { return !alike(o) })
 		for slot := uint8(1); slot <= catalog.MaxSlots; slot++ {
-			cameFrom := func(o catalog.Endpoint) bool { return before[o.ID].Slot == slot } // and must not return there
+			cameFrom := func(o catalog.Endpoint) bool { return before[o.ID].Slot == slot } // an endpoint must not get its former slot
 			switch empty := len(members[slot]) == 0; {
 			case empty && shared:
 				return fmt.Errorf("endpoint %s shares slot %d, although %d is free", e.ID, e.Slot, slot)

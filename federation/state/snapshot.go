@@ -95,8 +95,8 @@ func (s *State) write(f *frameWriter) {
 	}
 }
 
-// ReadSnapshot reads what [State.WriteSnapshot] wrote. [ErrCorrupt] is damage;
-// [ErrFormat] and [ErrProtocol] say that a newer build wrote it.
+// ReadSnapshot reads what [State.WriteSnapshot] wrote. It returns [ErrCorrupt] for damaged data, and [ErrFormat] or [ErrProtocol]
+// if a newer release wrote it.
 func ReadSnapshot(r io.Reader) (*State, error) {
 	f, err := newFrameReader(r, magicSnapshot, "snapshot")
 	if err != nil {
@@ -127,7 +127,7 @@ func readState(f *frameReader) (*State, error) {
 			return nil, ErrCorrupt.withf("frame %d (%s): %v", f.count, brief.Prefix(fr.Kind, 64), err)
 		}
 		if err := s.understoodBy(Protocol); err != nil {
-			return nil, err // before a frame that this build does not know passes for damage
+			return nil, err // check the protocol first, so that an unknown frame is not reported as corruption
 		}
 	}
 }

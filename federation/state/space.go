@@ -14,7 +14,7 @@ type space struct {
 	free uint64 // for a process without privileges
 	size uint64
 
-	freeFiles, files uint64 // how many there can be; 0 where a file system has no such bound
+	freeFiles, files uint64 // free and total inodes; 0 if the file system has no limit
 }
 
 // spaceOf measures the file system that holds a directory.
@@ -23,7 +23,7 @@ func spaceOf(dir string) (space, error) {
 	if err := unix.Statfs(dir, &at); err != nil {
 		return space{}, fmt.Errorf("measure the free space of %s: %w", dir, err)
 	}
-	block := uint64(at.Bsize) // of different types on different systems
+	block := uint64(at.Bsize) // the type of Bsize depends on the platform
 	return space{free: block * uint64(at.Bavail), size: block * at.Blocks, freeFiles: uint64(at.Ffree), files: uint64(at.Files)}, nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestADiskIsLowWhenLittleIsFreeBothInBytesAndInProportion(t *testing.T) {
+func TestLowSpaceThresholds(t *testing.T) {
 	const mib, gib = 1 << 20, 1 << 30
 	for _, tt := range []struct {
 		name string
@@ -28,7 +28,7 @@ func TestADiskIsLowWhenLittleIsFreeBothInBytesAndInProportion(t *testing.T) {
 	}
 }
 
-func TestTheDiskOfADirectoryIsMeasured(t *testing.T) {
+func TestSpaceOf(t *testing.T) {
 	at, err := spaceOf(t.TempDir())
 	if err != nil || at.size == 0 || at.free > at.size {
 		t.Errorf("found %+v, %v", at, err)

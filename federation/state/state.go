@@ -21,14 +21,14 @@ const (
 	historyLimit = 10
 	// tokenLimit limits the number of tokens. Long-expired ones are evicted.
 	tokenLimit = 10_000
-	// gravesLimit bounds the memory of dropped tombstones.
+	// gravesLimit is how many dropped tombstones are remembered.
 	gravesLimit = 4096
-	// ringDeltas and ringBytes bound what a stream can resume from.
+	// ringDeltas and ringBytes limit the deltas that are kept for streams to resume from.
 	ringDeltas = 4096
 	ringBytes  = 32 << 20
 )
 
-// MaxClockSkew is how far ahead a clock may be and still be believed.
+// MaxClockSkew is how far ahead a clock may be and still be accepted.
 const MaxClockSkew = 5 * time.Minute
 
 // About describes the region.
@@ -43,15 +43,13 @@ type About struct {
 	Founded time.Time `json:"founded,omitzero"`
 	// Protocol is the version in force; see [RaiseProtocol].
 	Protocol int `json:"protocol"`
-	// NeedsEpoch: the region was recovered or restored and must not publish until
-	// [SetEpoch].
+	// NeedsEpoch means that the region was recovered or restored and must not publish until [SetEpoch].
 	NeedsEpoch bool `json:"needsEpoch,omitempty"`
-	// ObjectsSuspect: the objects may be older than what other regions hold;
-	// [MergeObjects] with Replace refills them.
+	// ObjectsSuspect means that the objects may be older than what other regions hold; [MergeObjects] with Replace refills them.
 	ObjectsSuspect bool `json:"objectsSuspect,omitempty"`
 	// Network is that of the first replica, and never changes. It is empty for the default network.
 	Network string `json:"network,omitempty"`
-	// Slots: the region's endpoints have slots; see [EnableSlots].
+	// Slots is true if the region's endpoints have slots; see [EnableSlots].
 	Slots bool `json:"slots,omitempty"`
 	// RolledBack is when the region last started from an older copy of its data; see [NoteRollback].
 	RolledBack time.Time `json:"rolledBack,omitzero"`
@@ -196,7 +194,7 @@ func (s *State) AnySet(cluster string) *catalog.EndpointSet {
 	return nil
 }
 
-// Health returns the folded health of the set, or nil.
+// Health returns the committed health of the set, or nil.
 func (s *State) Health(key catalog.SetKey) *catalog.HealthTable {
 	return s.facts[catalog.RecordHealth][healthKey(key)].Health
 }

@@ -31,13 +31,13 @@ type Stats struct {
 	// LastContact is when a follower last heard the leader.
 	LastContact time.Time `json:"lastContact,omitzero"`
 	Servers     []Server  `json:"servers"`
-	// Version is of what the region exports.
+	// Version is the version of the region's exported records.
 	Version catalog.Version `json:"version"`
 	// Problems are messages for the operator, each with a remedy.
 	Problems []string `json:"problems,omitempty"`
 }
 
-// Stats returns the figures of now.
+// Stats returns the current statistics.
 func (n *Node) Stats() Stats {
 	st := Stats{
 		State: n.raft.State().String(), Servers: n.Servers(),

@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// subscribers wakes those who wait for one kind of change. Its zero value is ready to use.
+// subscribers notifies the goroutines that wait for one kind of change. Its zero value is ready to use.
 type subscribers struct {
 	mu   sync.Mutex
 	wake map[chan struct{}]struct{}

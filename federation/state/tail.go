@@ -31,8 +31,8 @@ type keptTail struct {
 	raft.LogStore
 
 	mu     wait.Mutex
-	tail   []*raft.Log // what was cut off, in order, until something is stored
-	missed bool        // storing failed, so Raft counts on the tail
+	tail   []*raft.Log // the truncated entries in order, until the next successful write
+	missed bool        // a write has failed, so Raft believes that the tail is still stored
 }
 
 // DeleteRange deletes the entries from first to last, both included.

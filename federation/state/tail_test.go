@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// spreadWarnings is a log that has no room when it is told so.
+// spreadWarnings is a log whose writes can be made to fail, as on a full disk.
 type spreadWarnings struct {
 	raft.LogStore
 	full bool
@@ -29,8 +29,7 @@ func entry(index, term uint64) *raft.Log {
 	return &raft.Log{Index: index, Term: term, Type: raft.LogNoop}
 }
 
-// follower starts a Raft server that follows whoever sends it entries through the
-// transport that is returned.
+// follower starts a Raft follower, and returns a transport with which the test acts as its leader.
 func follower(t *testing.T, log raft.LogStore) *raft.InmemTransport {
 	t.Helper()
 	config := raft.DefaultConfig()
@@ -59,8 +58,7 @@ func follower(t *testing.T, log raft.LogStore) *raft.InmemTransport {
 	return leader
 }
 
-// send has the follower append entries after the one at (previous, its term), and
-// reports whether it did.
+// send asks the follower to append entries after the given index and term, and reports whether it did.
 func send(t *testing.T, leader *raft.InmemTransport, term, previous, previousTerm uint64, entries ...*raft.Log) bool {
 	t.Helper()
 	var answer raft.AppendEntriesResponse
@@ -74,7 +72,7 @@ func send(t *testing.T, leader *raft.InmemTransport, term, previous, previousTer
 	return answer.Success
 }
 
-func TestAFollowerWhoseLogWasFullAfterItsTailWasCutOffGoesOn(t *testing.T) {
+func TestKeptTailLetsFollowerRecoverFromFullDisk(t *testing.T) {
 	for name, c := range map[string]struct {
 		wrap func(raft.LogStore) raft.LogStore
 		want bool
@@ -121,8 +119,7 @@ func holds(t *testing.T, log raft.LogStore, want ...*raft.Log) {
 	}
 }
 
-// cut returns a log of the entries 1 to 4 of term 1 whose tail from 3 on was cut
-// off, and to which nothing could be written since.
+// cut returns a log that had the entries 1 to 4 of term 1. Entries 3 and 4 were truncated, and the next write has failed.
 func cut(t *testing.T) (*keptTail, *spreadWarnings) {
 	t.Helper()
 	disk := &spreadWarnings{LogStore: raft.NewInmemStore()}
@@ -141,7 +138,7 @@ func cut(t *testing.T) (*keptTail, *spreadWarnings) {
 	return log, disk
 }
 
-func TestATailThatCouldNotBeReplacedIsPutBackWhenItIsAskedFor(t *testing.T) {
+func TestKeptTailIsRestoredOnRead(t *testing.T) {
 	log, disk := cut(t)
 	holds(t, disk, entry(2, 1))
 	disk.full = true
@@ -156,9 +153,9 @@ func TestATailThatCouldNotBeReplacedIsPutBackWhenItIsAskedFor(t *testing.T) {
 	holds(t, disk, entry(3, 1), entry(4, 1))
 }
 
-func TestATailThatIsCutOffFurtherUpIsKeptWhole(t *testing.T) {
+func TestKeptTailGrowsWithSecondTruncation(t *testing.T) {
 	log, disk := cut(t)
-	if err := log.DeleteRange(2, 4); err != nil { // the next leader differs earlier
+	if err := log.DeleteRange(2, 4); err != nil { // the next leader's log diverges earlier
 		t.Fatal(err)
 	}
 	disk.full = true
@@ -169,7 +166,7 @@ func TestATailThatIsCutOffFurtherUpIsKeptWhole(t *testing.T) {
 	holds(t, log, entry(2, 1), entry(3, 1), entry(4, 1))
 }
 
-func TestALeaderStoresTheTailBeforeWhatItAddsToIt(t *testing.T) {
+func TestKeptTailIsStoredBeforeNewEntries(t *testing.T) {
 	log, disk := cut(t)
 	if err := log.StoreLog(entry(5, 3)); err != nil {
 		t.Fatal(err)
@@ -177,7 +174,7 @@ func TestALeaderStoresTheTailBeforeWhatItAddsToIt(t *testing.T) {
 	holds(t, disk, entry(3, 1), entry(4, 1), entry(5, 3))
 }
 
-func TestATailIsForgottenOnceItIsReplaced(t *testing.T) {
+func TestKeptTailIsDroppedWhenReplaced(t *testing.T) {
 	log, disk := cut(t)
 	if err := log.StoreLog(entry(3, 2)); err != nil {
 		t.Fatal(err)
@@ -189,7 +186,7 @@ func TestATailIsForgottenOnceItIsReplaced(t *testing.T) {
 	}
 }
 
-func TestATailLeavesNoHoleInFrontOfASnapshot(t *testing.T) {
+func TestKeptTailLeavesNoGapBeforeSnapshot(t *testing.T) {
 	log, disk := cut(t)
 	if err := log.StoreLog(entry(100, 2)); err != nil { // after a snapshot up to 99
 		t.Fatal(err)
@@ -199,7 +196,7 @@ func TestATailLeavesNoHoleInFrontOfASnapshot(t *testing.T) {
 	}
 }
 
-func TestOldEntriesThatAreDeletedAreNoTail(t *testing.T) {
+func TestKeptTailIgnoresCompaction(t *testing.T) {
 	log, disk := cut(t)
 	if err := log.DeleteRange(1, 3); err != nil {
 		t.Fatal(err)

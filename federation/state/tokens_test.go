@@ -22,7 +22,7 @@ func redeem(key string, r *catalog.Replica) *RedeemToken {
 	return out
 }
 
-func TestATokenIsUsedOnceAndRetriedFreely(t *testing.T) {
+func TestRedeemTokenIsSingleUseAndIdempotent(t *testing.T) {
 	r := withToken(t)
 	b := replica("b", "west-2")
 	first, delta := r.ok(redeem("kb", &b))
@@ -61,12 +61,12 @@ func TestBadTokensChangeNothing(t *testing.T) {
 	r.refuse(&CreateToken{ID: "t3", Hash: sum("x"), Purpose: "join", Expires: epoch0}, ErrInvalid)
 }
 
-func TestAnUnknownTokenIsNotAnEmptySecret(t *testing.T) {
+func TestRedeemUnknownTokenWithEmptySecret(t *testing.T) {
 	r := withToken(t)
 	r.refuse(&RedeemToken{ID: "none", SecretHash: sum(""), CSRKey: sum("k"), Purpose: ""}, ErrTokenUnknown)
 }
 
-func TestLongExpiredTokensMakeRoom(t *testing.T) {
+func TestCreateTokenEvictsExpiredTokens(t *testing.T) {
 	r := withToken(t)
 	r.now = epoch0.Add(time.Hour + tokenRetention + time.Second)
 	r.ok(&CreateToken{ID: "t2", Hash: sum("x"), Purpose: "join", Expires: r.now.Add(time.Hour)})
@@ -75,7 +75,7 @@ func TestLongExpiredTokensMakeRoom(t *testing.T) {
 	}
 }
 
-func TestATokenFoundsARegionInOneStep(t *testing.T) {
+func TestRedeemTokenRegistersRegion(t *testing.T) {
 	r := withToken(t)
 	cmd := redeem("k", nil)
 	cmd.Register = &RegisterRegion{Region: "eu-central", Founder: "f1", Clusters: []string{"west-1"}}
@@ -135,7 +135,7 @@ func TestTheRegistryIssuesEpochsThatNeverRepeat(t *testing.T) {
 	r.refuse(&RemoveRegion{Region: "us-west"}, ErrInvalid)
 }
 
-func TestOnlyTheAuthorityRegionKeepsTheRegistry(t *testing.T) {
+func TestRegistryRequiresAuthority(t *testing.T) {
 	r := newRig(t)
 	f := foundUSWest()
 	f.Authority = false
@@ -148,7 +148,7 @@ func TestOnlyTheAuthorityRegionKeepsTheRegistry(t *testing.T) {
 	}
 }
 
-func TestTheTrustListIsComparedAndSet(t *testing.T) {
+func TestPutTrustCompareAndSet(t *testing.T) {
 	r := founded(t)
 	r.ok(&PutTrust{List: []byte("one"), Expect: ptr(uint64(0))})
 	r.refuse(&PutTrust{List: []byte("two"), Expect: ptr(uint64(0))}, ErrConflict)

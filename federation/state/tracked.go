@@ -64,7 +64,7 @@ func (t *trackedStream) track(conn net.Conn) (net.Conn, error) {
 	}
 	t.mu.Unlock()
 	if refusal != nil {
-		_ = conn.Close() // nobody uses it
+		_ = conn.Close()
 		return nil, refusal
 	}
 	return c, nil
@@ -95,7 +95,7 @@ func (t *trackedStream) suspend(suspended bool) {
 	}
 }
 
-// closeAll closes what is open and refuses more.
+// closeAll closes all connections and refuses new ones.
 func (t *trackedStream) closeAll() {
 	t.mu.Lock()
 	t.closed = true
@@ -103,11 +103,11 @@ func (t *trackedStream) closeAll() {
 	t.open = map[*trackedConn]struct{}{}
 	t.mu.Unlock()
 	for c := range conns {
-		_ = c.Conn.Close() // the process is done with it
+		_ = c.Conn.Close()
 	}
 }
 
-// trackedConn forgets itself when it is closed.
+// trackedConn removes itself from its trackedStream when it is closed.
 type trackedConn struct {
 	net.Conn
 	by *trackedStream

@@ -2,9 +2,9 @@ package state
 
 import "testing"
 
-func TestAnUnexportedSetIsRefusedWhileAReplicaDoesNotKnowTheMark(t *testing.T) {
+func TestUnexportedSetIsRefusedWithOlderReplica(t *testing.T) {
 	cmd := putSet("west-1", "kube", "checkout", "e1")
-	cmd.Upserts[0].Identities = []string{"shop/checkout"} // needs an older protocol, which must not decide
+	cmd.Upserts[0].Identities = []string{"shop/checkout"} // requires an older protocol, but the newest one must win
 	cmd.Upserts = append(cmd.Upserts, putSet("west-1", "kube", "canary", "e1").Upserts...)
 	cmd.Upserts[1].Unexported = true
 	r := founded(t)

@@ -26,7 +26,7 @@ func Used(dir string) (used bool) {
 	}
 	defer db.Close()
 	err = db.View(func(tx *bbolt.Tx) error {
-		terms := tx.Bucket([]byte("conf")) // as raft-boltdb names it, and Raft the key
+		terms := tx.Bucket([]byte("conf")) // raft-boltdb defines the bucket name, and Raft the key
 		used = terms != nil && terms.Get([]byte("CurrentTerm")) != nil
 		return nil
 	})

@@ -15,14 +15,15 @@ const maxVoters = 5
 type Candidate struct {
 	// ID is the Raft server id, Name and Cluster those of the replica.
 	ID, Name, Cluster string
-	// Member is in the Raft configuration, Voter as a voter, Leader leads.
+	// Member is true if the server is in the Raft configuration, Voter if it votes, and Leader if it is the leader.
 	Member, Voter, Leader bool
-	// Alive answers; Ready may be promoted: it is caught up and can unseal.
+	// Alive is true if the replica answers. Ready is true if it can be promoted, because it has caught up and can unseal the
+	// secrets.
 	Alive, Ready bool
-	// Gone is not registered (any more) or is leaving: it must not stay.
+	// Gone is true if the replica is not registered or is leaving, and so must be removed.
 	Gone bool
-	// Expired has been dead for so long that it is taken out of the configuration
-	// until it is back. Voters are never taken out for that alone.
+	// Expired is true if the replica has been dead for so long that it is removed from the configuration until it returns. A voter
+	// is never removed for that reason alone.
 	Expired bool
 	// AddedAt breaks ties: the older member stays.
 	AddedAt time.Time
@@ -34,16 +35,16 @@ type Action string
 // The actions.
 const (
 	ActNone     Action = ""
-	ActAdd      Action = "add"      // as a non-voter
-	ActPromote  Action = "promote"  // to a voter
-	ActDemote   Action = "demote"   // to a non-voter
-	ActRemove   Action = "remove"   // from the configuration
-	ActTransfer Action = "transfer" // the lead to it
+	ActAdd      Action = "add"      // add the server as a non-voter
+	ActPromote  Action = "promote"  // make it a voter
+	ActDemote   Action = "demote"   // make it a non-voter
+	ActRemove   Action = "remove"   // remove it from the configuration
+	ActTransfer Action = "transfer" // transfer the leadership to it
 )
 
 // Plan says who should vote, and the one change to make now.
 type Plan struct {
-	// Target are the Raft ids of the voters to arrive at, ordered.
+	// Target lists the Raft IDs of the desired voters, in order.
 	Target []string
 	// Action applies to the server ID.
 	Action Action
@@ -73,9 +74,9 @@ func Voters(candidates []Candidate) Plan {
 type voterPlan struct {
 	all      []Candidate
 	voters   []Candidate
-	live     int            // voters that are alive
-	eligible map[string]int // by cluster: may vote
-	clusters int            // with a live eligible candidate
+	live     int            // the number of live voters
+	eligible map[string]int // the number of eligible candidates in each cluster
+	clusters int            // the number of clusters with a live, eligible candidate
 }
 
 func newVoterPlan(candidates []Candidate) *voterPlan {
@@ -107,7 +108,7 @@ const (
 	leading = iota
 	voting
 	standby
-	dead // a voter without which there might be too few
+	dead // a dead voter, which stays only if there are too few others
 	unfit
 )
 
@@ -190,7 +191,7 @@ func (b *voterPlan) step(target []Candidate) (Action, string) {
 		wanted[c.ID] = true
 	}
 	if b.live < quorum(len(b.voters)) {
-		return b.removeSurplusVoter(wanted) // nothing else could be agreed on
+		return b.removeSurplusVoter(wanted) // without a live quorum, no other change could be committed
 	}
 	if action, id := b.housekeepingStep(); action != ActNone {
 		return action, id
@@ -241,7 +242,7 @@ func (b *voterPlan) removeSurplusVoter(wanted map[string]bool) (Action, string) 
 	return b.dismiss(surplus[0], wanted)
 }
 
-// dismiss returns how to lose a voter, if the quorum can spare it.
+// dismiss returns the step that takes away a server's vote, unless that would lose the quorum.
 func (b *voterPlan) dismiss(c Candidate, wanted map[string]bool) (Action, string) {
 	live := b.live
 	if c.Alive {

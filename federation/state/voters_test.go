@@ -27,7 +27,7 @@ func roster(spec string) []Candidate {
 	return out
 }
 
-func TestWhoVotes(t *testing.T) {
+func TestVoters(t *testing.T) {
 	for name, tc := range map[string]struct{ in, target, step string }{
 		"nobody":                                      {"", "", " "},
 		"one replica votes alone":                     {"a@1:VLA", "a", " "},
@@ -153,7 +153,7 @@ func countLive(cs []Candidate) (n int) {
 	return n
 }
 
-// checkSettled holds a settled configuration to the rule, in a dumb way.
+// checkSettled verifies a settled configuration with a simple implementation of the rules.
 func checkSettled(t interface{ Fatalf(string, ...any) }, cs []Candidate) {
 	var voters, standbys []Candidate
 	per, liveClusters := map[string]int{}, map[string]bool{}
@@ -182,9 +182,8 @@ func checkSettled(t interface{ Fatalf(string, ...any) }, cs []Candidate) {
 	}
 }
 
-// TestEverySmallRegionSettles tries every mix of up to four replicas in three
-// clusters, voters or not, alive or not, beside a live leader.
-func TestEverySmallRegionSettles(t *testing.T) {
+// The test tries every mix of up to four replicas in three clusters, voters or not, alive or not, beside a live leader.
+func TestVotersSettleInEverySmallRegion(t *testing.T) {
 	kinds := []string{"VA", "V", "mAR", "mA", "m", "AR", "VAG", "mG"}
 	var try func(prefix string, left int)
 	try = func(prefix string, left int) {
@@ -204,7 +203,7 @@ func TestEverySmallRegionSettles(t *testing.T) {
 	try("a@0:VLA", 3)
 }
 
-func TestLargeRegionsSettleAndStay(t *testing.T) {
+func TestVotersSettleInLargeRegions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 11).Draw(t, "n")
 		in := "a@0:VLA"
@@ -227,7 +226,7 @@ func TestLargeRegionsSettleAndStay(t *testing.T) {
 		}
 		settled := settle(t, roster(in))
 		checkSettled(t, settled)
-		// The order they are listed in does not matter, and a settled region stays.
+		// The order of the candidates does not matter, and a settled region needs no further change.
 		shuffled := rapid.Permutation(settled).Draw(t, "order")
 		if p := Voters(shuffled); p.Action != ActNone {
 			t.Fatalf("churn: %s %s in %+v", p.Action, p.ID, settled)

@@ -20,7 +20,7 @@ import (
 // leaves such servers behind.
 type voteTransport struct {
 	*raft.NetworkTransport
-	self     string // the Raft id
+	self     string // this replica's Raft ID
 	incoming chan raft.RPC
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// plug is what connects one replica to all others; it can be pulled.
+// plug holds all connections of one replica, so that a test can disconnect it.
 type plug struct {
 	mu    sync.Mutex
 	out   bool
@@ -29,7 +29,7 @@ func (p *plug) pull() {
 	defer p.mu.Unlock()
 	p.out = true
 	for _, c := range p.conns {
-		_ = c.Close() // what its two ends are to notice
+		_ = c.Close()
 	}
 	p.conns = nil
 }
@@ -52,7 +52,7 @@ func (p *plug) carries(c net.Conn) bool {
 	return true
 }
 
-// pluggedStream is Raft through a plug.
+// pluggedStream passes Raft's connections through a plug.
 type pluggedStream struct {
 	raft.StreamLayer
 	plug *plug
@@ -75,12 +75,11 @@ func (s pluggedStream) Dial(address raft.ServerAddress, timeout time.Duration) (
 	return c, err
 }
 
-// plugged returns a region whose replica can be cut off, and none of whose replicas
-// but the first votes before fit says so.
+// plugged returns a region in which the named replica can be disconnected. Replicas are promoted only when fit accepts them.
 func plugged(t *testing.T, name string, fit func(catalog.Replica) bool) (*testRegion, *plug) {
 	p := &plug{}
 	r := newTestRegion(t, func(o *Options) {
-		o.Timing.Heartbeat = 1500 * time.Millisecond // a leader that is slow for a moment stays it
+		o.Timing.Heartbeat = 1500 * time.Millisecond // avoids elections on a busy machine
 		if o.RaftID == name+".d"+name {
 			o.Stream = pluggedStream{o.Stream, p}
 		}
@@ -108,10 +107,10 @@ func (r *testRegion) standbys() {
 	})
 }
 
-func TestAReplicaIsNotPromotedWhileItLacksTheLastPromotion(t *testing.T) {
+func TestPromotionWaitsForPreviousConfiguration(t *testing.T) {
 	suite.Long.Require(t)
 	var fit atomic.Bool
-	var looks atomic.Int64 // at c, by the leader
+	var looks atomic.Int64 // how often the leader has examined c
 	r, c := plugged(t, "c", func(s catalog.Replica) bool {
 		if s.Name == "c" {
 			looks.Add(1)
@@ -133,7 +132,7 @@ func TestAReplicaIsNotPromotedWhileItLacksTheLastPromotion(t *testing.T) {
 	r.write(0)
 }
 
-func TestTwoOfThreeElectALeaderThoughOneMissedAPromotion(t *testing.T) {
+func TestElectionAfterMissedPromotion(t *testing.T) {
 	suite.Long.Require(t)
 	var fit atomic.Bool
 	r, b := plugged(t, "b", func(catalog.Replica) bool { return fit.Load() })
@@ -141,7 +140,7 @@ func TestTwoOfThreeElectALeaderThoughOneMissedAPromotion(t *testing.T) {
 	r.hooks = func(h *VoterHooks) {
 		ready(h)
 		h.Prove = func(_ context.Context, s catalog.Replica) error {
-			if s.Name == "c" { // the second; it is promoted when this returns
+			if s.Name == "c" { // c is promoted second, as soon as this hook returns
 				b.pull()
 			}
 			return nil
@@ -159,7 +158,7 @@ func TestTwoOfThreeElectALeaderThoughOneMissedAPromotion(t *testing.T) {
 	r.holds(r.nodes["b"], 1)
 }
 
-func TestALeaderIsElectedThoughAVoterThatLostItsLogMissedItsPromotion(t *testing.T) {
+func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
 	suite.Long.Require(t)
 	var lost, cut atomic.Bool
 	r, c := plugged(t, "c", nil)
@@ -196,7 +195,7 @@ func TestALeaderIsElectedThoughAVoterThatLostItsLogMissedItsPromotion(t *testing
 	r.write(0)
 }
 
-func TestWhoMayStandForElection(t *testing.T) {
+func TestEffectiveCandidateID(t *testing.T) {
 	server := func(id string, suffrage raft.ServerSuffrage) raft.Server {
 		return raft.Server{ID: raft.ServerID(id), Suffrage: suffrage}
 	}
@@ -217,7 +216,7 @@ func TestWhoMayStandForElection(t *testing.T) {
 	}
 }
 
-func TestWhoMayVote(t *testing.T) {
+func TestMayVote(t *testing.T) {
 	conf := func(ids ...string) (c raft.Configuration) {
 		for _, id := range ids {
 			c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Suffrage: raft.Voter})
@@ -241,11 +240,11 @@ func TestWhoMayVote(t *testing.T) {
 	}
 }
 
-// Only the right index is taken by Raft for the configuration that a change begins
-// from.
-func TestTheIndexOfTheConfigurationIsKnown(t *testing.T) {
+// Raft accepts a change of the configuration only with the index of the current one.
+func TestConfigurationIndex(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.TrailingLogs = 1 })
-	r.hooks = func(h *VoterHooks) { h.Alive = func(catalog.Replica) bool { return true } } // no change but those below
+	// prevents automatic changes of the configuration
+	r.hooks = func(h *VoterHooks) { h.Alive = func(catalog.Replica) bool { return true } }
 	r.three()
 	exact := func(when string) {
 		t.Helper()

@@ -20,9 +20,8 @@ import (
 // Named is one document of a file of export rules.
 type Named = strictyaml.Named[catalog.ExportRule]
 
-// Parse reads a file of export rules. The rules are valid (see
-// [catalog.ValidateExportRule]), at least one, in the order of the file, each name
-// once. The error joins every mistake that was found, one per line.
+// Parse reads a file of export rules. The rules are valid (see [catalog.ValidateExportRule]), at least one, in the order of the
+// file, each name once. The error lists every problem, one per line.
 func Parse(data []byte) ([]Named, error) {
 	return strictyaml.Documents(data, strictyaml.Form[catalog.ExportRule]{
 		Kind: "ExportRule", One: "export rule", Many: "export rules",

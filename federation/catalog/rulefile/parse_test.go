@@ -21,7 +21,7 @@ name: default-deny
 spec: {services: ["*/*"], clusters: []}
 `
 
-func TestAFileOfExportRulesIsRead(t *testing.T) {
+func TestParse(t *testing.T) {
 	got, err := Parse([]byte(everything))
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func TestAFileOfExportRulesIsRead(t *testing.T) {
 	}
 }
 
-func TestMistakesAreReportedWithTheirLines(t *testing.T) {
+func TestParseReportsErrorsWithLines(t *testing.T) {
 	const pattern = `: expected NAMESPACE/NAME, where each part is a DNS label with at most one '*' wildcard, for example payments/api, payments/* or */*`
 	for _, tt := range []struct {
 		name, file string

@@ -33,9 +33,8 @@ import (
 // Named is one document of a schedules file.
 type Named = strictyaml.Named[catalog.Schedule]
 
-// Parse returns the schedules of a file in order. There is at least one, and their names are unique.
-// They pass [catalog.ValidateSchedule], except that the coordinating region may be empty. The error
-// lists every mistake, one per line.
+// Parse returns the schedules of a file in order. There is at least one, and their names are unique. They pass
+// [catalog.ValidateSchedule], except that the coordinating region may be empty. The error lists every problem, one per line.
 func Parse(data []byte) ([]Named, error) {
 	found, err := strictyaml.Documents(data, strictyaml.Form[catalog.Schedule]{
 		Kind: "DrillSchedule", One: "schedule", Many: "schedules", Validate: validate,
@@ -48,7 +47,7 @@ func Parse(data []byte) ([]Named, error) {
 
 func validate(name string, s catalog.Schedule) []error {
 	s = s.Canonical()
-	s.Region = cmp.Or(s.Region, "here") // the agent fills in its own
+	s.Region = cmp.Or(s.Region, "here") // a placeholder, because the agent fills in its own region
 	var all interface{ Unwrap() []error }
 	if errors.As(catalog.ValidateSchedule(name, s), &all) {
 		return all.Unwrap()

@@ -9,11 +9,9 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// The simulated federation: region A with three replicas observes B and C, of
-// three replicas each. Every replica of A sends each of them five echoes a
-// second, rotated over their replicas, and asks its siblings five times a second
-// what they saw. Every packet, those between siblings too, is lost with 20 %.
-// The verdict is that of A's first replica.
+// In the simulation, region A observes regions B and C. Each has three replicas. Every replica of A sends five heartbeats per
+// second to each of the two regions, in round-robin order, and asks the other replicas of A for their observations equally often.
+// 20 % of all packets are lost. The tests check the decisions of A's first replica.
 const (
 	replicas = 3
 	observed = 2
@@ -27,7 +25,7 @@ type losses interface {
 	arrives(path int, at time.Duration) bool
 }
 
-// independent loses every packet on its own.
+// independent drops each packet independently of the others.
 type independent struct {
 	rng *rand.Rand
 	rtt float64 // share of round trips that succeed
@@ -40,7 +38,7 @@ func (l *independent) arrives(int, time.Duration) bool { return l.rng.Float64() 
 // everything.
 type bursts struct {
 	rng       *rand.Rand
-	good, bad time.Duration // mean length of a stay
+	good, bad time.Duration // the mean duration of each state
 	chains    [][2]chain
 }
 
@@ -79,7 +77,7 @@ func (l *bursts) passes(c *chain, at time.Duration) bool {
 type eye struct {
 	window   verdict.Window
 	evidence time.Duration
-	arriving []time.Duration // when the answers under way arrive, in order
+	arriving []time.Duration // the arrival times of the replies in flight, in order
 	target   int
 }
 
@@ -91,10 +89,10 @@ func (e *eye) deliver(now time.Duration) {
 	}
 }
 
-// hearsay is what a sibling said of one region, and when.
+// hearsay is another local replica's report about one region.
 type hearsay struct {
 	at, evidence time.Duration
-	window       verdict.Window // as it was then
+	window       verdict.Window // at the time of the report
 }
 
 type outage struct {
@@ -106,13 +104,13 @@ type simulation struct {
 	rules   verdict.Rules
 	loss    losses
 	eyes    [replicas][observed]eye
-	said    [replicas][observed]hearsay      // by the siblings of replica 0
-	credit  float64                          // echoes that replica 0 sends for dead siblings
-	paused  [verdict.MaxPauses]verdict.Pause // the last ones of replica 0
+	said    [replicas][observed]hearsay      // what the other local replicas have reported to replica 0
+	credit  float64                          // heartbeats that replica 0 sends in place of dead local replicas
+	paused  [verdict.MaxPauses]verdict.Pause // the latest pauses of replica 0
 	states  []verdict.State
 	outages []outage // in order, not overlapping
-	pauses  []outage // of replica 0, to come
-	over    int      // outages that are
+	pauses  []outage // the future pauses of replica 0
+	over    int      // the number of outages that have ended
 	echoes  int
 }
 
@@ -129,7 +127,7 @@ func newSimulation(loss losses) *simulation {
 // run simulates until end.
 func (s *simulation) run(end time.Duration) result {
 	var res result
-	var seen, back bool // of the outage at hand
+	var seen, back bool // whether the current outage and its recovery were detected
 	next := 0
 	for now := period; now < end; now += period {
 		if p, ok := s.pausedAt(now); ok {
@@ -189,8 +187,7 @@ func (s *simulation) pausedAt(now time.Duration) (outage, bool) {
 	return p, true
 }
 
-// lateAnswers: what arrived during a pause lay in the socket's buffer. The
-// siblings went on without us.
+// lateAnswers delivers the replies that waited in the socket's buffer during a pause. The other local replicas kept running.
 func (s *simulation) lateAnswers(now time.Duration) {
 	for r := range s.eyes[0] {
 		for k := range s.eyes[0][r].arriving {
@@ -205,7 +202,7 @@ func (s *simulation) lateAnswers(now time.Duration) {
 	}
 }
 
-// exchange sends the echoes of one period.
+// exchange sends the heartbeats of one period.
 func (s *simulation) exchange(now time.Duration) {
 	own := s.share(now)
 	for i := range s.eyes {
@@ -224,8 +221,8 @@ func (s *simulation) exchange(now time.Duration) {
 	}
 }
 
-// share is how many echoes replica 0 sends in this period: the region's fifteen
-// a second, divided by the replicas that it believes alive.
+// share is how many heartbeats replica 0 sends in this period: the region's fifteen a second, divided by the replicas that it
+// believes alive.
 func (s *simulation) share(now time.Duration) int {
 	living := 1
 	for i := 1; i < replicas; i++ {
@@ -250,7 +247,7 @@ func (s *simulation) echo(i, r int, at time.Duration) {
 	}
 }
 
-// listen: sibling i says what it saw itself.
+// listen receives the observations of local replica i.
 func (s *simulation) listen(i int, now time.Duration) {
 	for r := range s.eyes[i] {
 		e := &s.eyes[i][r]
@@ -278,8 +275,7 @@ func (s *simulation) down(region int, at time.Duration) bool {
 	return o.region == region && o.start <= at && at < o.end
 }
 
-// suspicious spares the judgement when no region can change its state: one that
-// is not silent stays so while it has evidence.
+// suspicious reports whether any region could change its state. The simulation skips failure detection otherwise, to save time.
 func (s *simulation) suspicious(now time.Duration) bool {
 	for r := range s.states {
 		last := verdict.Never
@@ -328,7 +324,7 @@ func length() time.Duration {
 	return 30 * 24 * time.Hour
 }
 
-// everyTwoHours makes real losses of B at random moments, each of 20 s.
+// everyTwoHours returns outages of region B at random times, each of 20 s.
 func everyTwoHours(rng *rand.Rand, end time.Duration) []outage {
 	var list []outage
 	for at := time.Hour; at+time.Minute < end; at += time.Hour + time.Duration(rng.Int64N(int64(2*time.Hour))) {
@@ -337,7 +333,7 @@ func everyTwoHours(rng *rand.Rand, end time.Duration) []outage {
 	return list
 }
 
-func TestThirtyDaysOfLossGiveNoFalseVerdictAndEveryRealLossIsSeen(t *testing.T) {
+func TestJudgeOverThirtyDaysOfPacketLoss(t *testing.T) {
 	suite.Simulations.Require(t)
 	const seed = 20261122
 	models := []struct {

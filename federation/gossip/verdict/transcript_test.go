@@ -185,7 +185,7 @@ func (s *script) judge(out *bytes.Buffer) {
 	}
 }
 
-func TestWithoutItsPausesAnObserverHasLookedSinceTheLastOne(t *testing.T) {
+func TestJudgeWithoutPauseListCountsFromLastPause(t *testing.T) {
 	const s = time.Second
 	lost := []verdict.Link{{Evidence: 3 * s, Sent: 30}, {Evidence: 9 * s, Sent: 30}}
 	for _, tt := range []struct {

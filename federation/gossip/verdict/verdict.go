@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Never is the moment of something that has not happened.
+// Never is the time of an event that has not happened.
 const Never time.Duration = math.MinInt64 / 4
 
 // Rules are the thresholds of failure detection. The zero value is not useful; see [Standard].
@@ -27,7 +27,7 @@ type Rules struct {
 	Back time.Duration
 }
 
-// Standard returns the rules that the federation runs by.
+// Standard returns the thresholds that replicas use.
 func Standard() Rules {
 	return Rules{
 		Silence:  2 * time.Second,
@@ -60,7 +60,7 @@ const MaxPauses = 8
 // Pause is an interval in which the observer's process was paused.
 type Pause struct{ From, To time.Duration }
 
-// observedTime is for how long the observer did not stand still since a moment.
+// observedTime returns how long the observer has been running since the given time, excluding pauses.
 func (o Observer) observedTime(since time.Duration) time.Duration {
 	if o.Paused > 0 && o.Pauses == ([MaxPauses]Pause{}) {
 		since = max(since, o.Paused)
@@ -83,9 +83,9 @@ type Link struct {
 	Sent int
 	// BackSent and BackAnswered count within the last [Rules.Back].
 	BackSent, BackAnswered int
-	// Synced: the replication stream of the region has caught up.
+	// Synced is true if the replication stream of the region has caught up.
 	Synced bool
-	// Refuses: since the last evidence, the hosts of all its replicas have refused a connection.
+	// Refuses is true if the hosts of all the region's replicas have refused a connection since the last evidence.
 	Refuses bool
 }
 
@@ -97,9 +97,13 @@ type State struct {
 	Answering time.Duration
 }
 
-// Judge returns the next state of each region, given its link and its previous
-// state at the same index, and whether the observer is isolated: every other
-// region, and there is at least one, is silent.
+// Judge returns the next state of each region. links and prev have one entry for each region, at the same index. isolated is true
+// if there are other regions and all of them are silent.
+//
+// A fault of the observer's own network must not be blamed on another region. So a region that has exceeded its silence becomes
+// silent only while some other peer still answers, or when no region at all is left. The second case matters because a local
+// outage makes the regions exceed their silence at slightly different times. Waiting for the last one marks them all together, and
+// the observer reports itself as isolated instead of reporting one failed region after another.
 func (r Rules) Judge(o Observer, links []Link, prev []State) (next []State, isolated bool) {
 	next = make([]State, len(links))
 	alone := r.alone(o, links, prev)
@@ -114,15 +118,15 @@ func (r Rules) Judge(o Observer, links []Link, prev []State) (next []State, isol
 	return next, allSilent(next)
 }
 
-// exceededSilence reports that a region gives no evidence although it was asked enough, or that it refuses
-// connections. A refusal must outlast the freshness of other regions, because a local firewall may cause it.
+// exceededSilence reports whether a region has given no evidence despite enough heartbeats, or refuses connections. A refusal must
+// outlast the freshness of other regions, because a local firewall may cause it.
 func (r Rules) exceededSilence(o Observer, l Link) bool {
 	silence := o.observedTime(l.Evidence)
 	proven := silence >= r.Silence && l.Sent >= r.MinSent || l.Refuses && silence >= r.Fresh
 	return proven && o.Now-o.Paused >= r.Settle
 }
 
-// alone reports that there is no region left that might answer.
+// alone reports whether every other region has either exceeded its silence, or is silent and not answering.
 func (r Rules) alone(o Observer, links []Link, prev []State) bool {
 	for i, l := range links {
 		if !r.exceededSilence(o, l) && (!prev[i].Silent || r.fresh(o, l.Evidence)) {
@@ -147,6 +151,10 @@ func (r Rules) othersAnswer(o Observer, links []Link, not int) bool {
 func (r Rules) fresh(o Observer, at time.Duration) bool { return o.Now-at < r.Fresh }
 
 // checkRecovery decides whether an unreachable region is reachable again.
+//
+// Recovery is slower than detection, so that a flapping link does not move traffic back and forth. The region must answer for the
+// whole of [Rules.Back], and any gap restarts that time. Its replication stream must also have caught up. Otherwise clients would
+// return to the endpoints that the region had before the outage.
 func (r Rules) checkRecovery(o Observer, l Link, s State) State {
 	switch {
 	case !r.fresh(o, l.Evidence):

@@ -29,7 +29,7 @@ func (w *Window) Answer(now time.Duration) {
 	w.count[w.head%buckets].answered++
 }
 
-// Sum returns what was counted in the span before now, to the step.
+// Sum returns the counts of the span before now, with a resolution of 100 ms.
 func (w *Window) Sum(now, span time.Duration) (sent, answered int) {
 	first := max(bucketOf(now-span), w.head-buckets+1, 0)
 	for b := first; b <= w.head; b++ {
