@@ -48,25 +48,25 @@ type Tracker struct {
 	Peers   *membership.Peers
 	Gossip  *gossip.Gossip
 	Log     *slog.Logger
-	Told    bool // by its configuration, or by what runs its pod
-	Fixed   bool // its configuration says where it listens for other replicas
+	Told    bool // the configuration or the pod's runner sets the advertised addresses
+	Fixed   bool // the configuration sets the listen addresses for other replicas
 	Trials  Trials
 
-	Look  func() (interfaces.Machine, error) // nil: of this machine
-	Bound []net.Addr                         // what the replica listens on for others
+	Look  func() (interfaces.Machine, error) // lists the machine's addresses; nil uses the real interfaces
+	Bound []net.Addr                         // the addresses at which the replica listens for other replicas
 
 	// These fields are used during startup, and afterwards only by FollowAddress.
-	histories, stored addressHistories // as known, and as in the data directory
-	dnsOpenedAt       string           // the address that DNSAddress went by; "" if DNS has a configured one
+	histories, stored addressHistories // the copy in memory, and the one in the data directory
+	dnsOpenedAt       string           // the address that DNSAddress used; "" if the DNS address is configured
 	slowHosts         map[string]bool  // names whose lookup timed out during the start
 
 	mu         sync.Mutex
 	lastSeen   interfaces.Machine // the last list of addresses that could be read
 	lastSeenAt time.Time
-	At         catalog.Replica // with the addresses that this machine has now
-	gone       string          // the address that it had; "" if it has it still
-	since      time.Time       // when that was seen
-	twin       bool            // another machine is this replica, too, at the recorded address
+	At         catalog.Replica // the replica's record, with the machine's current addresses
+	gone       string          // the address that the machine has lost, or ""
+	since      time.Time       // when the loss was noticed
+	twin       bool            // another machine answers as this replica at the recorded address
 	found      map[string]answered
 	untried    map[string]untried
 }
@@ -101,7 +101,7 @@ func (w *Tracker) hasDuplicate(ctx context.Context) bool {
 	defer conn.Close()
 	from, _, _ := net.SplitHostPort(conn.LocalAddr().String())
 	to, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-	return from != to // else it has reached itself
+	return from != to // equal addresses mean that the replica has connected to itself
 }
 
 func (w *Tracker) noteDuplicate(twin bool) {
@@ -197,7 +197,7 @@ func (w *Tracker) reached(now time.Time) bool {
 	return false
 }
 
-// WithoutUDP says which siblings reach the replica over TCP and not over UDP; "" for none.
+// WithoutUDP describes the local replicas that reach this one over TCP but not over UDP. It returns "" if there are none.
 func (w *Tracker) WithoutUDP(now time.Time) string {
 	var names []string
 	at := ""

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// at is a machine with these addresses.
+// at returns a machine with the given addresses.
 func at(addresses ...string) interfaces.Machine {
 	m := interfaces.Machine{Default4: "eth0"}
 	for _, a := range addresses {
@@ -24,7 +24,7 @@ func at(addresses ...string) interfaces.Machine {
 	return m
 }
 
-func TestAReplicaKnowsThatItsMachineHasAnotherAddress(t *testing.T) {
+func TestTrackerDetectsAddressChange(t *testing.T) {
 	record := func(host string) catalog.Replica {
 		return catalog.Replica{PeerAddress: net.JoinHostPort(host, "7443"), GossipAddress: net.JoinHostPort(host, "7946")}
 	}
@@ -42,7 +42,7 @@ func TestAReplicaKnowsThatItsMachineHasAnotherAddress(t *testing.T) {
 		"another network":                      {"10.0.0.3", at("10.0.0.3/24"), at("192.0.2.9/24"), "192.0.2.9", "10.0.0.3"},
 	} {
 		dir, self := datadir.Dir(t.TempDir()), record(tt.self)
-		for _, m := range []interfaces.Machine{tt.first, tt.now} { // a start, and the next
+		for _, m := range []interfaces.Machine{tt.first, tt.now} { // two consecutive starts
 			w := Tracker{Info: &datadir.ReplicaInfo{Replica: self}, Dir: dir, Look: func() (interfaces.Machine, error) { return m, nil }}
 			if _, err := w.LocateSelf(); err != nil {
 				t.Fatal(err)
@@ -58,7 +58,7 @@ func TestAReplicaKnowsThatItsMachineHasAnotherAddress(t *testing.T) {
 	}
 }
 
-func TestAnAddressIsTriedOnceAndAgainOnlyIfItFailed(t *testing.T) {
+func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
 	var all Trials
 	now := time.Unix(1000, 0)
 	hear := func(peer string) *pb.AddressTrial { return all.Hear("c", peer, "10.0.0.3:7946", now) }
@@ -94,8 +94,8 @@ func TestAnAddressIsTriedOnceAndAgainOnlyIfItFailed(t *testing.T) {
 	}
 }
 
-// A sibling of an older build answers, and does not try where a replica says that it is.
-func TestAReplicaThatOnlyOlderBuildsCouldFindSaysWhatToDo(t *testing.T) {
+// A replica with an older release answers, but does not test announced addresses.
+func TestDisplacedAdviceWithOlderReplicas(t *testing.T) {
 	now := time.Unix(1000, 0)
 	w := Tracker{}
 	w.move(catalog.Replica{PeerAddress: "10.0.0.3:7443", GossipAddress: "10.0.0.3:7946"}, addressHistories{"10.0.0.3": {}}, at("10.0.0.33/24"), now)
@@ -107,18 +107,19 @@ func TestAReplicaThatOnlyOlderBuildsCouldFindSaysWhatToDo(t *testing.T) {
 			t.Errorf("expected that it says %q: %v; found %q", advice, want, got)
 		}
 	}
-	says(nil, false) // it may be about to try
+	says(nil, false) // the other replica may be about to test the address
 	now = now.Add(trialTimeout)
 	says(nil, false)
 	now = now.Add(untriedFor)
 	says(nil, true)
-	says(&pb.AddressTrial{PeerAddress: "10.0.0.33:7443", GossipAddress: "10.0.0.33:7946", PeerError: "refused"}, false) // upgraded
+	// the other replica was upgraded
+	says(&pb.AddressTrial{PeerAddress: "10.0.0.33:7443", GossipAddress: "10.0.0.33:7946", PeerError: "refused"}, false)
 }
 
-func TestAReplicaNoticesThatItsListenAddressIsGone(t *testing.T) {
+func TestBindingDetectsLostAddress(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {
-		missing []bool // a second each
+		missing []bool // one sample per second
 		want    bool
 	}{
 		"it hears":                        {[]bool{false, false, false, false, false, false, false, false}, false},

@@ -78,7 +78,7 @@ type follower struct {
 	formerAbsent time.Time // the last step before a former address came back
 }
 
-// step looks at the machine once, and reports whether the replica must restart.
+// step checks the machine's addresses once, and reports whether the replica must restart.
 func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	m, err := f.LocateSelf()
 	if err != nil {
@@ -112,7 +112,7 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	if (len(f.Members.Siblings()) == 0 || f.reached(now)) && f.commit(at, m) {
 		return true
 	}
-	_, deaf := f.lostAddress(m) // siblings cannot reach a socket at the old address
+	_, deaf := f.lostAddress(m) // other replicas cannot reach a socket that is bound to the lost address
 	return deaf && !f.Fixed || dnsMisplaced
 }
 

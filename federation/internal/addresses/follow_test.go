@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/internal/region/membership"
 )
 
-// phase is what a machine has for a while, and where its only replica must be at the end.
+// phase gives a machine some addresses for a while, and says where its replica must be at the end.
 type phase struct {
 	addresses string // such as "eth0=10.1.0.5/24 eth1="; "" if they cannot be listed
 	lasts     time.Duration
@@ -38,7 +38,7 @@ func (p phase) look() (m interfaces.Machine, err error) {
 	return m, nil
 }
 
-func TestWhereAReplicaGoesWhenItsAddressIsLost(t *testing.T) {
+func TestFollowAddress(t *testing.T) {
 	const home, eth0, eth1 = "10.1.0.5", "eth0=10.1.0.5/24 ", "eth1=10.2.0.5/24 "
 	const short, long = 20 * time.Second, otherInterfaceAfter + 20*time.Second
 	for name, phases := range map[string][]phase{
@@ -88,7 +88,7 @@ func play(t *testing.T, phases []phase) {
 		if dns, err = w.DNSAddress(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		f = &follower{Tracker: w, twinChecked: time.Now().AddDate(1, 0, 0)} // there is no network to look for a twin in
+		f = &follower{Tracker: w, twinChecked: time.Now().AddDate(1, 0, 0)} // skip the search for a duplicate, which needs a network
 	}
 	for _, current = range phases {
 		if current.reboot {
@@ -105,7 +105,7 @@ func play(t *testing.T, phases []phase) {
 	}
 }
 
-func TestTheLastAddressesStayWhileTheyCannotBeListed(t *testing.T) {
+func TestOwnAddressesSurviveListingError(t *testing.T) {
 	current := phase{addresses: "eth0=10.1.0.5/24"}
 	w := &Tracker{Log: slog.New(slog.DiscardHandler), Look: func() (interfaces.Machine, error) { return current.look() }}
 	want := w.OwnAddresses()

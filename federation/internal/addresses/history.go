@@ -24,8 +24,8 @@ const (
 	otherInterfaceAfter = 5 * time.Minute
 	// maxFormer limits the addresses that a replica remembers in order to return to them.
 	maxFormer = 8
-	// homesFile stores a home for each host. Releases up to 0.2 read only homes.json, which lists
-	// the hosts, and ignore this file.
+	// homesFile stores an [addressHistory] for each host. Releases up to 0.2 read only homes.json, which lists the hosts, and
+	// ignore this file.
 	homesFile = "interfaces.json"
 )
 
@@ -33,7 +33,7 @@ const (
 type addressHistory struct {
 	// Interface is where the address was seen last; "" if that is unknown.
 	Interface string `json:"interface,omitempty"`
-	// Former are the addresses that the replica left by itself to get here, oldest first.
+	// Former lists the addresses from which the replica has moved automatically, oldest first.
 	Former []netip.Addr `json:"former,omitempty"`
 }
 
@@ -45,8 +45,8 @@ func addressesOf(r *catalog.Replica) []*string {
 	return []*string{&r.PeerAddress, &r.GossipAddress, &r.DNSAddress}
 }
 
-// relocated returns the replica with the addresses that it has now, and the host that was this
-// machine's and no longer is; "" if there is none. With anywhere it considers every interface.
+// relocated returns the replica's record with its current addresses, and the host that the machine has lost, or "" if it has lost
+// none. If anywhere is true, a replacement may be on any interface.
 func relocated(self catalog.Replica, known addressHistories, m interfaces.Machine, anywhere bool) (now catalog.Replica, gone string) {
 	for _, address := range addressesOf(&self) {
 		host, port, err := net.SplitHostPort(*address)
@@ -94,7 +94,7 @@ func returned(self catalog.Replica, known addressHistories, m interfaces.Machine
 	return self
 }
 
-// afterMove adds the homes of a replica that moves by itself.
+// afterMove returns the histories with the new addresses of a replica that moves automatically.
 func (h addressHistories) afterMove(from, to catalog.Replica, m interfaces.Machine) addressHistories {
 	next := addressHistories{}
 	maps.Copy(next, h)

@@ -131,8 +131,8 @@ func (j JoinTrial) askGossip(ctx context.Context, here, trustDomain string, othe
 // udpTrial is the result of a UDP test between this machine and another replica.
 type udpTrial struct {
 	port, other     string
-	known, arrived  bool // whether it is known if something of the other arrived here, and if it did
-	asked, answered bool // whether the other was asked for an echo, and did answer
+	known, arrived  bool // whether the inbound direction was tested, and whether a packet arrived
+	asked, answered bool // whether a heartbeat was sent to the other replica, and whether it replied
 }
 
 // warnings describes each direction in which UDP does not pass.
@@ -145,7 +145,7 @@ func (u udpTrial) warnings() (list []string) {
 	case !u.asked || u.answered:
 	case u.arrived:
 		list = append(list, fmt.Sprintf("UDP from this machine to %s does not arrive%s", u.other, advice))
-	default: // it may be the answer that is lost
+	default: // either the request or the reply may have been lost
 		list = append(list, fmt.Sprintf("UDP from this machine to %s gets no answer%s", u.other, advice))
 	}
 	return list

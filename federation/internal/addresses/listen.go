@@ -120,7 +120,7 @@ func (w *Tracker) DNSAddress(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	udp, err := net.ResolveUDPAddr("udp", address) // of the port only
+	udp, err := net.ResolveUDPAddr("udp", address) // only the port needs resolving
 	if err != nil {
 		return "", fmt.Errorf("DNS address %s: %w; pass an IP address with --dns", advertised, err)
 	}
@@ -146,7 +146,7 @@ func (w *Tracker) AnnouncedDNS(ctx context.Context) []netip.Addr {
 func hostAddresses(ctx context.Context, lookup func(ctx context.Context, network, host string) ([]netip.Addr, error), address string) (out []netip.Addr, err error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil || host == "" {
-		return nil, nil // it says nothing of an address
+		return nil, nil // the address has no host
 	}
 	ips := []netip.Addr{}
 	if ip, err := netip.ParseAddr(host); err == nil {
@@ -207,7 +207,7 @@ func LookUp(ctx context.Context, lookup func(ctx context.Context, network, host 
 		return netip.AddrPort{}, err
 	}
 	ips = slices.DeleteFunc(ips, func(ip netip.Addr) bool {
-		return ip.IsUnspecified() || ResolvesToLoopback(host, ip) // with the former some resolvers refuse
+		return ip.IsUnspecified() || ResolvesToLoopback(host, ip) // filtering resolvers answer with 0.0.0.0
 	})
 	if len(ips) == 0 {
 		return netip.AddrPort{}, fmt.Errorf("host %s: expected an address that others can reach, found none; check its DNS records and /etc/hosts", host)
@@ -216,8 +216,7 @@ func LookUp(ctx context.Context, lookup func(ctx context.Context, network, host 
 	return netip.AddrPortFrom(ips[at].Unmap(), uint16(port)), nil
 }
 
-// ownEndpoint is an address of this machine at which a socket that listens at local is
-// reached.
+// ownEndpoint returns an address of this machine that reaches a socket listening at local.
 func ownEndpoint(local net.Addr) netip.AddrPort {
 	at := local.(*net.UDPAddr).AddrPort()
 	ip := at.Addr().Unmap()

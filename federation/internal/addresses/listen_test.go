@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestTheAnnouncedDNSAddressIsThatOfItsHost(t *testing.T) {
+func TestHostAddresses(t *testing.T) {
 	lookup := func(_ context.Context, _, host string) ([]netip.Addr, error) {
 		if host != "dns.test" {
 			return nil, errors.New("no such host")
@@ -39,14 +39,14 @@ func TestTheAnnouncedDNSAddressIsThatOfItsHost(t *testing.T) {
 	}
 }
 
-func TestTheOwnGossipAddressIsLookedUpOnceAndNotForLong(t *testing.T) {
+func TestLookUp(t *testing.T) {
 	ip := netip.MustParseAddr
 	known := map[string][]netip.Addr{
 		"both.test":    {ip("2001:db8::7"), ip("192.0.2.7")},
 		"six.test":     {ip("2001:db8::7")},
 		"mapped.test":  {ip("::ffff:192.0.2.8")},
-		"refused.test": {ip("0.0.0.0"), ip("::")}, // as resolvers that filter answer
-		"debian.test":  {ip("127.0.1.1")},         // as /etc/hosts says on the machine itself
+		"refused.test": {ip("0.0.0.0"), ip("::")}, // the answer of a filtering resolver
+		"debian.test":  {ip("127.0.1.1")},         // Debian's entry for the machine's own name in /etc/hosts
 		"localhost":    {ip("127.0.0.1")},
 		"empty.test":   {},
 	}
@@ -84,7 +84,7 @@ func TestTheOwnGossipAddressIsLookedUpOnceAndNotForLong(t *testing.T) {
 	})
 }
 
-func TestInsteadOfANameAReplicaTellsAnAddressOfItsSocketOrMachine(t *testing.T) {
+func TestOwnEndpoint(t *testing.T) {
 	udp := func(address string) net.Addr { return net.UDPAddrFromAddrPort(netip.MustParseAddrPort(address)) }
 	for local, want := range map[string]string{"127.0.0.1:7946": "127.0.0.1:7946", "[::ffff:192.0.2.1]:7946": "192.0.2.1:7946"} {
 		if got := ownEndpoint(udp(local)); got.String() != want {
@@ -96,12 +96,12 @@ func TestInsteadOfANameAReplicaTellsAnAddressOfItsSocketOrMachine(t *testing.T) 
 	}
 }
 
-func TestWhereToListenHoldsNoNameThatWouldBeLookedUpAgain(t *testing.T) {
+func TestListenAddressResolvesHostName(t *testing.T) {
 	r := &Tracker{Log: slog.New(slog.DiscardHandler)}
 	for _, tt := range []struct{ configured, advertised, want string }{
 		{"", "127.0.0.1:7443", "127.0.0.1:7443"},
 		{"", ":7443", ":7443"},
-		{"", "240.0.0.1:7443", ":7443"}, // of no machine
+		{"", "240.0.0.1:7443", ":7443"}, // no machine has this address
 		{"", "nowhere.invalid:7443", ":7443"},
 		{":7443", "240.0.0.1:443", ":7443"},
 	} {
@@ -115,7 +115,7 @@ func TestWhereToListenHoldsNoNameThatWouldBeLookedUpAgain(t *testing.T) {
 	}
 }
 
-func TestANameThatLeadsToTheMachineItselfIsNoPlaceToListenAt(t *testing.T) {
+func TestResolvesToLoopback(t *testing.T) {
 	for _, tt := range []struct {
 		host, found string
 		want        bool

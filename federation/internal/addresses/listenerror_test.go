@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/internal/host/interfaces"
 )
 
-func TestWhatKeepsDNSFromListeningIsSaidWithWhatToDo(t *testing.T) {
+func TestObstacleExplainsListenErrors(t *testing.T) {
 	held := func(netip.AddrPort) (interfaces.Holder, bool) {
 		return interfaces.Holder{Address: netip.MustParseAddr("127.0.0.53"), User: "systemd-resolve"}, true
 	}

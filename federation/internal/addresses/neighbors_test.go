@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-func TestJoinWarnsIfANewRegionDoesNotSeemToLieInItsNetwork(t *testing.T) {
+func TestJoinWarnsOfUnreachableNeighbors(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

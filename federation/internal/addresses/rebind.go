@@ -24,7 +24,8 @@ func (w *Tracker) Rebind(ctx context.Context) error {
 			continue
 		}
 		old, missing := w.lostAddress(m)
-		if lost := bound.lost(missing, time.Now()); lost && (old.IsLoopback() || !m.Choose(old).IsLoopback()) { // it has another one
+		// Restart only when the machine has another usable address.
+		if lost := bound.lost(missing, time.Now()); lost && (old.IsLoopback() || !m.Choose(old).IsLoopback()) {
 			return ErrMoved
 		}
 	}
@@ -42,7 +43,7 @@ func isNamed(address string) bool {
 // machine never had may be a floating address that arrives later.
 type binding struct {
 	had   bool
-	since time.Time // when it went missing
+	since time.Time // when the address disappeared
 }
 
 func (b *binding) lost(missing bool, now time.Time) bool {

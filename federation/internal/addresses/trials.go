@@ -46,7 +46,7 @@ type trial struct {
 // is none yet.
 func (t *Trials) Hear(replica, peer, gossip string, now time.Time) *pb.AddressTrial {
 	if ValidateHostPort("peer address", peer) != nil || ValidateHostPort("gossip address", gossip) != nil {
-		return nil // of a build that does not say
+		return nil // older releases announce no addresses
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

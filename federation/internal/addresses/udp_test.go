@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// A sibling of an older build takes part in no gossip over TCP, so that the replica may wait.
-func TestAReplicaThatWaitsNamesUDPIfThatIsClosed(t *testing.T) {
+// An older release cannot gossip over TCP, so blocked UDP can keep this replica waiting.
+func TestWithoutUDP(t *testing.T) {
 	now := time.Unix(1000, 0)
 	var w Tracker
 	w.At.PeerAddress, w.At.GossipAddress = "10.0.0.9:7443", "10.0.0.9:7946"
@@ -27,7 +27,7 @@ func TestAReplicaThatWaitsNamesUDPIfThatIsClosed(t *testing.T) {
 	}
 }
 
-func TestEachWayOnWhichUDPDoesNotPassIsNamed(t *testing.T) {
+func TestUDPTrialWarnings(t *testing.T) {
 	const here, there, unsure = "UDP 7946 from b (10.0.0.4) to this machine does not arrive",
 		"UDP from this machine to b (10.0.0.4) does not arrive", "UDP from this machine to b (10.0.0.4) gets no answer"
 	for name, tt := range map[string]struct {

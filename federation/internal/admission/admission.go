@@ -53,7 +53,7 @@ type Admission struct {
 	Ingress bool
 	pods    *attest.Reviewer // nil without Kubernetes
 	cluster kubernetes.Interface
-	// svids counts the requests of pods by what came of them.
+	// svids counts the requests of pods by outcome.
 	svids *prometheus.CounterVec
 }
 
@@ -116,7 +116,7 @@ func (a *Admission) Redeem(ctx context.Context, j enroll.Admission) error {
 			return consensus.EnrollError(err)
 		}
 		cmd.Admit = &state.AdmitReplica{Replica: j.Replica}
-		cmd.Admit.Replica.Network = a.Members.Self.Network // Check has refused any other
+		cmd.Admit.Replica.Network = a.Members.Self.Network // Check has refused any other network
 	} else {
 		by, err := json.Marshal(redeemedElsewhere{
 			Redeemer: token.Redeemer{Region: j.Replica.Region, Name: j.Replica.Name}, Cluster: j.Replica.Cluster, DiskID: j.Replica.DiskID,

@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Check reports why Admit would refuse.
+// Check returns the error with which Admit would refuse a join, or nil.
 func (a *Admission) Check(ctx context.Context, j enroll.Admission) error {
 	if err := issuer.CheckNames(j.Request); err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestAJoinerIsSentOnlyToEndpointsThatAreKnownToWork(t *testing.T) {
+func TestSampleEndpointsUsesOnlyHealthyOnes(t *testing.T) {
 	backend := func(source string, check *catalog.Check, health catalog.Health, addresses ...string) catalog.Backend {
 		b := catalog.Backend{Set: &catalog.EndpointSet{Source: source, Check: check, Ports: []catalog.Port{
 			{Name: "dns", Protocol: catalog.UDP, Number: 53}, {Name: "http", Protocol: catalog.TCP, Number: 80}, {Name: "admin", Protocol: catalog.TCP, Number: 81},
@@ -30,7 +30,7 @@ func TestAJoinerIsSentOnlyToEndpointsThatAreKnownToWork(t *testing.T) {
 	}
 }
 
-func TestOnlyNetworksWithoutAGatewayAreNamedInWarnings(t *testing.T) {
+func TestGatewayWarnings(t *testing.T) {
 	networks := map[string]string{"aws-1": "aws", "aws-2": "aws", "gcp-1": "gcp", "gcp-2": "gcp", "unknown": ""}
 	topology := &catalog.Topology{Region: "aws-1", Networks: networks, Pools: map[string]*catalog.GatewayPool{"aws-2": {Region: "aws-2"}}}
 	got := gatewayWarnings(networks, topology)

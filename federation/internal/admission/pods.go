@@ -180,7 +180,7 @@ func attestError(err error) error {
 func (a *Admission) logIssued(pod attest.Pod, chain [][]byte, origin string) {
 	leaf, err := identity.ParseCertificate(chain[0])
 	if err != nil {
-		return // the pod verifies, too, and says so
+		return // the pod verifies the certificate too, and reports the error
 	}
 	a.Log.Info("a pod got its certificate", "id", leaf.URIs[0].String(), "namespace", pod.Namespace, "serviceAccount", pod.ServiceAccount,
 		"pod", pod.Name, "uid", pod.UID, "node", pod.Node, "credential", pod.Credential,

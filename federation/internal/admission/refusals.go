@@ -31,7 +31,7 @@ func NewRefusals(region *consensus.Region) *Refusals {
 	return &Refusals{region: region, limit: rate.NewLimiter(rate.Every(refusalEvery), refusalsAtOnce), queue: make(chan refusal, refusalsAtOnce)}
 }
 
-// Note does not block. What exceeds the rate is counted in the next entry.
+// Note queues a refusal without blocking. Refusals above the rate limit are only counted, in the next entry.
 func (r *Refusals) Note(actor, origin, call, reason string) {
 	if r.limit.Allow() {
 		select {

@@ -46,7 +46,7 @@ type Clock struct {
 	start  time.Time // read from the monotonic clock
 
 	mu sync.Mutex
-	// accepted is what the wall clock showed at start, going by the last reading that was trusted.
+	// accepted is the wall time at start, as derived from the last trusted reading.
 	accepted time.Time
 	// jumped is the uptime at which an unconfirmed forward jump was first seen; negative if there is none.
 	jumped time.Duration

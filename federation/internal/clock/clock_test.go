@@ -42,7 +42,7 @@ func expect(t *testing.T, c *Clock, offset time.Duration, trusted bool) {
 	}
 }
 
-func TestTheMajorityOfTheRegionsDecides(t *testing.T) {
+func TestClockFollowsMajorityOfRegions(t *testing.T) {
 	type regions = map[string][]time.Duration
 	for name, c := range map[string]struct {
 		own     time.Duration
@@ -71,7 +71,7 @@ func TestTheMajorityOfTheRegionsDecides(t *testing.T) {
 	}
 }
 
-func TestAJumpIsNoticedAtOnce(t *testing.T) {
+func TestClockDetectsJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{peers: map[string][]time.Duration{"west": {0, 0}}}
 		c, errRan := m.clock(), errors.New("the task ran")
@@ -89,7 +89,7 @@ func TestAJumpIsNoticedAtOnce(t *testing.T) {
 	})
 }
 
-func TestASingleReplicaWaitsBeforeItBelievesAJump(t *testing.T) {
+func TestClockOfSingleReplicaAcceptsJumpAfterGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{}
 		c := m.clock()
@@ -108,7 +108,7 @@ func TestASingleReplicaWaitsBeforeItBelievesAJump(t *testing.T) {
 	})
 }
 
-func TestAClockThatIsNotSetIsNotTrustedAndItsCorrectionIs(t *testing.T) {
+func TestClockIsUntrustedUntilSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{offset: time.Unix(0, 0).Sub(trueTime())}
 		c := m.clock()
@@ -118,7 +118,7 @@ func TestAClockThatIsNotSetIsNotTrustedAndItsCorrectionIs(t *testing.T) {
 	})
 }
 
-func TestAStartingReplicaWaitsBrieflyForTheOthers(t *testing.T) {
+func TestClockWaitsForPeersAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := (&machine{silent: 2}).clock()
 		expect(t, c, 0, false)

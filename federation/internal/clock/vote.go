@@ -27,11 +27,11 @@ func offsetsByRegion(peers []Peer, wall time.Time) map[string][]time.Duration {
 	return offsets
 }
 
-// vote compares the own clock with the others. It returns the offset of the majority if that
-// contradicts the own clock, and an error unless the majority confirms it.
+// vote compares the local clock with the others. It returns the offset of the majority if that contradicts the local clock, and an
+// error unless the majority confirms it.
 //
-// Each region has one vote, which is that of most of its replicas. So a single region cannot move
-// the time of another one, however many replicas it has.
+// Each region has one vote, which is that of most of its replicas. So a single region cannot move the time of another one, however
+// many replicas it has.
 func vote(ownRegion string, offsets map[string][]time.Duration) (time.Duration, error) {
 	own, united := majority(append(offsets[ownRegion], 0))
 	votes := []time.Duration{own}

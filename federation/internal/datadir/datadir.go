@@ -245,7 +245,7 @@ func (d Dir) usable(path string, e fs.DirEntry, err error) error {
 	case err != nil:
 	case e.IsDir():
 		need |= unix.W_OK | unix.X_OK
-	case filepath.Ext(path) == ".db" || e.Name() == "lock": // others are replaced as a whole
+	case filepath.Ext(path) == ".db" || e.Name() == "lock": // only these files are modified in place; the rest are replaced
 		need |= unix.W_OK
 	}
 	if err == nil {

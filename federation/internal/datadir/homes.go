@@ -17,7 +17,7 @@ func (d Dir) HomesFile() string { return d.Path("homes.json") }
 func (d Dir) Homes(self catalog.Replica, m interfaces.Machine) ([]string, error) {
 	var homes []string
 	if b, err := os.ReadFile(d.HomesFile()); err == nil {
-		_ = json.Unmarshal(b, &homes) // a damaged file is written anew
+		_ = json.Unmarshal(b, &homes) // a damaged file is rewritten
 	}
 	var now []string
 	for _, address := range []string{self.PeerAddress, self.GossipAddress, self.DNSAddress} {

@@ -61,7 +61,7 @@ type Rekeyed struct {
 // RekeyedFile holds what [Dir.Rekeyed] returns.
 func (d Dir) RekeyedFile() string { return d.Path("identity", "rekeyed.json") }
 
-// Rekeyed returns false if nothing was noted yet.
+// Rekeyed returns the record of the last key replacement, or false if there is none.
 func (d Dir) Rekeyed() (r Rekeyed, ok bool) {
 	b, err := os.ReadFile(d.RekeyedFile())
 	ok = err == nil && json.Unmarshal(b, &r) == nil

@@ -32,7 +32,7 @@ func (d Dir) RenewDiskID(info *ReplicaInfo) (aside string, err error) {
 	rand.Read(id)
 	disk := hex.EncodeToString(id)
 	aside = d.Path("raft.lost-" + disk)
-	if os.Remove(d.Raft()) != nil { // there is something in it
+	if os.Remove(d.Raft()) != nil { // the directory is not empty
 		if err := os.Rename(d.Raft(), aside); err != nil {
 			return "", err
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestRootLeavesItsFilesToTheOwnerOfTheDirectory(t *testing.T) {
+func TestReturnToOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("requires root")
 	}

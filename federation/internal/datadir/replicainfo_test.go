@@ -17,7 +17,7 @@ const goodCard = `{
 }
 `
 
-func TestAMistakeInAnEditedCardIsNamedBeforeAnyAdviceThatLosesData(t *testing.T) {
+func TestReplicaInfoExplainsEditingErrors(t *testing.T) {
 	for _, tt := range []struct{ old, edited, want string }{
 		{`7443",`, `7443"`, "comma is probably missing on line 5"},
 		{`10.0.0.1:7443`, `10.0.0.2`, `line 5: peerAddress: expected HOST:PORT, found "10.0.0.2"`},
@@ -43,7 +43,7 @@ func TestAMistakeInAnEditedCardIsNamedBeforeAnyAdviceThatLosesData(t *testing.T)
 	}
 }
 
-func TestADiskIDThatAnEditorSavedIsUnchanged(t *testing.T) {
+func TestDiskIDIgnoresTrailingNewline(t *testing.T) {
 	d := Dir(t.TempDir())
 	if err := os.WriteFile(d.DiskIDFile(), []byte("0123abcd\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -250,7 +250,7 @@ func (s *Service) rekey(ctx context.Context, leaver catalog.Replica, heldCA bool
 	}
 	answer, err := s.ChangeCA(ctx, change)
 	out = answer.GetPlan()
-	if !heldCA || err != nil { // a taint revokes them in every region
+	if !heldCA || err != nil { // otherwise the taint revokes the tokens in every region
 		out = append(out, s.RevokeOpenTokens(ctx, leaver))
 	}
 	if heldCA && err != nil {
@@ -332,7 +332,7 @@ func (s *Service) awaitGone(ctx context.Context, raftID string) []string {
 	for {
 		servers := s.Stats().Servers
 		isLeaver := func(m state.Server) bool { return m.ID == raftID }
-		if raftID == s.Self.RaftID() && s.isUnknown() { // it may never get the configuration without it
+		if raftID == s.Self.RaftID() && s.isUnknown() { // a removed replica may never receive the new configuration
 			servers = slices.DeleteFunc(servers, isLeaver)
 		}
 		if !slices.ContainsFunc(servers, isLeaver) || ctx.Err() != nil {

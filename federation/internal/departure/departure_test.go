@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestLeavingWarnsOfWhatTheRegionCouldNoLongerDo(t *testing.T) {
+func TestLossWarnings(t *testing.T) {
 	for _, c := range []struct {
 		name                      string
 		remaining, usable, voters int

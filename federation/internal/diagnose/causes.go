@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/internal/signals/health"
 )
 
-// Investigate lets the features ask other replicas about the traffic that fails. They ask nobody while none does.
+// Investigate lets the features ask other replicas about the traffic that fails. They send no requests while no traffic fails.
 func (v *View) Investigate(ctx context.Context) {
 	for i, snapshot := range v.Features {
 		if investigator, is := snapshot.(health.Investigator); is {

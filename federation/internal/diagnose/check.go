@@ -20,7 +20,7 @@ const (
 	info         = feature.Info
 	maxSuggested = feature.MaxListed
 	maxPerCode   = 20 // problems of one code that are listed one by one
-	// maxCombined is the number of further problems whose scope the line after those names.
+	// maxCombined limits how many of the omitted problems contribute to the scope of their summary line.
 	maxCombined = 200
 )
 
@@ -28,14 +28,14 @@ const (
 func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 	out := &pb.CheckResponse{}
 	var found []feature.Problem
-	finder := map[string]string{} // by code, and by code and subject
+	finder := map[string]string{} // the examination that found a problem, keyed by code and also by code and subject
 	for _, e := range v.examine() {
 		if len(e.Problems) > 0 || !e.Skipped {
 			out.Checked = append(out.Checked, e.Name)
 		}
 		for _, p := range e.Problems {
 			found, finder[p.Code.String()+" "+p.Subject] = append(found, p), e.Name
-			finder[p.Code.String()] = e.Name // for the line that stands for those left out
+			finder[p.Code.String()] = e.Name // for the line that summarizes the omitted problems
 		}
 	}
 	v.excuseStarting(found)
@@ -49,7 +49,7 @@ func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 	return out, found
 }
 
-// abridged lists at most maxAlike problems of each code, so that they do not hide the other problems.
+// abridged lists at most maxPerCode problems of each code, so that they do not hide the other problems.
 func abridged(found []feature.Problem) []feature.Problem {
 	var out []feature.Problem
 	for i := 0; i < len(found); {

@@ -34,7 +34,7 @@ func clusterWith(name, prefixes string) (c ClusterView) {
 
 func TestOverlappingPodCIDRsAreReportedOncePerPairOfClusters(t *testing.T) {
 	for name, tt := range map[string]struct {
-		source string // of cluster b; empty if it exports nothing
+		source string // the source of cluster b, or "" if it exports nothing
 		a, b   string
 		want   string
 	}{

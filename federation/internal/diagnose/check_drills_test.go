@@ -15,7 +15,7 @@ func evacuating(region string) catalog.Drill {
 	}
 }
 
-func TestCheckTellsOfDrillsThatDidNotGoWell(t *testing.T) {
+func TestCheckReportsDrills(t *testing.T) {
 	drillOf := func(change func(*catalog.DrillView)) []catalog.DrillView {
 		d := catalog.DrillView{Drill: evacuating("us-west"), Phase: catalog.PhaseHold}
 		d.ID, d.State, d.Begun, d.Actor = "d1", catalog.DrillRunning, noon.Add(-time.Minute), "ada"

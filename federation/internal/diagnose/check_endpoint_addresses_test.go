@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// part is what a cluster exports of a service: "REGION/CLUSTER SOURCE PORT ADDRESS...".
+// part parses a backend from "REGION/CLUSTER SOURCE PORT ADDRESS...".
 func part(text string) catalog.Backend {
 	words := strings.Fields(text)
 	region, cluster, _ := strings.Cut(words[0], "/")
@@ -20,7 +20,7 @@ func part(text string) catalog.Backend {
 	return b
 }
 
-func TestCheckFindsAddressesThatCannotBeMeant(t *testing.T) {
+func TestCheckEndpointAddresses(t *testing.T) {
 	for name, tt := range map[string]struct {
 		peers    string
 		services []string // parts of one service, separated by ";"
@@ -61,7 +61,7 @@ func TestCheckFindsAddressesThatCannotBeMeant(t *testing.T) {
 	}
 }
 
-func TestPodsWithTheSameAddressAreNoEndpointsOfTwoClusters(t *testing.T) {
+func TestDuplicateEndpointAdviceDependsOnSource(t *testing.T) {
 	for source, want := range map[string]string{"kube": "networks that do not overlap", "file": "only from the cluster in which they run"} {
 		s := &catalog.Service{Backends: []catalog.Backend{part("us/a " + source + " 80 10.42.0.7 10.42.0.8"), part("eu/b " + source + " 80 10.42.0.7 10.42.0.9")}}
 		found := (&View{Services: []*catalog.Service{s}}).checkEndpointAddresses()
@@ -71,7 +71,7 @@ func TestPodsWithTheSameAddressAreNoEndpointsOfTwoClusters(t *testing.T) {
 	}
 }
 
-func TestOneNetworkOfClientsInTwoServicesFilesIsFound(t *testing.T) {
+func TestCheckFindsClientNetworkInTwoFiles(t *testing.T) {
 	network := []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}}
 	for sources, want := range map[string]int{"file file": 1, "kube kube": 0, "file kube": 0} {
 		one, two, _ := strings.Cut(sources, " ")
@@ -86,7 +86,7 @@ func TestOneNetworkOfClientsInTwoServicesFilesIsFound(t *testing.T) {
 	}
 }
 
-func TestAnEndpointsOwnPortTellsItFromAnother(t *testing.T) {
+func TestDuplicateEndpointsConsiderPortOverrides(t *testing.T) {
 	a, b := part("us/a file 80 10.1.0.1"), part("eu/b file 80 10.1.0.1")
 	b.Set.Endpoints[0].Ports = map[string]uint16{"http": 81}
 	s := &catalog.Service{Backends: []catalog.Backend{a, b}}

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// problemCases has every case that was registered with provoke.
+// problemCases holds all cases that registerCases has added.
 var problemCases []problemCase
 
 // provoke registers cases for the tests of check. Every code in docs/problems.md needs one.
@@ -74,8 +74,8 @@ func problemLines(r *pb.CheckResponse) string {
 	return strings.Join(lines, "; ")
 }
 
-// Only one replica has each trouble here, which is the hardest case for the others.
-func TestEveryProblemIsReportedOnEveryReplicaOfTheRegion(t *testing.T) {
+// Only one replica has the problem, so the other replicas can learn of it only from its report.
+func TestCheckReportsEveryProblemOnEveryReplica(t *testing.T) {
 	for _, c := range problemCases {
 		t.Run(c.name, func(t *testing.T) {
 			troubled := healthyView()
@@ -97,7 +97,7 @@ func TestEveryProblemIsReportedOnEveryReplicaOfTheRegion(t *testing.T) {
 	}
 }
 
-func TestEveryDocumentedProblemIsProvokedByATest(t *testing.T) {
+func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 	provoked := map[string]bool{}
 	note := func(r *pb.CheckResponse) {
 		for _, p := range r.GetProblems() {

@@ -89,7 +89,7 @@ func (v *View) checkSecrets() []feature.Problem {
 		p := feature.Problem{Severity: severe, Code: codeSecretLocked, Subject: "secret " + secret.Name, Expected: "this replica's key can unseal the secret", Found: err.Error(),
 			Action: "check whether the replica uses the data directory that it joined with, and put back a copy of identity/seal.key; " +
 				"see its state: federator status. Only if that key is lost, run federator leave " + v.Self.Name + ", and join again"}
-		if errors.Is(err, identity.ErrNotRecipient) { // a voter that is new, most likely
+		if errors.Is(err, identity.ErrNotRecipient) { // most likely a newly promoted voter
 			p.Severity, p.Action = warning, "the leader seals the secret for a new voter within seconds; if the problem persists, read the leader's log"
 		}
 		out = append(out, p)

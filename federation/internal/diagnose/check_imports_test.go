@@ -29,7 +29,7 @@ func importTroubles() []problemCase {
 	}
 }
 
-func TestStatusTellsHowTheImportsAre(t *testing.T) {
+func TestStatusShowsImports(t *testing.T) {
 	v := healthyView()
 	if got := v.Status().GetImports(); got != nil {
 		t.Errorf("outside of Kubernetes it tells %v", got)

@@ -32,7 +32,8 @@ func withExternal(spec external.Spec, unresolved ...string) func(*View) {
 	return func(v *View) { v.Features = append(v.Features, external.Snapshot{Source: verdicts}) }
 }
 
-// unresolvedHost is a host name that keeps so many addresses. The tests of package federation provoke a real one.
+// unresolvedHost is a host name that fails to resolve. Its value is the number of addresses that it keeps. The tests of package
+// federation use a real one.
 type unresolvedHost int
 
 func (kept unresolvedHost) Examine(*feature.Facts) []feature.Examination {

@@ -70,7 +70,7 @@ func (v *View) checkReach() []feature.Problem {
 			p.Found += v.failingProbes(r.Name)
 		case catalog.Out:
 			p.Action += ". Only if the region is permanently lost, run "
-			if r.Authority { // it cannot be removed while it is the authority
+			if r.Authority { // the authority region cannot be removed
 				p.Action += "federator ca takeover --key-file RECOVERY-KEY, and then "
 			}
 			p.Action += "federator region remove " + r.Name

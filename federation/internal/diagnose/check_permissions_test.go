@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestCheckNamesTheRightsThatAreMissing(t *testing.T) {
+func TestCheckPermissions(t *testing.T) {
 	v := &View{}
 	if found := v.checkPermissions(); len(found) != 0 {
 		t.Errorf("without a cluster: expected nothing, found %+v", found)

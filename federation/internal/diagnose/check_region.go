@@ -51,7 +51,7 @@ var (
 
 func (v *View) checkReady() []feature.Problem {
 	if v.diskHangs() {
-		return nil // disk-hung says why
+		return nil // the problem disk-hung reports the cause
 	}
 	var out []feature.Problem
 	for _, what := range v.WaitingFor {
@@ -81,7 +81,7 @@ func (v *View) checkRaft() []feature.Problem {
 			return []feature.Problem{{Severity: severe, Code: codeRaftHalted, Subject: v.replicaSubject(),
 				Expected: "the replica can apply every entry of the Raft log", Found: err.Error(),
 				Action: "run a newer release on this replica; no data is lost, and the other replicas keep working", Since: v.Started}}
-		case "disk", "disk-low", "disk-hung", "disk-slow", "needs-epoch", state.ErrNotLeader.Code: // looked at elsewhere
+		case "disk", "disk-low", "disk-hung", "disk-slow", "needs-epoch", state.ErrNotLeader.Code: // other checks report these
 		default:
 			out = append(out, feature.Problem{Severity: severe, Code: codeRaft, Subject: v.replicaSubject(), Expected: "Raft reports no errors", Found: err.Error(), Action: "read the agent's log"})
 		}

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// What loses data is advised after what costs nothing: a replica behind a firewall, and
-// a directory that is not mounted, look like one that is lost.
-func TestNoRemedyLosesDataBeforeTheHarmlessCauses(t *testing.T) {
+// Advice that loses data must come after the harmless checks. A replica behind a firewall or with an unmounted directory looks
+// like a lost one.
+func TestAdviceListsHarmlessCausesFirst(t *testing.T) {
 	looked := 0
 	for _, c := range problemCases {
 		v := healthyView()

@@ -22,7 +22,7 @@ var (
 // Unreached records that one replica could not reach another replica of its region at an address.
 type Unreached struct {
 	Replica string
-	By      string // who tried
+	By      string // the replica that tried to connect
 	Address string
 	Error   string
 }

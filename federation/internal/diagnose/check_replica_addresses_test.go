@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/federation/gossip"
 )
 
-func TestAReplicaThatOnlyUDPDoesNotReachIsNotSaidToBeElsewhere(t *testing.T) {
+func TestBlockedUDPIsNotReportedAsWrongAddress(t *testing.T) {
 	v := healthyView()
 	regionReplica := v.regionReplica("us-west-1")
 	udp := Unreached{Replica: regionReplica.Replica.Name, By: v.Self.Name, Address: regionReplica.GossipAddress, Error: "no echo"}

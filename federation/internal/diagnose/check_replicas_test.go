@@ -21,7 +21,7 @@ func failedReports() []Report {
 	}
 }
 
-func TestAReplicaThatCannotBeAskedIsReportedAsNotChecked(t *testing.T) {
+func TestExamineReportsUncheckedReplicas(t *testing.T) {
 	result := healthyView().Examine(failedReports()).Check
 	if got, want := problemLines(result), "warning replica-unchecked replica us-west-2; info replica-unchecked replica us-west-1"; got != want {
 		t.Fatalf("expected %q, found %q", want, got)
@@ -33,7 +33,7 @@ func TestAReplicaThatCannotBeAskedIsReportedAsNotChecked(t *testing.T) {
 	}
 }
 
-func TestAProblemThatSeveralReplicasFindIsListedOnce(t *testing.T) {
+func TestExamineMergesDuplicateProblems(t *testing.T) {
 	region := []*View{healthyView(), healthyViewOn("us-west-1"), healthyViewOn("us-west-2")}
 	for i, v := range region {
 		s := serviceOf("checkout", catalog.Healthy)
@@ -70,7 +70,7 @@ func TestAReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatWasExaminedIsListedAsChecked(t *testing.T) {
+func TestCheckedListsOnlyExaminationsThatRan(t *testing.T) {
 	listed := func(r *pb.CheckResponse, pattern string) (names []string) {
 		return slices.DeleteFunc(slices.Clone(r.GetChecked()), func(name string) bool { return !strings.Contains(name, pattern) })
 	}

@@ -162,7 +162,7 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 		}
 	}
 	switch {
-	case total == counts[catalog.Draining]: // which stop on purpose
+	case total == counts[catalog.Draining]: // draining endpoints stop on purpose
 	case counts[catalog.Healthy]+counts[catalog.Degraded] > 0:
 		out = slices.Concat(out, v.deadRegions(s, checkErrors), v.unhealthyEndpoints(s, checkErrors))
 	case counts[catalog.Unknown]+counts[catalog.Draining] == total:

@@ -25,7 +25,7 @@ func (v *View) isCalled(name catalog.ServiceName) bool {
 	return t.Requests+t.Connections > 0
 }
 
-// startingServices returns those of the catalog that are new, have never served, and have no callers.
+// startingServices returns the services that are new, have never served, and have no callers.
 func (v *View) startingServices() map[catalog.ServiceName]bool {
 	starting := map[catalog.ServiceName]bool{}
 	if history := v.endpointHistory(); history != nil {
@@ -36,7 +36,7 @@ func (v *View) startingServices() map[catalog.ServiceName]bool {
 	return starting
 }
 
-// excuseStarting turns the errors about such services into information.
+// excuseStarting lowers the errors about starting services to the severity info.
 func (v *View) excuseStarting(problems []feature.Problem) {
 	history := v.endpointHistory()
 	starting := v.startingServices()

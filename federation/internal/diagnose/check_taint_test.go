@@ -42,7 +42,7 @@ var _ = provoke(
 	problemCase{"tainted credentials made changes", func(v *View) { v.rotations().Tainted.Changes = 3 }, "info tainted-changes region us-west", "federator audit --tainted"},
 )
 
-func TestARemedyThatOnlyTheAuthorityRegionAcceptsSaysSo(t *testing.T) {
+func TestAdviceNamesAuthorityRegion(t *testing.T) {
 	const there = "in the authority region asia-east: federator "
 	for name, setup := range map[string]func(*View){
 		"a pause":          func(v *View) { v.rotations().CA = &pb.CAStatusResponse{AuthorityRegion: "asia-east", Paused: true} },
@@ -87,7 +87,7 @@ func TestFindingsExplainWhatATaintMeansForWorkloads(t *testing.T) {
 	}
 }
 
-func TestALostAuthorityRegionIsTakenOverBeforeItIsRemoved(t *testing.T) {
+func TestAdviceForLostAuthorityStartsWithTakeover(t *testing.T) {
 	v := healthyView()
 	v.Regions[0].Authority, v.Regions[0].Reach = true, catalog.Out
 	if found := v.checkReach(); len(found) != 1 || !strings.Contains(found[0].Action, "federator ca takeover --key-file RECOVERY-KEY, and then federator region remove asia-east") {

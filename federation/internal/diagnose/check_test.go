@@ -94,7 +94,7 @@ func object(kind catalog.ObjectKind, name string, spec any) *catalog.Object {
 	return &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: b, Actor: "ada", Version: catalog.ObjectVersion{Generation: 1, HLC: noon.UnixNano(), Region: "us-west"}}
 }
 
-func TestNothingIsFoundWhereAllIsWell(t *testing.T) {
+func TestCheckHealthyView(t *testing.T) {
 	if found := healthyView().check().GetProblems(); len(found) != 0 {
 		t.Errorf("expected nothing, found %v", found)
 	}
@@ -111,7 +111,7 @@ type problemCase struct {
 
 var _ = provoke(slices.Concat(raftTroubles(), regionTroubles(), clockTroubles(), identityTroubles(), serviceTroubles(), importTroubles(), writeTroubles())...)
 
-func TestEveryTroubleIsFoundAndWorded(t *testing.T) {
+func TestCheckReportsEveryProblem(t *testing.T) {
 	for _, c := range problemCases {
 		t.Run(c.name, c.run)
 	}
@@ -358,7 +358,7 @@ func writeTroubles() []problemCase {
 	}
 }
 
-// clusterPolicy is one of cluster west-1 for shop/checkout that names a region.
+// clusterPolicy returns a policy of cluster west-1 for shop/checkout that names a region.
 func clusterPolicy(standing catalog.Standing, region string) catalog.PolicyStanding {
 	p := catalog.PolicyStanding{Standing: standing, PolicyClaim: catalog.PolicyClaim{
 		PolicyOrigin:  catalog.PolicyOrigin{Cluster: "west-1", Namespace: "shop", Name: "nearest"},
@@ -370,7 +370,7 @@ func clusterPolicy(standing catalog.Standing, region string) catalog.PolicyStand
 	return p
 }
 
-func TestAFloodOfOneKindHidesNothingElse(t *testing.T) {
+func TestCheckLimitsProblemsPerCode(t *testing.T) {
 	v := healthyView()
 	for i := range 100 {
 		v.Services = append(v.Services, serviceOf(fmt.Sprintf("s%d", i), catalog.Unhealthy))
@@ -382,7 +382,7 @@ func TestAFloodOfOneKindHidesNothingElse(t *testing.T) {
 	}
 }
 
-func TestAShortCertificateBeforeItsRenewalIsNoProblem(t *testing.T) {
+func TestCheckAcceptsShortLivedCertificate(t *testing.T) {
 	v := healthyView()
 	v.certificates().Renewal = identity.RenewerState{
 		NotBefore: noon.Add(-time.Minute - identity.Backdate), NotAfter: noon.Add(time.Minute), Life: 2 * time.Minute, RenewAt: noon,

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-// It is only information, because pods that start are routine, and check has always exited with 0 for it.
+// The severity is info, because pods that start are routine, and check has always exited with 0 for it.
 var codeEndpointUnhealthy = problem.Declare("endpoint-unhealthy", problem.Info, "Some endpoints are not healthy",
 	"Some endpoints of a service are unhealthy or degraded, and others serve. The service is [degraded](observe.md#health).")
 

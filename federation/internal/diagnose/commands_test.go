@@ -12,7 +12,7 @@ import (
 
 var update = flag.Bool("update", false, "write testdata/commands.txt")
 
-// The test of the command line parses every line of the file.
+// A test in cmd/federator parses every line of the golden file.
 func TestAHarmlessCommandPrecedesEveryDestructiveOne(t *testing.T) {
 	var lines []string
 	for _, c := range problemCases {

@@ -1,16 +1,16 @@
 // Package diagnose produces the answers of "federator check" and "federator status".
 //
-// A [View] is a snapshot of what one replica knows. Pure functions turn it into a status or a list of
-// problems, so every finding can be tested in a table. The view itself checks only what every replica
-// has: its Raft, its peers, its trust list, and the sources and services of the catalog. Every feature keeps its
-// state and its checks in its own package, as a [feature.Snapshot]. examinations.go puts all of them in order.
+// A [View] is a snapshot of what one replica knows. Pure functions turn it into a status or a list of problems, so every finding
+// can be tested in a table. The view itself checks only what every replica has: its Raft, its peers, its trust list, and the
+// sources and services of the catalog. Every feature keeps its state and its checks in its own package, as a [feature.Snapshot].
+// examinations.go puts all of them in order.
 //
-// A new problem needs its check, with the declared code from which "make manual" writes docs/problems.md, and a test
-// case that is registered with provoke (check_guard_test.go). The cases of the features are here too, because
-// each is also merged with the reports of other replicas, and turned into health.
+// A new problem needs its check, with the declared code from which "make manual" writes docs/problems.md, and a test case that is
+// registered with registerCases (check_guard_test.go). The cases of the features are here too, because each is also merged with
+// the reports of other replicas, and turned into health.
 //
-// [Diagnostics] collects the facts that only check needs: the results of the region's other replicas,
-// the state of this replica's sources, and how long services have been in panic mode.
+// [Diagnostics] collects the facts that only check needs: the results of the region's other replicas, the state of this replica's
+// sources, and how long services have been in panic mode.
 package diagnose
 
 import (

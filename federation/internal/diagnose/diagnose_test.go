@@ -53,7 +53,7 @@ func connect(t *testing.T, r pb.SiblingsServer) *grpc.ClientConn {
 	return conn
 }
 
-func TestARequestEndsWhenItsReplicaStopsAnsweringHeartbeats(t *testing.T) {
+func TestAskStopsWhenHeartbeatsStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		_, err := ask(t.Context(), connect(t, replica{}), func() bool { return time.Since(start) < time.Second })
@@ -70,7 +70,7 @@ func TestAnOversizedReportIsRefused(t *testing.T) {
 	}
 }
 
-func TestAPanicIsTimedFromItsStartAndForgottenAtItsEnd(t *testing.T) {
+func TestPanicsTrackDuration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, self, seq := testcatalog.Region(t, 1, 3), catalog.Replica{Region: "r"}, uint64(1)
 		setStandbys := func(h catalog.Health) {

@@ -64,7 +64,7 @@ func (newFeature) Examine(f *feature.Facts) []feature.Examination {
 	}
 }
 
-func TestTheOrderOfTheExaminationsOfAReplica(t *testing.T) {
+func TestExaminationOrder(t *testing.T) {
 	var names []string
 	for _, e := range healthyView().examine() {
 		names = append(names, e.Name)

@@ -29,7 +29,7 @@ func healthOf(e *health.Examination, services ...*catalog.Service) *health.Resul
 // ofTheWholeFederation are the errors that are about no region, cluster or service.
 var ofTheWholeFederation = []string{"export-rule-unreadable", "export-rule-beyond", "bundle-expires", "policy-unreadable"}
 
-func TestNoProblemLeavesTheFederationGreen(t *testing.T) {
+func TestHealthReflectsEveryProblem(t *testing.T) {
 	if h := healthOf(greenView().Examine(nil)).Federation; h.Level != health.Healthy {
 		t.Fatalf("expected a healthy federation without a problem, found %v", h)
 	}
@@ -105,7 +105,7 @@ func documentedErrors(t *testing.T) (codes []string) {
 	return codes
 }
 
-func TestProblemsThatCheckDoesNotListStillMarkTheirServices(t *testing.T) {
+func TestHealthReflectsUnlistedProblems(t *testing.T) {
 	troubled := greenView()
 	var wellAgain []*catalog.Service
 	for i := range 2 * maxCombined {
@@ -121,7 +121,7 @@ func TestProblemsThatCheckDoesNotListStillMarkTheirServices(t *testing.T) {
 	}
 }
 
-func TestAReplicaThatWasNotCheckedIsNotHealthy(t *testing.T) {
+func TestHealthOfUncheckedReplica(t *testing.T) {
 	for _, report := range failedReports() {
 		result := healthOf(greenView().Examine([]Report{report}))
 		if result.Federation.Level == health.Healthy || result.Region("us-west").Level == health.Healthy {

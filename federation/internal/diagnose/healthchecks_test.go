@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-func TestEveryReplicaQuotesTheErrorThatOnlyTheHealthOwnerKnows(t *testing.T) {
+func TestHealthCheckErrorIsSharedWithAllReplicas(t *testing.T) {
 	region := []*View{healthyView(), healthyViewOn("us-west-1")}
 	for _, v := range region {
 		v.Services = []*catalog.Service{serviceOf("checkout", catalog.Unhealthy)}

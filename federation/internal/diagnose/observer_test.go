@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/federation/gossip"
 )
 
-func TestTheWordsForAMember(t *testing.T) {
+func TestMemberState(t *testing.T) {
 	for _, c := range []struct {
 		state     gossip.MemberState
 		gossiping bool

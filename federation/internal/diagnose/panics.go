@@ -86,7 +86,7 @@ func (p *Panics) examine(self catalog.Replica, conditions *catalog.Conditions, s
 
 func isUnavailable(h catalog.Health) bool { return h != catalog.Healthy && h != catalog.Degraded }
 
-// hasUnavailableEndpoint saves resolving most services.
+// hasUnavailableEndpoint is a cheap test that avoids resolving most services.
 func hasUnavailableEndpoint(s *catalog.Service) bool {
 	return slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return slices.ContainsFunc(b.Health, isUnavailable) })
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-func TestWhatStatusSaysOfARegion(t *testing.T) {
+func TestStatusOfOtherRegion(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		setup func(*View, *RegionView)
@@ -57,7 +57,7 @@ func TestWhatStatusSaysOfARegion(t *testing.T) {
 	}
 }
 
-func TestWhatStatusSaysOfTheOwnRegion(t *testing.T) {
+func TestStatusOfLocalRegion(t *testing.T) {
 	for want, setup := range map[string]func(*View){
 		"": func(*View) {},
 		"recovered or restored; publishes nothing until the authority region issues a new epoch": func(v *View) { v.About.NeedsEpoch = true },
@@ -82,7 +82,7 @@ func TestARelayedStreamNamesTheRegionThatRelays(t *testing.T) {
 	}
 }
 
-func TestThePartInRaftIsAWord(t *testing.T) {
+func TestStatusRaftRole(t *testing.T) {
 	for want, setup := range map[string]func(*View){
 		"follower":  func(v *View) { v.Stats.State = "Follower" },
 		"leader":    func(v *View) { v.Stats.State = "Leader" },

@@ -52,7 +52,7 @@ func (i Intents) StartDrill(ctx context.Context, d catalog.Drill) error {
 	}
 	key := catalog.ObjectKey{Kind: catalog.KindDrill, Name: d.ID}
 	if i.has(key) {
-		return nil // by the writer before
+		return nil // a previous writer has started the drill
 	}
 	if !i.Runner.Understands() {
 		return errors.New("some replica of the region runs a release that does not support drills; upgrade it")

@@ -86,14 +86,14 @@ const (
 // Config holds the dependencies of a [Cluster].
 type Config struct {
 	Access    kube.Access
-	Namespace string       // of the Lease of the writer; "" for the default
-	Rights    *kube.Rights // what is known of the rights there, if somebody else looks after that
+	Namespace string       // the namespace of the writer's Lease; "" for the default
+	Rights    *kube.Rights // tracks denied permissions; if it is set, the caller runs it
 	Region    *consensus.Region
 	Members   *membership.Members
 	Drills    *drillrun.Runner
 	Rollouts  *rolloutrun.Runner
 	Catalog   *catalog.Catalog
-	Loaded    func() bool // whether the own region is in the catalog
+	Loaded    func() bool // reports whether the local region is in the catalog
 	// PathsKnown reports whether the paths to other networks have been probed.
 	PathsKnown func() bool
 	// External gets the cluster's external services.
@@ -119,7 +119,7 @@ func Open(c Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if before, err := os.ReadFile(c.FoundationFile); err == nil { // else it is as if there were none
+	if before, err := os.ReadFile(c.FoundationFile); err == nil { // an unreadable file is treated as missing
 		k.before = string(before)
 	}
 	log := c.Log.WithGroup("kube")

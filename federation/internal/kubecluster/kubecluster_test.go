@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestAnExportIsToldWhatRefusesIt(t *testing.T) {
+func TestExportRefusal(t *testing.T) {
 	name := catalog.ServiceName{Namespace: "shop", Name: "web"}
 	self := catalog.Replica{Name: "a", Region: "r", Cluster: "c"}
 	rule := func(spec string) catalog.Record {
@@ -41,7 +41,7 @@ func TestAnExportIsToldWhatRefusesIt(t *testing.T) {
 	}
 }
 
-func TestImportsWaitUntilItIsKnownHowFarAwayTheOtherRegionsAre(t *testing.T) {
+func TestImportsWaitForRegionLatencies(t *testing.T) {
 	near := map[string]time.Duration{"eu": time.Millisecond}
 	for what, c := range map[string]struct {
 		cond   catalog.Conditions

@@ -18,16 +18,15 @@ import (
 // snapshot is the federation state whose changes become Kubernetes Events: drills, evacuations and
 // unreachable regions.
 type snapshot struct {
-	drills      map[string]catalog.Drill // those that run, by ID
+	drills      map[string]catalog.Drill // the running drills, by ID
 	evacuations map[string]catalog.Evacuation
-	regions     map[string]catalog.Reach // all that are known
-	lost        map[string]catalog.Reach // the regions with a verdict
+	regions     map[string]catalog.Reach // all known regions
+	lost        map[string]catalog.Reach // the unreachable regions whose endpoints have been probed
 	isolated    bool
 	hasScoped   bool
 }
 
-// snapshotOf reads the situation. It omits a region with the status silent, because its endpoints have not
-// been probed yet.
+// snapshotOf builds a snapshot. It omits a region with the status silent, because its endpoints have not been probed yet.
 func snapshotOf(cond *catalog.Conditions, drills []catalog.DrillView) snapshot {
 	s := snapshot{drills: map[string]catalog.Drill{}, evacuations: cond.Evacuations, regions: cond.Reach, lost: map[string]catalog.Reach{}, isolated: cond.Isolated}
 	for _, v := range drills {
@@ -55,8 +54,7 @@ func (s *snapshot) addScoped(active []*catalog.ActiveEvacuation) {
 	}
 }
 
-// noticesOf returns the notices for the changes between two situations. ended lists the drills that have
-// ended.
+// noticesOf returns the notices for the changes between two snapshots. ended lists the drills that have ended.
 func noticesOf(old, now snapshot, ended func(id string) (catalog.Drill, bool)) []kubeimports.Notice {
 	return slices.Concat(drillNotices(old.drills, now.drills, ended), evacuationNotices(old.evacuations, now.evacuations), linkNotices(old, now))
 }
@@ -121,7 +119,7 @@ func linkNotices(old, now snapshot) (out []kubeimports.Notice) {
 	}
 	for _, region := range slices.Sorted(maps.Keys(old.lost)) {
 		_, still := now.lost[region]
-		if _, known := now.regions[region]; known && !still { // else it was removed, and answers nobody
+		if _, known := now.regions[region]; known && !still { // a region that is no longer known was removed, and has not recovered
 			out = append(out, kubeimports.Notice{Reason: "LinkRestored", Message: "region " + region + " answers again"})
 		}
 	}

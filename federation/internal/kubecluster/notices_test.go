@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestWhatUsersOfTheClusterAreToldAbout(t *testing.T) {
+func TestNoticesOf(t *testing.T) {
 	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
 	drill := func(id string, service catalog.ServiceName, state catalog.DrillState, outcome catalog.DrillOutcome) catalog.DrillView {
 		return catalog.DrillView{Drill: catalog.Drill{ID: id, Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: "eu", Service: service},

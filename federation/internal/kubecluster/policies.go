@@ -102,7 +102,7 @@ func (i Intents) adopt(ctx context.Context, key catalog.ObjectKey, seen catalog.
 	objects := i.Catalog.Objects()
 	at := slices.IndexFunc(objects, func(o *catalog.Object) bool { return o.ObjectKey == key && o.Version == seen })
 	if at < 0 {
-		return nil // it is another by now; the command says so
+		return nil // the object has changed meanwhile, and the write will report the conflict
 	}
 	return i.Region.Write(ctx, &state.MergeObjects{Objects: []catalog.Object{*objects[at]}})
 }

@@ -66,7 +66,7 @@ type replacedWrite struct {
 
 func (r replacedWrite) id() write { return write{r.Object.ObjectKey, r.Object.Version} }
 
-// isSurelyLost uses that an edit always has a later time than the write that it edits.
+// isSurelyLost reports whether the versions alone prove the loss. An edit always has a later time than the write that it edits.
 func (r replacedWrite) isSurelyLost() bool {
 	return r.Conflict || r.winner.Version.HLC <= r.Object.Version.HLC
 }
@@ -164,7 +164,7 @@ func (t *Tracker) judge(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// answers is what the other regions have said about some writes.
+// answers holds the other regions' responses about some writes.
 type answers struct {
 	edited map[write]bool
 	// answered has the regions that have answered, and the local one.

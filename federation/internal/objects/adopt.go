@@ -35,7 +35,7 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 		if synced && !slices.ContainsFunc(changed, func(o catalog.Object) bool { return o.Version.Region == self }) {
 			d.complete.Store(epoch)
 		}
-		merge.Objects = firstObjects(d.worthAdopting(changed)) // the others next time
+		merge.Objects = firstObjects(d.worthAdopting(changed)) // the rest follows in the next run
 	}
 	d.Region.Read(func(s *state.State) { merge.Protocol = s.ProtocolDue(merge.Objects) })
 	switch {
@@ -87,11 +87,15 @@ func (d *Reconciler) mayAdopt(holder string, o catalog.Object) bool {
 	d.Region.Read(func(s *state.State) { known = s.HasTombstone(o) })
 	view, self := d.Members.Catalog, d.Members.Self.Region
 	switch verdict := view.Verdict(holder, &o); {
-	case known: // it brings acknowledgements, also when its writer has forgotten it
+	case known: // the copy may add acknowledgements to a tombstone, even if its writer no longer lists it
 		return true
-	case o.Version.Region == self && view.Signs(self): // what a stolen key signed would be signed again with the next
+	case o.Version.Region == self && view.Signs(self):
+		// The region already has all its own objects. Adopting one that a stolen key has forged would get it signed with the next
+		// key.
 		return false
-	case verdict == catalog.Untrusted: // a deletion of nothing is acknowledged, or the others would keep it for ever
+	case verdict == catalog.Untrusted:
+		// Accept only a deletion of an object that is absent here. Without this region's acknowledgement, the other regions would
+		// keep the tombstone forever.
 		return o.Deleted && view.Object(o.ObjectKey) == nil
 	default:
 		return verdict == catalog.Counts

@@ -22,8 +22,8 @@ import (
 type Reconciler struct {
 	Members   *membership.Members
 	Region    *consensus.Region
-	Synced    func(region string) bool        // whether all that it has announced is held
-	Distances func() map[string]time.Duration // to the other regions, as measured
+	Synced    func(region string) bool        // reports whether everything that a region has announced has arrived
+	Distances func() map[string]time.Duration // returns the measured round-trip times to the other regions
 	// Signer returns the region's CA, if it is unsealed here and not tainted.
 	Signer func() (*identity.Intermediate, bool)
 	Log    *slog.Logger

@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-func TestObjectsThatSeveralRegionsHoldAreAdoptedOnceAndInPieces(t *testing.T) {
+func TestAdoptDeduplicatesAndBatchesObjects(t *testing.T) {
 	object := func(name string, generation uint64, size int) catalog.Object {
 		return catalog.Object{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: name}, Spec: make([]byte, size), Version: catalog.ObjectVersion{Generation: generation}}
 	}

@@ -99,7 +99,7 @@ func sign(ca *identity.Intermediate, part int, s catalog.Signature, last *catalo
 	return o, err
 }
 
-// read returns the zero value for a missing or unreadable signature, which is then replaced.
+// read decodes a signature. It returns the zero value for a missing or unreadable signature, which is then replaced.
 func read(o *catalog.Object) (s catalog.Signature) {
 	if o != nil {
 		_ = json.Unmarshal(o.Spec, &s)

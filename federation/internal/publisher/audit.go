@@ -77,7 +77,7 @@ func (p *Publisher) record(ctx context.Context, origin string, d Difference, tak
 	}
 }
 
-// audit has its own deadline, since a large change may have used up that of ctx.
+// audit writes an audit entry. It has its own deadline, since a large change may have used up that of ctx.
 func (p *Publisher) audit(ctx context.Context, action, detail string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditTimeout)
 	defer cancel()

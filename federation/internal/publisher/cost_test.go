@@ -24,7 +24,7 @@ func settledOwner(t *testing.T, services int) (*theWorld, []*catalog.EndpointSet
 		sets = append(sets, &set)
 	}
 	w.take(w.Feeds[0], source.Update{Sets: sets})
-	w.take(w.Feeds[1], source.Update{Err: errors.New("away")}) // it fails, and has nothing published
+	w.take(w.Feeds[1], source.Update{Err: errors.New("away")}) // the second source fails, and has published nothing
 	w.follow(t.Context())
 	w.follow(t.Context())
 	return w, sets

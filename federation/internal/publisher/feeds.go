@@ -20,7 +20,7 @@ const (
 
 // Feed is one source of the cluster, with its last update. The publisher's lock guards it.
 type Feed struct {
-	Origin string // what the source is called in the sets
+	Origin string // the source's name, as stored in its sets
 	Source source.Source
 	latest *source.Update // its last update, perhaps an error
 	good   *source.Update // the last update that was no error
@@ -53,7 +53,7 @@ func (f *Feed) note(u *source.Update) diff {
 		return diff{more: true}
 	}
 	f.good = u
-	if recovered || before.Silent != u.Silent || before.Unlisted != u.Unlisted { // what outlasted that may go now
+	if recovered || before.Silent != u.Silent || before.Unlisted != u.Unlisted { // removals that were held back may be due now
 		f.deferred = scope{}
 		return diff{turned: u.Sets, in: everything(), more: true}
 	}

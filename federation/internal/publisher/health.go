@@ -25,9 +25,9 @@ const (
 
 // gossipState records what a publisher has gossiped.
 type gossipState struct {
-	said     time.Time             // when all that was pending was last gossiped or folded
-	resynced time.Time             // when readers were last told to ask
-	behind   catalog.HealthVersion // what they are still to be told to ask for; zero if nothing
+	said     time.Time             // when all pending changes were last gossiped or folded
+	resynced time.Time             // when the last resync was sent
+	behind   catalog.HealthVersion // the version of a resync that the rate limit has delayed, or zero
 }
 
 // firstSeq returns the first sequence number for health changes. An owner that restarts within its term must
@@ -142,7 +142,7 @@ func (p *Publisher) assertSources(in scope) {
 	var changes []catalog.HealthChange
 	for _, f := range p.allFeeds() {
 		if p.owns && f.latest != nil {
-			changes = append(changes, p.healthChangesIn(f, in.of(f.latest.Sets))...) // none with an error
+			changes = append(changes, p.healthChangesIn(f, in.of(f.latest.Sets))...) // a failed update has no sets
 		}
 	}
 	said := p.assignVersions(changes)

@@ -19,17 +19,17 @@ func flipped(endpoint string, h catalog.Health) []catalog.HealthChange {
 	return []catalog.HealthChange{{Service: aService, Endpoint: endpoint, Health: h}}
 }
 
-// counting counts what a publisher spreads.
+// counting counts a publisher's broadcasts.
 type counting struct{ flips, resyncs int }
 
 func (c *counting) BroadcastHealth(catalog.HealthDelta) { c.flips++ }
 
 func (c *counting) BroadcastResync(string, catalog.HealthVersion) { c.resyncs++ }
 
-func TestAnOwnerGoesOnAboveWhatItSaidBeforeItRestarted(t *testing.T) {
+func TestHealthVersionsContinueAfterRestart(t *testing.T) {
 	d, c := publisherOf(t, 1, 1, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
 	d.seq = 10
-	// Said before the restart, not folded, and heard again from others.
+	// This change was gossiped before the restart but never folded. Other replicas send it back.
 	before := flipped("e0", catalog.Healthy)
 	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
@@ -40,7 +40,7 @@ func TestAnOwnerGoesOnAboveWhatItSaidBeforeItRestarted(t *testing.T) {
 	}
 }
 
-func TestAFoldTakesInWhatTheOwnerSaidBeforeItRestarted(t *testing.T) {
+func TestFoldIncludesChangesFromBeforeRestart(t *testing.T) {
 	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
 	d, c := publisherOf(t, 1, 1, l)
 	before := flipped("e0", catalog.Unhealthy)
@@ -52,7 +52,7 @@ func TestAFoldTakesInWhatTheOwnerSaidBeforeItRestarted(t *testing.T) {
 	}
 }
 
-func TestManyFlipsCostOneResyncAndTheLastIsNotLeftOut(t *testing.T) {
+func TestResyncIsRateLimitedButNotLost(t *testing.T) {
 	d, _ := publisherOf(t, 1, 2*maxPending, &fakeLedger{err: errors.New("no leader")})
 	h := &counting{}
 	d.Gossip = h
@@ -64,9 +64,9 @@ func TestManyFlipsCostOneResyncAndTheLastIsNotLeftOut(t *testing.T) {
 	if h.flips != maxPending || h.resyncs == 0 || h.resyncs > most {
 		t.Errorf("expected %d flips and from 1 to %d resyncs, found %d and %d", maxPending, most, h.flips, h.resyncs)
 	}
-	d.gossiped.resynced = time.Time{} // a while later
+	d.gossiped.resynced = time.Time{} // as if the rate limit had passed
 	d.emit(flipped("e0", catalog.Healthy))
-	d.gossiped.resynced = time.Now().Add(time.Hour) // the next is too soon, on a slow machine too
+	d.gossiped.resynced = time.Now().Add(time.Hour) // keeps the rate limit in effect, even on a slow machine
 	d.emit(flipped("e0", catalog.Unhealthy))
 	said := h.resyncs
 	d.gossiped.resynced = time.Time{}
@@ -77,7 +77,7 @@ func TestManyFlipsCostOneResyncAndTheLastIsNotLeftOut(t *testing.T) {
 	}
 }
 
-func TestAPublisherIsConcernedWithItsOwnSetsOnly(t *testing.T) {
+func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
 	d, c := publisherOf(t, 2, 1, &fakeLedger{})
 	d.retarget(everything())
 	flip := catalog.Changes{Services: []catalog.ServiceName{aService}, Conditions: true}
@@ -106,7 +106,7 @@ func TestAPublisherIsConcernedWithItsOwnSetsOnly(t *testing.T) {
 	}
 }
 
-func TestALargeChangeIsWrittenInCommandsThatRaftAccepts(t *testing.T) {
+func TestCommandsForSplitsLargeChange(t *testing.T) {
 	var c source.Changes
 	for i := range 12_000 {
 		key := catalog.SetKey{Cluster: "c", Service: catalog.ServiceName{Namespace: "n", Name: fmt.Sprint("d", i)}}
@@ -130,9 +130,9 @@ func TestALargeChangeIsWrittenInCommandsThatRaftAccepts(t *testing.T) {
 	}
 }
 
-func TestSetsWithTheLongestPropertiesAreWrittenInCommandsThatRaftAccepts(t *testing.T) {
+func TestCommandsForSplitsLargeProperties(t *testing.T) {
 	long := &catalog.Properties{Annotations: map[string]string{}}
-	for _, key := range []string{"a", "b", "c", "d"} { // JSON makes six bytes of each
+	for _, key := range []string{"a", "b", "c", "d"} { // JSON escapes each character as six bytes
 		long.Annotations[key] = strings.Repeat("<", catalog.MaxPropertyBytes/4-1)
 	}
 	var c source.Changes

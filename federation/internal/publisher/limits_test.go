@@ -23,7 +23,7 @@ func importEndpoints(t *testing.T, c *catalog.Catalog, n int) {
 	}
 }
 
-func TestASourceBeyondTheLimitKeepsItsServicesAndGrowsWhenThereIsRoom(t *testing.T) {
+func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 	const up = catalog.Healthy
 	p, _, gossip := publisherOfSources(t, "kube")
 	publish := func(sets ...catalog.EndpointSet) {

@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// followMachines restarts [Config.Machines] after a change of the owner, and runs it only on the owner. What it
-// said in an earlier term is dropped first, because another owner may have registered machines since.
+// followMachines restarts [Config.Machines] after a change of the owner, and runs it only on the owner. Its updates from an
+// earlier term are dropped first, because another owner may have registered machines since.
 func (p *Publisher) followMachines(ctx context.Context) {
 	p.stopMachines()
 	if _, owner := p.ownership(); !owner || p.Machines == nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/source"
 )
 
-func TestNetworksThatASourceCannotReadStayPublished(t *testing.T) {
+func TestUnreadableNetworksStayPublished(t *testing.T) {
 	published := []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16"), Zone: "a"}}
 	for unplaced, want := range map[bool][]catalog.ClientPrefix{true: published, false: nil} {
 		u := &source.Update{Unplaced: unplaced}

@@ -20,10 +20,15 @@ type ownership struct {
 	term  uint64
 }
 
-// owns determines the owner, which is normally the holder of the lease in Raft. If the holder is dead and the
-// region has no leader to move the lease, the first live replica of the cluster by name takes over. Its term
-// lies between this lease and the next, and is higher for later names, so that two concurrent takeovers have
-// different terms.
+// owns determines which replica reports the health of a cluster, and in which term.
+//
+// Health changes must keep flowing when the region has lost its quorum, and all receivers must agree on whose changes win.
+// Normally the owner is the holder of the lease in Raft. While there is a leader, even a dead holder stays the owner, because the
+// leader is about to move the lease. Without a leader, the first live replica of the cluster by name takes over on its own.
+//
+// Replicas can disagree about which of them are alive, so two may take over at once. Each adds its rank to the term, so their
+// versions never collide and the higher term wins everywhere. The rank is limited by termStep, so that the next lease supersedes
+// the takeover.
 func owns(lease catalog.Cluster, replicas []catalog.Replica, alive func(name string) bool, haveLeader bool) ownership {
 	agreed := ownership{lease.HealthOwner, lease.HealthTerm}
 	if haveLeader || alive(lease.HealthOwner) {

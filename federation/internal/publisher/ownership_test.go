@@ -14,7 +14,7 @@ func replicasOf(cluster string, names ...string) []catalog.Replica {
 	return out
 }
 
-func TestOwnershipFollowsTheLeaseAndDegradesInAFixedOrder(t *testing.T) {
+func TestOwnership(t *testing.T) {
 	lease := catalog.Cluster{Name: "w1", HealthOwner: "b", HealthTerm: 512}
 	replicas := append(replicasOf("w1", "c", "a", "b"), replicasOf("w2", "0")...)
 	for _, c := range []struct {
@@ -37,7 +37,7 @@ func TestOwnershipFollowsTheLeaseAndDegradesInAFixedOrder(t *testing.T) {
 	}
 }
 
-func TestTheLeaseGoesToALivingReplicaOfTheCluster(t *testing.T) {
+func TestSuccessor(t *testing.T) {
 	replicas := append(replicasOf("w1", "c", "a", "b"), replicasOf("w2", "0")...)
 	for _, c := range []struct{ holder, alive, want string }{
 		{"b", "abc", "b"}, {"b", "ac", "a"}, {"", "c", "c"}, {"gone", "gone", ""}, {"b", "0", ""},

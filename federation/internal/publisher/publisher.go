@@ -80,9 +80,9 @@ type Publisher struct {
 	owns     bool
 	epoch    uint64
 	seq      uint64
-	probing  map[catalog.SetKey]*catalog.EndpointSet // what the prober was last given
-	backlog  scope                                   // what may not be published as the sources say it
-	unproven scope                                   // whose health changed since the last verify
+	probing  map[catalog.SetKey]*catalog.EndpointSet // the sets that the prober was last given
+	backlog  scope                                   // the services whose published state may differ from the sources
+	unproven scope                                   // the services whose health has changed since the last verify
 	gossiped gossipState
 	machines *Feed // nil unless this replica is the owner
 }
@@ -93,7 +93,7 @@ type Config struct {
 	Catalog *catalog.Catalog
 	Ledger  Ledger
 	Gossip  Broadcaster
-	Feeds   []*Feed // the sources of the cluster, none twice
+	Feeds   []*Feed // the sources of the cluster, each with a distinct origin
 	// Machines is the source of registered endpoints, or nil. It runs once for each term in which this replica is the owner.
 	Machines source.Source
 	// MergeKubernetes lets a Kubernetes export add its endpoints to the file's service of the same name.
@@ -160,7 +160,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 		case <-fold:
 			fold = wait.NextPoll(ctx, foldEvery)
 			p.fold(ctx)
-			p.reconcile(ctx) // what could not be written before
+			p.reconcile(ctx) // retry the writes that have failed
 		case <-verify:
 			verify = wait.NextPoll(ctx, verifyEvery)
 			p.verify(ctx)

@@ -75,14 +75,14 @@ func publisherOf(tb testing.TB, services, endpoints int, l *fakeLedger) (*Publis
 	return d, c
 }
 
-// A flip that is emitted while a fold is made must be in the fold, or above its version.
-func TestNoFlipIsConfirmedWithoutBeingFolded(t *testing.T) {
+// A health change that is emitted during a fold must either be in that fold, or have a higher version.
+func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
 	d, c := publisherOf(t, 1, 4000, l)
 	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}
 	lost := 0
 	seq := uint64(1)
-	l.after = func(upTo catalog.HealthVersion) { // what the stream does: confirm
+	l.after = func(upTo catalog.HealthVersion) { // confirm the fold, as the region's records would
 		for _, ch := range c.PendingHealth("c") {
 			if ch.Version.Compare(upTo) <= 0 && l.folded[ch.Endpoint].Compare(ch.Version) < 0 {
 				lost++
@@ -119,14 +119,14 @@ func TestNoFlipIsConfirmedWithoutBeingFolded(t *testing.T) {
 	}
 }
 
-// While Raft has no leader, a steady trickle of other flips must not keep old ones from being re-emitted.
-func TestAnUnfoldedFlipOutlivesOtherFlips(t *testing.T) {
+// While Raft has no leader, a steady trickle of other health changes must not keep old ones from being re-emitted.
+func TestReemitIsNotStarvedByNewChanges(t *testing.T) {
 	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}, err: errors.New("no leader")}
 	d, c := publisherOf(t, 1, 3, l)
 	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}
 	d.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Unhealthy}})
 	first := c.PendingHealth("c")[0].Version
-	for i := range 8 { // every fold finds that another endpoint flipped a moment ago
+	for i := range 8 { // another endpoint changes just before each fold
 		h := catalog.Unhealthy
 		if i%2 == 1 {
 			h = catalog.Healthy

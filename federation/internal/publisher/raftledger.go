@@ -24,7 +24,7 @@ const (
 
 // raftLedger implements [Ledger] with the region's Raft log.
 type raftLedger struct {
-	owner string // the own replica
+	owner string // the name of this replica
 	write func(context.Context, state.Command) error
 }
 
@@ -34,8 +34,7 @@ func NewRaftLedger(owner string, write func(context.Context, state.Command) erro
 	return raftLedger{owner, write}
 }
 
-// PutSets implements [Ledger]. A large change is written in several commands, each
-// of which is whole.
+// PutSets implements [Ledger]. A large change is written in several commands, each of which is atomic.
 func (l raftLedger) PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
 	for _, cmd := range commandsFor(cluster, origin, term, c) {
 		if err := l.write(ctx, cmd); err != nil {

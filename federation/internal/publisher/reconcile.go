@@ -76,7 +76,7 @@ func (p *Publisher) understood() supportedFields {
 	}
 }
 
-// enqueue has reconcile compare what is in scope.
+// enqueue adds the services in scope to the backlog of reconcile.
 func (p *Publisher) enqueue(in scope) {
 	p.mu.Lock()
 	p.backlog.add(in)
@@ -103,7 +103,7 @@ func (p *Publisher) reconcile(ctx context.Context) {
 			f.deferred.add(in)
 		}
 	}
-	p.backlog = scope{} // a new owner, and the first word of a source, fill it again
+	p.backlog = scope{} // a change of the owner or a source's first update fills it again
 	p.mu.Unlock()
 	if !owner || len(said) == 0 {
 		return
@@ -175,7 +175,7 @@ func (p *Publisher) write(ctx context.Context, term uint64, said []sourceState, 
 type plan struct {
 	// view is what the source was compared with; see [sharing.viewOf].
 	view map[catalog.ServiceName]*catalog.EndpointSet
-	// unshared are those of all changes that concern no other source.
+	// all holds the source's changes, and unshared the subset that concerns no other source.
 	all, unshared source.Changes
 }
 
@@ -208,7 +208,7 @@ func (p *Publisher) isBare(f *Feed, changed map[catalog.ServiceName]*catalog.End
 	return true
 }
 
-// publishedIn returns the cluster's sets in scope, whichever source they are of.
+// publishedIn returns the cluster's sets in scope, from all sources.
 func (p *Publisher) publishedIn(in scope) map[catalog.ServiceName]*catalog.EndpointSet {
 	if in.all {
 		return setsByName(p.Published())

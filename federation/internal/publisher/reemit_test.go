@@ -9,9 +9,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// A flip that happens while a fold waits for a leader must not be undone by the
-// old value gossiped anew.
-func TestReemittingDoesNotUndoAFlipMadeMeanwhile(t *testing.T) {
+// A health change can occur while a fold waits for a leader. Gossiping the old value again must not undo it.
+func TestReemitKeepsConcurrentChange(t *testing.T) {
 	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}, err: errors.New("no leader")}
 	d, c := publisherOf(t, 1, 1, l)
 	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// writing keeps what a publisher writes.
+// writing records a publisher's writes.
 type writing struct {
 	fakeLedger
 	changes []source.Changes
@@ -20,9 +20,9 @@ func (w *writing) PutSets(_ context.Context, _, _ string, _ uint64, c source.Cha
 	return nil
 }
 
-// What an export rule refuses is published all the same: taken for missing it would
-// be written again at every turn, and could never be deleted.
-func TestAPublisherLooksAfterWhatAnExportRuleRefuses(t *testing.T) {
+// A set that an export rule refuses is still published. If the publisher took it for missing, it would rewrite it at every
+// reconciliation, and could never delete it.
+func TestRefusedSetIsStillMaintained(t *testing.T) {
 	l := &writing{}
 	d, c := publisherOf(t, 1, 1, &l.fakeLedger)
 	d.Ledger = l
@@ -53,9 +53,8 @@ func TestAPublisherLooksAfterWhatAnExportRuleRefuses(t *testing.T) {
 	}
 }
 
-// A rule may be lifted at any moment: what turned while it refused the service must be
-// known then.
-func TestAFlipOfWhatAnExportRuleRefusesIsToldAllTheSame(t *testing.T) {
+// A rule can be lifted at any time, and the service's health must be current then.
+func TestRefusedSetStillGossipsHealth(t *testing.T) {
 	d, l, h := publisherOfSources(t, "kube")
 	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy)))
 	d.reconcile(t.Context())

@@ -11,7 +11,7 @@ import (
 
 // After a crash, the cached catalog can lack the last edit, and a recently written file counts as
 // unfinished. Merging the two would publish the removed endpoint again.
-func TestNothingIsWrittenFromTheCachedCatalog(t *testing.T) {
+func TestReconcileWaitsForCatchUpAfterRestart(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	commit := func(ctx context.Context, set catalog.EndpointSet) error {
 		return ledger.PutSets(ctx, "c", "file", 256, source.Changes{Upserts: []catalog.EndpointSet{set}})

@@ -18,7 +18,7 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// moody is a ledger that may refuse to write.
+// moody is a ledger whose writes can be made to fail.
 type moody struct {
 	*sourceLedger
 	refuses bool
@@ -31,13 +31,12 @@ func (m *moody) PutSets(ctx context.Context, cluster, origin string, term uint64
 	return m.sourceLedger.PutSets(ctx, cluster, origin, term, c)
 }
 
-// theWorld is a publisher of two sources of which each says something at times, and what
-// a test does to it.
+// theWorld is a publisher with two sources, to which a test applies random events.
 type theWorld struct {
 	*Publisher
 	ledger *moody
 	watch  *catalog.Watch
-	known  bool // every replica knows of affinities and properties
+	known  bool // all replicas support affinities and properties
 }
 
 func newWorld(t *testing.T) *theWorld {
@@ -47,7 +46,7 @@ func newWorld(t *testing.T) *theWorld {
 	return w
 }
 
-// follow does what run does when something changed.
+// follow handles a change of the catalog, as Run does.
 func (w *theWorld) follow(ctx context.Context) {
 	if in := w.affectedServices(w.watch.Take()); !in.empty() {
 		w.compare(ctx, in)
@@ -55,8 +54,7 @@ func (w *theWorld) follow(ctx context.Context) {
 	w.reconcile(ctx)
 }
 
-// genWord is what a source says: the sets of some services, now and then the same
-// values as before, or that it cannot be read.
+// genWord generates a source's update: the sets of some services, which may be unchanged, or an error.
 func genWord(t *rapid.T, f *Feed) source.Update {
 	if rapid.IntRange(0, 5).Draw(t, "away") == 0 {
 		return source.Update{Err: errors.New("away"), StaleSince: time.Unix(5, 0)}
@@ -70,7 +68,7 @@ func genWord(t *rapid.T, f *Feed) source.Update {
 	}
 	for _, name := range []string{"a", "b", "c", "d"} {
 		switch kind := rapid.IntRange(0, 4).Draw(t, name); kind {
-		case 0: // gone
+		case 0: // the service is removed
 		case 1:
 			if f.good != nil {
 				if at, ok := source.Find(f.good.Sets, setOf("", name).Service); ok {
@@ -89,13 +87,13 @@ func genWord(t *rapid.T, f *Feed) source.Update {
 	return u
 }
 
-// happen does one thing to the world.
+// happen applies one random event.
 func (w *theWorld) happen(t *rapid.T, ctx context.Context) {
 	switch rapid.IntRange(0, 6).Draw(t, "event") {
 	case 0, 1, 2:
 		f := rapid.SampledFrom(w.Feeds).Draw(t, "source")
 		w.take(f, genWord(t, f))
-	case 3: // by hand, in a backup, or a write of another that this replica sees now
+	case 3: // a change from outside: by an operator, by a restore, or a late write of another replica
 		set := setOf(rapid.SampledFrom([]string{"file", "kube", "api"}).Draw(t, "origin"), rapid.SampledFrom([]string{"a", "b", "e"}).Draw(t, "service"), catalog.Healthy)
 		c := source.Changes{Upserts: []catalog.EndpointSet{set}}
 		if rapid.Bool().Draw(t, "deleted") {
@@ -106,7 +104,7 @@ func (w *theWorld) happen(t *rapid.T, ctx context.Context) {
 		w.ledger.refuses = !w.ledger.refuses
 	case 5:
 		w.known = !w.known
-	case 6: // another replica speaks for a while
+	case 6: // another replica is the owner for a while
 		w.owns = !w.owns
 		if w.owns {
 			w.compare(ctx, everything())
@@ -122,9 +120,9 @@ func (w *theWorld) sets() map[string]catalog.EndpointSet {
 	return sets
 }
 
-// What changed is all that a publisher compares; whatever happens it must come to what
-// comparing everything comes to, with nothing missing, left over or forgotten.
-func TestComparingWhatChangedComesToWhatComparingEverythingDoes(t *testing.T) {
+// A publisher compares only the services that have changed. After any sequence of events, the result must equal that of comparing
+// all services.
+func TestIncrementalReconcileEqualsFullReconcile(t *testing.T) {
 	ctx := t.Context()
 	rapid.Check(t, func(r *rapid.T) {
 		w := newWorld(t)
@@ -140,7 +138,7 @@ func TestComparingWhatChangedComesToWhatComparingEverythingDoes(t *testing.T) {
 			w.owns = true
 			w.compare(ctx, everything())
 		}
-		for range 4 { // a name that changes its source takes a write of each
+		for range 4 { // a service that moves to another source needs one write for each source
 			w.follow(ctx)
 		}
 		if !w.backlog.empty() {
@@ -163,7 +161,7 @@ func TestComparingWhatChangedComesToWhatComparingEverythingDoes(t *testing.T) {
 	})
 }
 
-func TestAChangeOfOneServiceLooksAtNoOther(t *testing.T) {
+func TestReconcileComparesOnlyChangedService(t *testing.T) {
 	d, _, _ := publisherOfSources(t, "kube")
 	sets := saying(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets
 	d.take(d.Feeds[0], source.Update{Sets: sets})
@@ -194,7 +192,7 @@ func TestAChangeOfOneServiceLooksAtNoOther(t *testing.T) {
 	}
 }
 
-func TestAWriteThatFailedIsTriedAgainAndNothingElse(t *testing.T) {
+func TestReconcileRetriesOnlyFailedWrites(t *testing.T) {
 	d, l, _ := publisherOfSources(t, "kube")
 	m := &moody{sourceLedger: l}
 	d.Ledger = m
@@ -216,9 +214,8 @@ func TestAWriteThatFailedIsTriedAgainAndNothingElse(t *testing.T) {
 	}
 }
 
-// What one change of membership costs the owner of a cluster with 3,000 services and
-// 30,000 endpoints, from the word of the source to the catalog, and back; and what it
-// costs to compare everything each time instead.
+// The benchmark measures one change of endpoints in a cluster with 3,000 services and 30,000 endpoints, from the source's update
+// to the catalog and back. It also measures a full comparison.
 func BenchmarkAChangeOfOneServiceOf3000(b *testing.B) {
 	for name, whole := range map[string]bool{"what changed": false, "everything": true} {
 		b.Run(name, func(b *testing.B) {

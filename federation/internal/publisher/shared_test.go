@@ -94,7 +94,7 @@ func TestThreeSourcesContributeToOneService(t *testing.T) {
 	}
 }
 
-func TestASourceThatCannotSpeakKeepsItsPart(t *testing.T) {
+func TestUnreadableSourceKeepsItsPart(t *testing.T) {
 	s := newThreeSources(t, true)
 	for _, origin := range []string{"file", "kube", "machine"} {
 		s.has(origin, catalog.Healthy)
@@ -104,7 +104,7 @@ func TestASourceThatCannotSpeakKeepsItsPart(t *testing.T) {
 	s.has("machine", catalog.Healthy, catalog.Healthy)
 	s.expect("file: file0 kube0 machine0 machine1")
 
-	// A new owner's keeper has said nothing yet, and then not everything.
+	// After a change of the owner, the source of the machines first has no update, and then an incomplete one.
 	s.machines = &Feed{Origin: "machine"}
 	s.feeds["machine"] = s.machines
 	s.say("file", saying())

@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/source"
 )
 
-func TestSidecarsArePublishedOnceEveryReplicaKnowsThem(t *testing.T) {
+func TestSidecarsRequireSupportOfAllReplicas(t *testing.T) {
 	said := setOf("kube", "cart", catalog.Healthy)
 	said.Endpoints[0].Sidecar = "cart"
 	w := sourceState{Feed: &Feed{Origin: "kube"}, latest: &source.Update{}}

@@ -18,8 +18,7 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// sourceLedger brings what is written into the catalog at once, as Raft does a
-// while later.
+// sourceLedger applies writes directly to the catalog, in place of Raft.
 type sourceLedger struct {
 	c    *catalog.Catalog
 	hang chan struct{} // while not nil, writes of sets wait for it
@@ -81,7 +80,7 @@ func (l *sourceLedger) Audit(_ context.Context, action, cluster, detail string) 
 	return nil
 }
 
-// loud remembers what was gossiped.
+// loud records the gossiped health changes.
 type loud struct {
 	mu      sync.Mutex
 	changes []catalog.HealthChange
@@ -95,7 +94,7 @@ func (h *loud) BroadcastHealth(d catalog.HealthDelta) {
 
 func (h *loud) BroadcastResync(string, catalog.HealthVersion) {}
 
-// said returns what was gossiped since it was last asked.
+// said returns the changes that were gossiped since the last call.
 func (h *loud) said() (out []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -106,7 +105,7 @@ func (h *loud) said() (out []string) {
 	return out
 }
 
-// publisherOfSources is an owner of a cluster with a source of each origin.
+// publisherOfSources returns a publisher that owns its cluster, with one source for each origin.
 func publisherOfSources(t testing.TB, origins ...string) (*Publisher, *sourceLedger, *loud) {
 	t.Helper()
 	c := catalog.New("r", "r")
@@ -160,10 +159,10 @@ func expectHealth(t *testing.T, d *Publisher, name string, want ...catalog.Healt
 	}
 }
 
-func TestAFlipOfASourceIsGossipedAndCostsNoWrite(t *testing.T) {
+func TestSourceHealthIsGossipedWithoutWrite(t *testing.T) {
 	d, l, h := publisherOfSources(t, "kube")
 	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Healthy), setOf("kube", "b", catalog.Healthy)))
-	expectSaid(t, h) // nothing of it is published yet
+	expectSaid(t, h) // the sets are not published yet
 	d.reconcile(t.Context())
 	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy), setOf("kube", "b", catalog.Healthy)))
 	expectSaid(t, h, "e1 unhealthy")
@@ -176,7 +175,7 @@ func TestAFlipOfASourceIsGossipedAndCostsNoWrite(t *testing.T) {
 	expectHealth(t, d, "a", catalog.Healthy, catalog.Unhealthy)
 }
 
-func TestAFlipDoesNotWaitForAWriteThatHangs(t *testing.T) {
+func TestSourceHealthDoesNotWaitForBlockedWrite(t *testing.T) {
 	d, l, h := publisherOfSources(t, "kube")
 	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy)))
 	d.reconcile(t.Context())
@@ -195,7 +194,7 @@ func TestAFlipDoesNotWaitForAWriteThatHangs(t *testing.T) {
 	expectHealth(t, d, "a", catalog.Unhealthy, catalog.Healthy)
 }
 
-func TestANewEndpointComesWithItsHealthAndTheOthersKeepTheirs(t *testing.T) {
+func TestNewEndpointKeepsHealthOfOthers(t *testing.T) {
 	d, l, h := publisherOfSources(t, "kube")
 	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy)))
 	d.reconcile(t.Context())
@@ -209,7 +208,7 @@ func TestANewEndpointComesWithItsHealthAndTheOthersKeepTheirs(t *testing.T) {
 	}
 }
 
-func TestAnEndpointThatTurnedWhileItWasWrittenIsFlippedOnceItIsThere(t *testing.T) {
+func TestHealthChangeDuringWriteIsGossipedAfterwards(t *testing.T) {
 	d, l, h := publisherOfSources(t, "kube")
 	l.hang = make(chan struct{})
 	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Unhealthy)))
@@ -227,7 +226,7 @@ func TestAnEndpointThatTurnedWhileItWasWrittenIsFlippedOnceItIsThere(t *testing.
 	expectHealth(t, d, "a", catalog.Healthy)
 }
 
-func TestDrainingThroughAFlipHoldsAndCanBeTakenBack(t *testing.T) {
+func TestDrainingByGossipIsReversible(t *testing.T) {
 	for name, published := range map[string]catalog.Health{"published healthy": catalog.Healthy, "published draining": catalog.Draining} {
 		t.Run(name, func(t *testing.T) {
 			d, _, _ := publisherOfSources(t, "kube")
@@ -244,14 +243,14 @@ func TestDrainingThroughAFlipHoldsAndCanBeTakenBack(t *testing.T) {
 	}
 }
 
-func TestANewOwnerAssertsWhatItsSourceSaysNow(t *testing.T) {
+func TestNewOwnerAssertsSourceHealth(t *testing.T) {
 	d, _, h := publisherOfSources(t, "kube")
 	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
 	d.reconcile(t.Context())
 	d.owns = false
 	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
 	d.assert(everything())
-	expectSaid(t, h) // another speaks
+	expectSaid(t, h) // another replica is the owner
 	d.owns, d.owned.term = true, 512
 	d.assert(everything())
 	expectSaid(t, h, "e1 unhealthy")
@@ -259,14 +258,14 @@ func TestANewOwnerAssertsWhatItsSourceSaysNow(t *testing.T) {
 	d.emit([]catalog.HealthChange{{Service: setOf("", "a").Service, Endpoint: "e1", Health: catalog.Healthy}})
 	h.said()
 	d.assert(everything())
-	expectSaid(t, h) // what it said before it could not be read is no news
+	expectSaid(t, h) // an unreadable source's last state is not asserted
 	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
 	expectSaid(t, h, "e1 unhealthy")
 }
 
-// A replica that restarts and speaks for its cluster again may hear only then what another
-// said meanwhile, which its own source has already taken back.
-func TestAFormerOwnersWordThatComesLateIsCorrected(t *testing.T) {
+// A replica that restarts and becomes the owner again may only then receive a health change of the interim owner, which its own
+// source has already superseded.
+func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
 	d, _, h := publisherOfSources(t, "kube")
 	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
 	d.reconcile(t.Context())
@@ -280,10 +279,10 @@ func TestAFormerOwnersWordThatComesLateIsCorrected(t *testing.T) {
 	expectHealth(t, d, "a", catalog.Healthy, catalog.Healthy)
 }
 
-func TestAFormerOwnersWordThatComesLateIsCorrectedByTheChecks(t *testing.T) {
+func TestLateChangeOfFormerOwnerIsCorrectedByProbes(t *testing.T) {
 	d, c := publisherOf(t, 1, 2, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
 	d.owned.term = 512
-	d.retarget(everything()) // the checks begin with what was known before
+	d.retarget(everything()) // the probes start from the catalog's health
 	late := flipped("e1", catalog.Unhealthy)
 	late[0].Version = catalog.HealthVersion{Epoch: 1, Term: 259, Seq: 7}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: late}, time.Now())
@@ -293,7 +292,7 @@ func TestAFormerOwnersWordThatComesLateIsCorrectedByTheChecks(t *testing.T) {
 	}
 }
 
-func TestASourceHasNoWordWhereThereIsACheckOrAnotherOwner(t *testing.T) {
+func TestSourceHealthIsIgnoredForCheckedOrForeignSets(t *testing.T) {
 	d, _, h := publisherOfSources(t, "kube", "file")
 	checked := setOf("kube", "checked", catalog.Healthy)
 	checked.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
@@ -307,7 +306,7 @@ func TestASourceHasNoWordWhereThereIsACheckOrAnotherOwner(t *testing.T) {
 	expectHealth(t, d, "mine", catalog.Healthy)
 }
 
-func TestTwoSourcesOfAClusterDoNotDisturbEachOther(t *testing.T) {
+func TestSourcesAreIndependent(t *testing.T) {
 	d, l, _ := publisherOfSources(t, "file", "kube")
 	prefix := func(s string) []catalog.ClientPrefix {
 		return []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix(s)}}
@@ -334,7 +333,7 @@ func TestTwoSourcesOfAClusterDoNotDisturbEachOther(t *testing.T) {
 	}
 }
 
-func TestWhatCameWithAProtocolIsLeftOutUntilTheWholeRegionKnowsIt(t *testing.T) {
+func TestUnsupportedFieldsAreOmitted(t *testing.T) {
 	d, l, _ := publisherOfSources(t, "kube")
 	known := state.MinProtocol
 	d.Understands = func(protocol int) bool { return protocol <= known }
@@ -376,7 +375,7 @@ func TestWhatCameWithAProtocolIsLeftOutUntilTheWholeRegionKnowsIt(t *testing.T) 
 	}
 }
 
-func TestAnUpdateLooksOnlyAtWhatTheSourceTouched(t *testing.T) {
+func TestFeedReportsOnlyChangedSets(t *testing.T) {
 	a, b := setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)
 	f := &Feed{Origin: "kube"}
 	names := func(sets []*catalog.EndpointSet) (out []string) {

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/source"
 )
 
-func TestAReplicaKnowsWhatItsFileWouldChangeOnATakeover(t *testing.T) {
+func TestSourceProblemsPredictTakeover(t *testing.T) {
 	cart, pay := setOf("file", "cart", catalog.Healthy), setOf("file", "pay", catalog.Healthy)
 	withNetwork := saying(cart, pay)
 	withNetwork.Prefixes = []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}}
@@ -38,7 +38,7 @@ func TestAReplicaKnowsWhatItsFileWouldChangeOnATakeover(t *testing.T) {
 	}
 }
 
-func TestAFaultThatTheClusterRecordsIsNotReportedTwice(t *testing.T) {
+func TestSourceProblemsOmitRecordedFault(t *testing.T) {
 	p, _, _ := publisherOfSources(t, "file")
 	p.take(p.Feeds[0], source.Update{Err: errors.New("line 3: bad")})
 	p.reconcile(t.Context())

@@ -20,9 +20,8 @@ func services(d *Publisher) (names []string) {
 	return names
 }
 
-// The publisher that reads half a file may be that of an agent that has just started, and of
-// which only the region's Raft knows what it published.
-func TestNothingIsWithdrawnWhileASourceMayHaveMoreToSay(t *testing.T) {
+// An agent that has just started can read a half-written file. Only the region's Raft state then knows what was published before.
+func TestUnfinishedSourceWithdrawsNothing(t *testing.T) {
 	d, l, _ := publisherOfSources(t, "file")
 	prefix := func(s string) catalog.ClientPrefix { return catalog.ClientPrefix{Prefix: netip.MustParsePrefix(s)} }
 	whole := saying(setOf("file", "a", catalog.Healthy, catalog.Healthy), setOf("file", "b", catalog.Healthy))
@@ -51,8 +50,8 @@ func TestNothingIsWithdrawnWhileASourceMayHaveMoreToSay(t *testing.T) {
 	}
 }
 
-// Endpoints count of what a source knows to be its own, while it cannot tell what else is.
-func TestNothingIsWithdrawnWhileASourceCannotTellWhatItHas(t *testing.T) {
+// A source that cannot list all its services still updates the endpoints of those that it knows.
+func TestUnlistedSourceWithdrawsNothing(t *testing.T) {
 	d, l, _ := publisherOfSources(t, "file")
 	d.take(d.Feeds[0], saying(setOf("file", "a", catalog.Healthy, catalog.Healthy), setOf("file", "b", catalog.Healthy)))
 	d.reconcile(t.Context())
@@ -71,7 +70,7 @@ func TestNothingIsWithdrawnWhileASourceCannotTellWhatItHas(t *testing.T) {
 	}
 }
 
-func TestASilentSourceKeepsItsServicesAndItsNetworksCount(t *testing.T) {
+func TestSilentSourceKeepsServicesAndUpdatesNetworks(t *testing.T) {
 	d, l, _ := publisherOfSources(t, "file")
 	since := time.Unix(5, 0).UTC()
 	silent := source.Update{Silent: "no services in it", StaleSince: since, Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}}}
@@ -89,7 +88,7 @@ func TestASilentSourceKeepsItsServicesAndItsNetworksCount(t *testing.T) {
 	}
 }
 
-func TestASourceThatNeverSaidAnythingHasNothingToKeep(t *testing.T) {
+func TestFailingSourceWithNothingPublished(t *testing.T) {
 	d, l, _ := publisherOfSources(t, "file")
 	d.take(d.Feeds[0], source.Update{Err: errors.New("blank"), StaleSince: time.Unix(5, 0)})
 	d.reconcile(t.Context())

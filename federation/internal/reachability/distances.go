@@ -31,7 +31,7 @@ type DistanceFilter struct {
 	// NewRegionDelay replaces the usual delay before a new region is published, if it is not zero.
 	NewRegionDelay time.Duration
 
-	missing, changed time.Time // since when a region is, and a distance has; zero if not
+	missing, changed time.Time // since when a region has been unpublished, and a latency has differed; zero otherwise
 }
 
 // Due returns the latencies to publish, given the measured and the published ones, and whether to publish
@@ -110,7 +110,7 @@ func roundedOnce(published, measured map[string]time.Duration, regions []string)
 	last, before := time.Duration(0), ""
 	for _, region := range nearestFirst(order) {
 		d := max(order[region].Round(distanceUnit), distanceUnit, last)
-		if d == last && region < before { // the names would turn the two around
+		if d == last && region < before { // a tie is broken by name, which would reverse the order
 			d += distanceUnit
 		}
 		out[region], last, before = d, d, region

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestDistancesArePublishedOnceTheyLast(t *testing.T) {
+func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 	type ways = map[string]time.Duration
 	const ms = time.Millisecond
 	all := []string{"a", "b"}
@@ -16,7 +16,7 @@ func TestDistancesArePublishedOnceTheyLast(t *testing.T) {
 	for name, c := range map[string]struct {
 		published, measured ways
 		regions             []string
-		after               time.Duration // 0: never
+		after               time.Duration // when the latencies are published, or 0 for never
 	}{
 		"nothing is published":                {nil, far, all, firstDistance},
 		"a region is new":                     {ways{"a": 80 * ms}, far, all, firstDistance},
@@ -64,7 +64,7 @@ func TestDistanceFilterCorrectsASlowStartAtOnce(t *testing.T) {
 	}
 }
 
-func TestACongestionThatPassesIsNotPublished(t *testing.T) {
+func TestDistanceFilterIgnoresBriefCongestion(t *testing.T) {
 	var news DistanceFilter
 	published := map[string]time.Duration{"a": 80 * time.Millisecond}
 	for second := range 3600 {
@@ -78,7 +78,7 @@ func TestACongestionThatPassesIsNotPublished(t *testing.T) {
 	}
 }
 
-func TestASilentRegionThatIsMovedCausesNoSecondPublication(t *testing.T) {
+func TestDistanceFilterPublishesOnceForUnreachableRegion(t *testing.T) {
 	const us = time.Microsecond
 	names, measured := []string{"a", "b", "c"}, map[string]time.Duration{"b": 1950 * us, "c": 2 * us}
 	first := rounded(map[string]time.Duration{"a": 2 * us, "b": us}, measured, names)
@@ -87,7 +87,7 @@ func TestASilentRegionThatIsMovedCausesNoSecondPublication(t *testing.T) {
 	}
 }
 
-func TestWhatIsPublishedStaysWhileItIsMeasuredAlike(t *testing.T) {
+func TestDistanceFilterIsStableForSameMeasurements(t *testing.T) {
 	names := []string{"a", "b", "c", "d", "e"}
 	ways := rapid.MapOfN(rapid.SampledFrom(names), rapid.Map(rapid.IntRange(1, 50_000), func(us int) time.Duration {
 		return time.Duration(us) * time.Microsecond

@@ -22,7 +22,7 @@ func isClearlyNearer(a, b time.Duration) bool { return b-a > noise }
 func steady(told, measured map[string]time.Duration) map[string]time.Duration {
 	type distance struct {
 		region          string
-		place, measured time.Duration // place is where it was told to be, or is
+		place, measured time.Duration // place is the previously reported latency, or the measured one for a new region
 	}
 	left := make([]distance, 0, len(measured))
 	for region, d := range measured {

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-func TestRegionsKeepTheirOrderUntilAnotherIsClear(t *testing.T) {
+func TestHysteresisKeepsOrderUntilChangeIsClear(t *testing.T) {
 	type ways map[string]time.Duration
 	const ms, us = time.Millisecond, time.Microsecond
 	for name, c := range map[string]struct{ told, measured, want ways }{
@@ -33,7 +33,7 @@ func TestRegionsKeepTheirOrderUntilAnotherIsClear(t *testing.T) {
 	}
 }
 
-func TestWhatIsToldOfADistanceIsMeasuredOrALittleMore(t *testing.T) {
+func TestHysteresisStaysCloseToMeasurements(t *testing.T) {
 	ways := rapid.MapOfN(rapid.SampledFrom([]string{"a", "b", "c", "d", "e"}), rapid.Map(rapid.IntRange(1, 50_000), func(us int) time.Duration {
 		return time.Duration(us) * time.Microsecond
 	}), 0, 5)
@@ -59,7 +59,7 @@ func TestWhatIsToldOfADistanceIsMeasuredOrALittleMore(t *testing.T) {
 	})
 }
 
-// swaying is a gossip of two regions of which now one and now the other is nearer.
+// swaying is a Gossip with two regions that take turns at being nearer.
 type swaying struct{ times int }
 
 func (*swaying) Reach() (map[string]bool, bool) { return nil, false }
@@ -73,9 +73,9 @@ func (s *swaying) RTTs() map[string]time.Duration {
 	return map[string]time.Duration{"r": near, "q": far}
 }
 
-// A ramp sends what its cluster may not take yet to the nearest other region: with
-// regions about as near as each other that was another one every second.
-func TestRegionsThatAreAboutAsNearDoNotTakeTurns(t *testing.T) {
+// During a ramp, excess traffic goes to the nearest other region. With two regions at about the same distance, that choice must
+// not change every second.
+func TestObserverKeepsOrderOfEquidistantRegions(t *testing.T) {
 	c := catalog.New("home", "home")
 	o := New(c, &swaying{}, nil, slog.New(slog.DiscardHandler))
 	o.tell(false, time.Now())

@@ -176,7 +176,7 @@ func watch(clock func() time.Time) (stop func() time.Duration) {
 			case <-done:
 				ended = true
 			}
-			now := clock() // at the end too: it may have been paused just now
+			now := clock() // check at the end too, because the process may have just been paused
 			most, last = max(most, now.Sub(last)), now
 			if ended {
 				longest <- most
@@ -247,7 +247,7 @@ func (q *investigation) sweep(ctx context.Context) {
 // part returns the next endpoints that have a health check, or a sample if no endpoint has one.
 func (q *investigation) part() []probe.Target {
 	out, total := q.window(q.next)
-	if len(out) == 0 && q.next > 0 { // once round
+	if len(out) == 0 && q.next > 0 { // wrap around to the first endpoint
 		q.next = 0
 		out, total = q.window(0)
 	}
@@ -288,7 +288,7 @@ func (q *investigation) checked() []*catalog.EndpointSet {
 	return sets
 }
 
-// isProbed reports whether a set's endpoints can be probed; all of them can, or none.
+// isProbed reports whether a set's endpoints can be probed. The result is the same for all of them.
 func isProbed(set *catalog.EndpointSet) bool {
 	one := *set
 	one.Endpoints = set.Endpoints[:min(len(set.Endpoints), 1)]

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// distant is a gossip that has measured how far a region r is, unless it is 0.
+// distant is a Gossip that reports this round-trip time to region r, or none if it is 0.
 type distant time.Duration
 
 func (d distant) Reach() (map[string]bool, bool) { return nil, false }
@@ -34,13 +34,13 @@ func (f far) once(ctx context.Context, t probe.Target) error {
 	return nil
 }
 
-func TestAnEndpointFarAwayHasTheTimeOfTheWayToAnswer(t *testing.T) {
+func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 	c := testcatalog.Region(t, 1, 1)
 	quick := func(o *Observer) []probe.Target {
 		q := investigation{Observer: o, region: "r"}
 		targets := q.sample()
 		for i := range targets {
-			targets[i].Check.Timeout = 50 * time.Millisecond // enough nearby
+			targets[i].Check.Timeout = 50 * time.Millisecond // long enough only for a nearby endpoint
 		}
 		return targets
 	}
@@ -78,7 +78,7 @@ func (s *stoppable) once(ctx context.Context, t probe.Target) error {
 	return errors.New("no answer")
 }
 
-func TestALargeRegionWhoseWorkloadsDieAfterItsReplicasIsSoonOut(t *testing.T) {
+func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcatalog.Region(t, 500, 10)
 		workloads := &stoppable{}
@@ -110,7 +110,7 @@ func TestALargeRegionWhoseWorkloadsDieAfterItsReplicasIsSoonOut(t *testing.T) {
 	})
 }
 
-func TestTheWayToASilentRegionIsKnownAfterAStart(t *testing.T) {
+func TestExtraTimeoutUsesPublishedLatency(t *testing.T) {
 	c := catalog.New("own", "own")
 	q := investigation{Observer: New(c, distant(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
 	if found := q.extraTimeout(); found != trips*unknownTravelTime {
@@ -132,7 +132,7 @@ func TestTheWayToASilentRegionIsKnownAfterAStart(t *testing.T) {
 	}
 }
 
-func TestSweepsGoRoundEveryEndpoint(t *testing.T) {
+func TestSweepsCoverEveryEndpoint(t *testing.T) {
 	c := testcatalog.Region(t, 130, 10)
 	q := investigation{Observer: New(c, distant(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
 	for round := range 2 {
@@ -152,12 +152,11 @@ func TestSweepsGoRoundEveryEndpoint(t *testing.T) {
 	}
 }
 
-// A process that stands still fails its probes by itself: the answers are there, and
-// their time is over when it goes on.
-func TestALookDuringWhichTheObserverStoodStillShowsNoRegionOut(t *testing.T) {
+// The probes of a paused process time out although their responses have arrived.
+func TestProbeSampleIgnoresPausedRounds(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
-		stalls int64 // looks that the observer stands still in
+		stalls int64 // the number of rounds in which the observer is paused
 		down   bool
 		reach  catalog.Reach
 	}{

@@ -26,8 +26,8 @@ type Readiness struct {
 
 	mu     sync.Mutex
 	loaded bool
-	noDNS  []string // why DNS cannot listen, an address each
-	noHTTP string   // why HTTP cannot listen; "" if it does, or need not
+	noDNS  []string // why DNS cannot listen, for each address
+	noHTTP string   // why HTTP cannot listen, or ""
 }
 
 // SetLoaded records that the local region is in the catalog.

@@ -67,7 +67,8 @@ func (s *scrapes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	promhttp.HandlerFor(gather, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 }
 
-// gatherFor holds the lock throughout, because an overtaken scrape would make the newest series seem to have vanished.
+// gatherFor gathers the metrics for one scraper. It holds the lock throughout, because an overtaken scrape would make the newest
+// series seem to have vanished.
 func (s *scrapes) gatherFor(r *http.Request) ([]*dto.MetricFamily, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,8 +16,8 @@ const (
 	unanswered vote = iota
 	agrees
 	declines
-	silent   // to the authority region, so it is not asked
-	outdated // its build cannot be asked, and has no say
+	silent   // the authority region cannot reach the region, and does not ask it
+	outdated // the region runs a release that cannot vote, and is not counted
 )
 
 // ballot has the votes of all regions except the one being removed.

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-func TestARemovalTakesMostOfTheOtherRegions(t *testing.T) {
+func TestRemovalRequiresMajorityOfOtherRegions(t *testing.T) {
 	for name, c := range map[string]struct {
-		votes         []vote // of a, b, c, d
+		votes         []vote // the votes of the regions a, b, c and d
 		withoutSilent bool
 		refusal       string
 	}{

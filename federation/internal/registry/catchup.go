@@ -35,7 +35,7 @@ func (a *Registry) learnFromRegions(ctx context.Context, epoch uint64, since tim
 	}
 	highest := max(epoch, a.Members.Catalog.Version(a.Members.Self.Region).Epoch)
 	list := a.Verifier.List()
-	// Removed ones first: others may have taken over their clusters.
+	// Register the removed regions first, because other regions may have taken over their clusters.
 	slices.SortStableFunc(known, func(a, b *catalog.Region) int { return removedFirst(a) - removedFirst(b) })
 	for _, region := range known {
 		if region.Name == a.Members.Self.Region {
@@ -83,7 +83,7 @@ func (a *Registry) queryRegions(ctx context.Context) (known []*catalog.Region, s
 	var asking sync.WaitGroup
 	for _, region := range a.Members.Others() {
 		asking.Go(func() {
-			a.Certs.AskTrust(ctx, region) // needs no trust in each other
+			a.Certs.AskTrust(ctx, region) // works even if the regions reject each other's certificates
 			answer, err := membership.Ask(ctx, a.Peers, a.Members.Of(region), 2*time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.GetDirectoryResponse, error) {
 				return pb.NewFederationClient(c).GetDirectory(ctx, &pb.GetDirectoryRequest{Regions: []string{region}})
 			})
@@ -119,7 +119,7 @@ func newer(a, b *catalog.Region) int {
 	case a.Removed != b.Removed:
 		return removedFirst(b) - removedFirst(a)
 	}
-	return len(a.Clusters) - len(b.Clusters) // clusters are claimed, and not given back
+	return len(a.Clusters) - len(b.Clusters) // a region's list of clusters only grows
 }
 
 func regionsOf(answer *pb.GetDirectoryResponse) (out []*catalog.Region) {

@@ -69,6 +69,11 @@ func (a *Registry) requestEpoch(ctx context.Context, about state.About) (uint64,
 }
 
 // NextEpoch issues a new epoch to the caller's region.
+//
+// The epoch must be higher than any in which the region has published, or other regions would ignore its new data as old. The
+// caller's own epoch does not ensure that, because it comes from a backup or a copy. So the epoch that this replica has seen on
+// the region's stream counts too. A retry gets the same epoch, but only until the region has published in it. The same request
+// after that means that the same copy was put back a second time, which needs another epoch.
 func (a *Registry) NextEpoch(ctx context.Context, id identity.ID, req *pb.NextEpochRequest) (*pb.NextEpochResponse, error) {
 	seed, err := enroll.ReplicaFromWire(req.GetSeed())
 	if err != nil {
@@ -78,8 +83,6 @@ func (a *Registry) NextEpoch(ctx context.Context, id identity.ID, req *pb.NextEp
 	if seed.Region != id.Region || req.GetEpoch() >= state.MaxEpoch {
 		return nil, fmt.Errorf("%w: expected a seed of region %s and an epoch below %d, found one of %s and %d", enroll.ErrInvalid, id.Region, uint64(state.MaxEpoch), seed.Region, req.GetEpoch())
 	}
-	// A repeated request gets the same epoch, but only until the region has published in it. After that, the same copy has been put
-	// back a second time.
 	used := max(req.GetEpoch(), min(a.Members.Catalog.Version(req.GetRegion()).Epoch, state.MaxEpoch-1))
 	_, err = a.Region.Propose(ctx, state.Meta{Actor: id.String(), From: req.GetReason()}, &state.NextEpoch{
 		Region: req.GetRegion(), Founder: req.GetFounder(), Attempt: fmt.Sprintf("%s@%d", req.GetFounder(), used), AtLeast: used + 1, Seed: &seed,

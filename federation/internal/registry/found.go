@@ -14,7 +14,7 @@ import (
 func (r *Registry) Found(ctx context.Context, founding *datadir.Founding) error {
 	commands := []state.Command{&founding.Found, founding.Secrets}
 	switch {
-	case founding.Secrets == nil: // restored beside its keys; any command shows that the log is in use
+	case founding.Secrets == nil: // a restore has kept the existing keys, so any command will do to mark the log as used
 		commands = []state.Command{&state.Audit{Action: "start", Target: r.Members.Self.Region, Detail: "from a backup"}}
 	case founding.Restored:
 		r.expectPresent(founding.Secrets)
@@ -29,7 +29,7 @@ func (r *Registry) Found(ctx context.Context, founding *datadir.Founding) error 
 			r.Log.Warn("the region is not founded yet; trying again", "error", err)
 			err = r.Region.Write(ctx, cmd)
 		}
-		if err != nil && !errors.Is(err, state.ErrConflict) { // a conflict: done by an earlier try
+		if err != nil && !errors.Is(err, state.ErrConflict) { // a conflict means that an earlier attempt has succeeded
 			return fmt.Errorf("create the region: %w", err)
 		}
 	}

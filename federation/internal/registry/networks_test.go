@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-func TestTheNetworkOfAJoiningReplica(t *testing.T) {
+func TestChooseNetwork(t *testing.T) {
 	flat := map[string]string{"west": "default", "unknown": ""}
 	named := map[string]string{"west": "aws", "east": "gcp", "unknown": ""}
 	mixed := map[string]string{"west": "default", "east": "gcp"}

@@ -70,7 +70,7 @@ func (a *Registry) unregistered() (regions []string) {
 func (a *Registry) admitByProof(ctx context.Context, region string) error {
 	replicas := a.Members.Of(region)
 	if len(replicas) == 0 {
-		return nil // none has called this replica
+		return nil // no replica of the region has called this one
 	}
 	ca, err := a.certificateAuthorityOf(ctx, replicas)
 	if err != nil {

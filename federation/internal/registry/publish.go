@@ -14,17 +14,24 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// PublishTrust signs a new trust list when the registry or the rotation plan calls for one.
+// PublishTrust signs a new trust list when the registry or the rotation plan calls for one. It does nothing if this replica may
+// not sign, or has not unsealed the root yet because it has just started or become a voter.
 func (a *Registry) PublishTrust(ctx context.Context) error {
 	if !a.HoldsRoot() || !a.MaySign() {
-		return nil // no authority; just promoted or started; restored, and yet to ask the others
+		return nil
 	}
 	return a.publishTrustNow(ctx)
 }
 
-// MaySign is false outside the authority region, and in a restored authority region until it has asked the
-// other regions for the current trust list. If its CA or root was replaced since the backup, they reject its
-// requests until it has signed again. In that case it already has their trust list.
+// MaySign reports whether the local region may sign a trust list now. Only the authority region ever may.
+//
+// Each trust list must keep all revocations of the lists before it. An authority region that was restored from a backup may have
+// an outdated list. If it signed at once, it would publish a list that lacks the later revocations and regions. So it waits until
+// it has its new epoch, which it takes only after asking the other regions for their lists.
+//
+// There is one exception. If the region's CA or root was replaced after the backup, the other regions reject its certificates
+// until it has signed again, so waiting would never end. The region can only know of that rejection from their newer list, so it
+// already has what it was waiting for.
 func (a *Registry) MaySign() bool {
 	about := a.Region.About()
 	return about.Authority && (!about.NeedsEpoch || a.isUntrusted())
@@ -54,7 +61,7 @@ func (a *Registry) changeTrust(ctx context.Context, meta state.Meta, edit func([
 			regions = s.Regions()
 			signed, generation = s.Trust()
 		})
-		a.Certs.LearnAgreed() // a plan that is at least as new as that list
+		a.Certs.LearnAgreed() // the plan must be at least as new as the list that was just read
 		root, ok := a.Root()
 		if !ok || !a.MaySign() {
 			return fmt.Errorf("%w: this replica does not hold the root, or has not yet asked the other regions for the current trust list", enroll.ErrUnavailable)

@@ -33,8 +33,8 @@ type Registry struct {
 	Keystore *keystore.Store
 	Verifier *identity.Verifier
 	Certs    *issuer.Issuer
-	Answers  func(region string) bool // whether its replicas are known to be there
-	Silent   func(region string) bool // whether they are known not to be
+	Answers  func(region string) bool // reports whether a region's replicas are known to be reachable
+	Silent   func(region string) bool // reports whether they are known to be unreachable
 	Log      *slog.Logger
 }
 
@@ -103,7 +103,7 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 		return nil, err
 	}
 	record := a.Region.Record(region)
-	if err := certifiedOther(record, request.KeyID()); err != nil { // at the same time
+	if err := certifiedOther(record, request.KeyID()); err != nil { // a concurrent join may have registered another key
 		return nil, err
 	}
 	if record == nil || len(record.Intermediate) == 0 {
@@ -184,8 +184,7 @@ func (a *Registry) ClaimFor(ctx context.Context, id identity.ID, req *pb.ClaimCl
 	return &pb.ClaimClusterResponse{Region: req.GetRegion()}, err
 }
 
-// OnBehalf names the actor in the audit trail when a replica acts for somebody whom only
-// it has authenticated.
+// OnBehalf names the actor in the audit trail when a replica acts for a caller that only it has authenticated.
 func OnBehalf(id identity.ID, actor string) string {
 	if actor == "" {
 		return id.String()

@@ -93,7 +93,7 @@ func (a *Registry) removeHere(ctx context.Context, region string, meta state.Met
 		}
 		removal = &state.RegisterRegion{Region: region, Founder: going.Founder, Epoch: going.Epoch, Removed: true}
 	}
-	if !going.Removed && !going.Authority { // else Raft changes nothing, or refuses
+	if !going.Removed && !going.Authority { // no vote is needed otherwise, because Raft ignores or refuses the command
 		if err := a.collectVotes(ctx, going); err != nil {
 			return nil, err
 		}

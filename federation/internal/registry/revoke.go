@@ -48,11 +48,10 @@ func (a *Registry) isKeyOf(region, name string, key identity.KeyID) bool {
 	})
 }
 
-// maxReason limits what a revocation says, in bytes.
+// maxReason limits the reason of a revocation, in bytes.
 const maxReason = 256
 
-// RevokeKey publishes a trust list that revokes the key too, where a certificate
-// authority of the region signed it.
+// RevokeKey publishes a trust list that revokes a key. The revocation applies only to certificates from the region's CAs.
 func (a *Registry) RevokeKey(ctx context.Context, region string, key identity.KeyID, reason string, meta state.Meta, former ...identity.KeyID) error {
 	gone := identity.Revocation{Region: region, Reason: reason[:min(len(reason), maxReason)]}
 	return a.changeTrust(ctx, meta, func(_ []*catalog.Region, previous identity.List) identity.List {

@@ -108,7 +108,7 @@ func newestList(a, b identity.List) identity.List {
 // listed returns a region's entries from the plan, or from the registry until the plan has the region. All
 // entries have the epoch in which the region was created, which a recovery does not change.
 func listed(region string, registered *x509.Certificate, plan *rotation.Plan) (out []identity.ListedIntermediate) {
-	_, epoch, _ := identity.RegionOf(registered) // a root of ours wrote it
+	_, epoch, _ := identity.RegionOf(registered) // the federation's root issued this certificate, so it names a region
 	line := plan.Region(region)
 	if line == nil || line.Epoch < epoch {
 		return []identity.ListedIntermediate{{Region: region, Epoch: epoch, KeyID: identity.CertKeyID(registered)}}

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-func TestTheNextTrustListIsBasedOnTheNewestWithAllRevocations(t *testing.T) {
+func TestNewestListKeepsAllRevocations(t *testing.T) {
 	revoked := func(ids ...byte) (out []identity.Revocation) {
 		for _, id := range ids {
 			out = append(out, identity.Revocation{KeyID: identity.KeyID{id}, At: time.Unix(int64(id), 0)})

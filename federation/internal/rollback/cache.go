@@ -16,7 +16,7 @@ func (d *Detector) VerifyCache(ctx context.Context, feed *replication.Feed, repa
 	if cached.Epoch == 0 {
 		return nil
 	}
-	d.Contradicted(self, cached, false) // the cache is ahead of the Raft log if only that was put back
+	d.Contradicted(self, cached, false) // the cache is ahead if only the Raft log was put back from a copy
 	for !d.Region.IsCurrent() {
 		if !wait.Poll(ctx, time.Second) {
 			return nil

@@ -72,13 +72,18 @@ func (d *Detector) IsSuperseded() bool {
 	return len(d.supersededBy) > 0
 }
 
-// Examine looks into one claim, if there is any. Every replica runs it.
+// Examine checks one pending claim, and starts a new epoch if it proves a rollback. Every replica runs it.
+//
+// A missed rollback leaves the regions with different data under the same version. A false one drops the region's join tokens and
+// interrupts its publishing. Most claims are harmless, because they reach a replica that has just started or lags behind its
+// leader. So a claim is kept until there is a leader, and counts only if it still contradicts the state after catching up. It is
+// ignored while the region already waits for a new epoch. A fork in an earlier epoch is ignored too, because the snapshot of the
+// current epoch replaces that data.
 func (d *Detector) Examine(ctx context.Context) error {
 	region, c, ok := d.nextClaim()
 	if _, led := d.Region.Leader(); !ok || !led {
 		return nil
 	}
-	// Most claims reach a replica that has just started, or that is a moment behind its leader.
 	var stored catalog.Version
 	read := func() { d.Region.Read(func(s *state.State) { stored = s.Version() }) }
 	read()
@@ -101,7 +106,7 @@ func (d *Detector) Examine(ctx context.Context) error {
 	return nil
 }
 
-// nextClaim chooses at random, so that a region that cannot be asked does not hold up the others.
+// nextClaim picks a pending claim at random, so that a region that cannot be asked does not hold up the others.
 func (d *Detector) nextClaim() (region string, c claim, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -130,7 +130,7 @@ func (f *federation) knowsAll(r *replica) bool {
 	})
 }
 
-// The times after which nothing more follows: if the leaders' tasks react to an event, and if they do not.
+// How long the federation must be quiet after an event, with and without a reaction of the leaders' tasks.
 const (
 	afterLeaders = 1200 * time.Millisecond
 	afterNetwork = 300 * time.Millisecond

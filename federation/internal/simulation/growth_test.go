@@ -10,7 +10,7 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 
 // From 3 to 10 regions, a replica's peers grow 4.5 times, and the regions 3.3 times. Each bound leaves room
 // for the random choices of gossip, and is below the next higher order of growth.
-func TestCostsOfAReplicaGrowNoFasterThanTheyMust(t *testing.T) {
+func TestReplicaCostsScaleWithFederationSize(t *testing.T) {
 	small, large := simulate(t, 3), simulate(t, 10)
 	for _, c := range []struct {
 		what      string

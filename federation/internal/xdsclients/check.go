@@ -20,7 +20,7 @@ const (
 	warnFor = time.Hour
 )
 
-// Snapshot has the expected clients of one moment.
+// Snapshot lists the clients that are expected to reconnect.
 type Snapshot struct{ Expected []Client }
 
 // Examine implements [feature.Snapshot].

@@ -19,13 +19,13 @@ var codeOldBootstrap = problem.Declare("old-bootstrap", problem.Info, "Envoy has
 type Bootstrap struct {
 	Identity, Node string
 	Address        netip.Addr
-	// IsOld is true for that of an earlier release, and NoSignals if it also sends no golden signals.
+	// IsOld is true if an earlier release generated the bootstrap, and NoSignals if the Envoy also sends no golden signals.
 	IsOld, NoSignals bool
 	// OutOfMemory is when the Envoy's predecessor was killed for lack of memory, or zero.
 	OutOfMemory time.Time
 }
 
-// Bootstraps are the notable ones among the Envoys of one replica.
+// Bootstraps lists the Envoys of one replica that check reports.
 type Bootstraps []Bootstrap
 
 // Examine implements [feature.Snapshot].

@@ -31,7 +31,7 @@ type Overdue struct {
 // Distrusting is a client that keeps rejecting the replica's certificate.
 type Distrusting struct {
 	Address netip.Addr
-	// Identity has last connected from that address. It may be empty.
+	// Identity is the workload that last connected from the address, or "".
 	Identity string
 }
 

@@ -11,7 +11,7 @@ import (
 // unregisteredWarnFor is how long a sidecar without a pod or a lease is a warning. Its machine may just have been switched off.
 const unregisteredWarnFor = 15 * time.Minute
 
-// LostSidecars are those that were last connected to this replica.
+// LostSidecars lists the missing sidecars that were last connected to this replica.
 type LostSidecars []presence.Lost
 
 // Examine implements [feature.Snapshot].

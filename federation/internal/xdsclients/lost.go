@@ -1,9 +1,9 @@
-// Package xdsclients finds the xDS clients that are in trouble: those that reject their configuration or are rejected,
-// and those that found no other replica when theirs left the region.
+// Package xdsclients finds the xDS clients that have a problem: those that reject their configuration or are rejected, and those
+// that found no other replica when theirs left the region.
 //
-// The bootstrap of an Envoy lists fixed addresses. When the last of those replicas has left, the Envoy keeps its
-// configuration, and no replica ever hears of it again. So the region stores who was connected to a leaving replica,
-// and its leader strikes off each client that connects again.
+// The bootstrap of an Envoy lists fixed addresses. When the last of those replicas has left, the Envoy keeps its configuration,
+// and no replica ever hears of it again. So the region stores which clients were connected to a leaving replica, and its leader
+// removes each client that connects again.
 package xdsclients
 
 import (
@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// kind is that of the object with a region's expected clients. Its name is the region's.
+	// kind is the kind of the object that lists a region's expected clients. The object is named after the region.
 	kind catalog.ObjectKind = "expectedclients"
 	// maxClients keeps that object within [catalog.MaxSpec].
 	maxClients = 100
@@ -39,7 +39,7 @@ type Client struct {
 	Address  netip.Addr `json:"address"`
 	Node     string     `json:"node"`
 	Sidecar  bool       `json:"sidecar,omitempty"`
-	// Replica has left at Since.
+	// Replica is the client's former replica, which left the region at Since.
 	Replica string    `json:"replica"`
 	Since   time.Time `json:"since"`
 }
@@ -53,7 +53,7 @@ type workload struct {
 func (c Client) workload() workload { return workload{c.Identity, c.Address} }
 
 func clientOf(c *pb.XDSClient) Client {
-	from, _ := netip.ParseAddrPort(c.GetAddress()) // that of a TCP connection
+	from, _ := netip.ParseAddrPort(c.GetAddress()) // the address of a TCP connection always parses
 	return Client{
 		Identity: c.GetIdentity(),
 		Address:  from.Addr().Unmap(),

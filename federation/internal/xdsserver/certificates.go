@@ -69,7 +69,8 @@ func (c *certificates) follow(workload string, from netip.Addr, leaf *x509.Certi
 	}
 }
 
-// noteAlert records that a client has rejected the replica's certificate. It does so before it shows its own.
+// noteAlert records that a client has rejected the replica's certificate. That happens before the client presents its own, so only
+// its address is known.
 func (c *certificates) noteAlert(from netip.Addr, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

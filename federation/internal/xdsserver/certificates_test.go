@@ -31,7 +31,7 @@ func certificateForAnHour() *x509.Certificate {
 	return &x509.Certificate{NotBefore: time.Now().Add(-identity.Backdate), NotAfter: time.Now().Add(time.Hour)}
 }
 
-func TestAClientIsJudgedByTheCertificateWithWhichItReturns(t *testing.T) {
+func TestOverdueCertificateIsCheckedAtReconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c certificates
 		start, first := time.Now(), certificateForAnHour()
@@ -66,7 +66,7 @@ func TestAClientIsJudgedByTheCertificateWithWhichItReturns(t *testing.T) {
 	})
 }
 
-func TestAClientThatRejectsTheReplicaIsListedWhileItKeepsTrying(t *testing.T) {
+func TestDistrustingClientIsListedWhileRetrying(t *testing.T) {
 	for _, pause := range []time.Duration{time.Second, 2 * time.Minute} {
 		var c certificates
 		c.follow("web", from, certificateForAnHour(), func() {})()
@@ -85,7 +85,7 @@ func TestAClientThatRejectsTheReplicaIsListedWhileItKeepsTrying(t *testing.T) {
 	}
 }
 
-func TestThePortNamesTheClientsWithOutdatedFiles(t *testing.T) {
+func TestServerListsClientsWithOutdatedFiles(t *testing.T) {
 	d := peertest.New(t)
 	replica := d.Replica("r", "a", time.Now())
 	self, known := catalog.Replica{Name: "a", Region: "r"}, catalog.New("r", "r")
@@ -103,7 +103,7 @@ func TestThePortNamesTheClientsWithOutdatedFiles(t *testing.T) {
 	running.Go(func() { _ = open.Run(ctx) })
 	running.Go(func() { _ = p.Serve(ctx, gatedListener{open.Listener(port.GRPC), &p.gate, &p.certificates}) })
 
-	// connect has a certificate for five minutes, with so much of it left.
+	// connect uses a five-minute certificate with the given remaining lifetime.
 	connect := func(left time.Duration, trusts bool) (*tls.Conn, error) {
 		key, err := identity.NewKey()
 		if err != nil {

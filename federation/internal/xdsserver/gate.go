@@ -75,7 +75,7 @@ func (l gatedListener) Accept() (net.Conn, error) {
 func (l gatedListener) follow(c *port.Conn) (release func()) {
 	secured := c.Conn.(*tls.Conn)
 	id, _ := c.Peer()                                       // the port has only clients with certificates
-	from, _ := netip.ParseAddrPort(c.RemoteAddr().String()) // that of a TCP connection
+	from, _ := netip.ParseAddrPort(c.RemoteAddr().String()) // the address of a TCP connection always parses
 	leaf := secured.ConnectionState().PeerCertificates[0]
 	return l.certificates.follow(id.String(), from.Addr().Unmap(), leaf, func() { _ = secured.NetConn().Close() })
 }

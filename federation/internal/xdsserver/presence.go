@@ -23,8 +23,8 @@ func (p *Server) reviewSidecars(ctx context.Context) error {
 	return nil
 }
 
-// findElsewhere implements [presence.Ask]. The answer is complete if most replicas share it, since otherwise this one may be
-// what is cut off. A replica of an earlier release may have any sidecar.
+// findElsewhere implements [presence.Ask]. The result is complete only if a majority of the replicas answers, because this replica
+// may itself be cut off. A replica of an earlier release may have any sidecar.
 func (p *Server) findElsewhere(ctx context.Context, keys []string) (ages map[string]time.Duration, complete bool) {
 	answers := askSiblings(ctx, p, presencepb.NewPresenceClient, presencepb.PresenceClient.Find, &presencepb.FindRequest{Keys: keys})
 	ages = map[string]time.Duration{}
@@ -40,7 +40,7 @@ func (p *Server) findElsewhere(ctx context.Context, keys []string) (ages map[str
 			}
 		}
 	}
-	if hasOld { // it will not remember them after its upgrade either
+	if hasOld { // assume that the older replica has all of them, because it cannot tell even after its upgrade
 		for _, key := range keys {
 			ages[key] = 0
 		}

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-func TestOnlyAReplicaAtTheUsualPortTakesOneUnasked(t *testing.T) {
+func TestNumberDefaultsOnlyWithDefaultPeerPort(t *testing.T) {
 	for _, tt := range []struct {
 		configured *int
 		peer       string
@@ -29,7 +29,7 @@ func TestOnlyAReplicaAtTheUsualPortTakesOneUnasked(t *testing.T) {
 	}
 }
 
-func TestThePortOfAnotherServerOrReplicaIsLeftAndNamed(t *testing.T) {
+func TestServerReportsPortInUse(t *testing.T) {
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

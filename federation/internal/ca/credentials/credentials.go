@@ -94,7 +94,7 @@ func (s *Service) grantFor(ctx context.Context, key catalog.ObjectKey) (string, 
 	return role.Grant, s.recordCreator(ctx, credential, renewed)
 }
 
-// maxKept bounds the credentials of one ca keep.
+// maxKept limits the credentials in one "federator ca keep".
 const maxKept = 1000
 
 // Keep makes the caller the creator of credentials.

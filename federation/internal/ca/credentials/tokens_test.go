@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-func TestAUsedTokenNamesWhoUsedIt(t *testing.T) {
+func TestUsedBy(t *testing.T) {
 	replica := catalog.Replica{Region: "us-west", Name: "b"}
 	for want, r := range map[string]*state.Redemption{
 		"us-west/b":        {Replica: &replica, From: "10.0.0.1:5"},

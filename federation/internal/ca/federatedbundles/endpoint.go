@@ -84,7 +84,7 @@ func (e *Endpoint) serve(ctx context.Context, l net.Listener) error {
 		Handler: e, ReadTimeout: 5 * time.Second, WriteTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10,
 		ErrorLog: slog.NewLogLogger(e.Log.Handler(), slog.LevelDebug),
 	}
-	server.SetKeepAlivesEnabled(false) // so that the limit on handshakes is one on requests
+	server.SetKeepAlivesEnabled(false) // one request per connection, so the limit on handshakes also limits requests
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	e.Log.Info("serving the bundle", "address", l.Addr())
 	if err := server.Serve(tls.NewListener(netutil.LimitListener(l, maxConnections), config)); !errors.Is(err, http.ErrServerClosed) {
@@ -179,5 +179,5 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", fmt.Sprintf("max-age=%d", policy.Lifetimes().Refresh/time.Second))
-	_, _ = w.Write(text) // the client has gone
+	_, _ = w.Write(text) // fails only if the client has disconnected
 }

@@ -132,7 +132,8 @@ func (f *Fetcher) record(ctx context.Context, d bundle.Foreign, got bundle.Bundl
 	return f.Region.Write(ctx, &state.PutObject{ObjectKey: bundle.FetchedKey(d.Name, f.Members.Self.Region), Spec: spec})
 }
 
-// same ignores the order of the keys, which go-spiffe's endpoints change with each response.
+// same reports whether two bundles are equal. It ignores the order of the keys, which go-spiffe's endpoints change with each
+// response.
 func same(a, b bundle.Bundle) bool {
 	text := func(b bundle.Bundle) []byte {
 		b.JWTKeys = slices.SortedFunc(slices.Values(b.JWTKeys), func(x, y bundle.JWTKey) int { return strings.Compare(x.ID, y.ID) })

@@ -24,7 +24,7 @@ import (
 // Partners answers the calls for foreign trust domains.
 type Partners struct {
 	*objectapi.Store
-	// Roots returns those of the own trust domain.
+	// Roots returns the root certificates of the local trust domain.
 	Roots func() []*x509.Certificate
 	// MayCreate returns an error unless the caller may create credentials.
 	MayCreate func(context.Context) error
@@ -66,8 +66,7 @@ func (s Partners) foreign() []bundle.Foreign {
 	return bundle.ForeignOf(s.TrustDomain, s.All(), s.Known.Regions())
 }
 
-// Put adds or updates a foreign trust domain. It fetches the bundle first, so that a
-// mistake is reported at once.
+// Put adds or updates a foreign trust domain. It fetches the bundle first, so that a wrong configuration is reported at once.
 func (s Partners) Put(ctx context.Context, r *pb.PutTrustDomainRequest) (*pb.TrustDomainInfo, error) {
 	if err := s.MayCreate(ctx); err != nil {
 		return nil, err

@@ -147,7 +147,7 @@ func (c *Issuer) issuersOf(chain [][]byte) rotation.Chain {
 // Ack returns this replica's progress. The caller must read the ledger afterwards, so that it includes every
 // certificate that was issued with an older trust list.
 func (c *Issuer) Ack() rotation.Ack {
-	c.learning.Lock() // what is acknowledged is on disk
+	c.learning.Lock() // wait until the acknowledged trust list is on disk
 	defer c.learning.Unlock()
 	ack := rotation.Ack{
 		Replica: c.Members.Self.Name, Sequence: c.Verifier.List().Sequence, Keyring: c.Keystore.Keyring().Version, Rekey: c.rekeyed.Load(),
@@ -164,7 +164,7 @@ func (c *Issuer) RecordIssued(kind rotation.Kind, name string, chain [][]byte) {
 	if len(chain) == 0 {
 		return
 	}
-	if leaf, err := identity.ParseCertificate(chain[0]); err == nil { // the receiver refuses any other
+	if leaf, err := identity.ParseCertificate(chain[0]); err == nil { // the receiver rejects a certificate that cannot be parsed
 		c.Ledger.Note(rotation.Holder{Kind: kind, Chain: c.issuersOf(chain), Until: leaf.NotAfter, Names: []string{name}}, c.Verifier)
 	}
 }

@@ -82,8 +82,8 @@ func (l *Ledger) Holders() (_ rotation.Holders, complete bool) {
 	return l.holders.With(l.now()), l.complete
 }
 
-// add continues if the disk fails, as renewals do. An outdated file must not appear complete at the next
-// start.
+// add merges holders into the ledger. It continues if the disk fails, as renewals do. An outdated file must not appear complete at
+// the next start.
 func (l *Ledger) add(more ...rotation.Holder) {
 	l.holders = l.holders.With(l.now(), more...)
 	if !l.complete {

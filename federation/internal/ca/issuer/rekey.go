@@ -42,7 +42,7 @@ func (c *Issuer) rekey(ctx context.Context, noted datadir.Rekeyed, round uint64)
 	if err := datadir.WriteJSON(c.Dir.RekeyedFile(), noted); err != nil {
 		return err
 	}
-	// The key may be on record although this fails, and then only it gets a certificate.
+	// The new key may have been registered even if this call fails. Only that key can then get a certificate.
 	recordErr := c.record(ctx, old, next)
 	chain, err := c.certifyKey(ctx, next)
 	if err == nil {

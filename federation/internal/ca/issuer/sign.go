@@ -108,7 +108,7 @@ func (c *Issuer) SignWorkload(ca *identity.Intermediate, id identity.ID, req *id
 	ttl := c.WorkloadLifetime
 	switch {
 	case c.Plan().Policy.Set.Workload != 0:
-		ttl = identity.MaxWorkloadTTL // which the CA cuts to that
+		ttl = identity.MaxWorkloadTTL // the CA shortens this to the lifetime from ca set
 	case sidecarLifetime != 0:
 		ttl = min(max(sidecarLifetime, identity.MinWorkloadTTL), identity.MaxWorkloadTTL)
 	case id.Namespace == c.GatewayNamespace && (id.Name == catalog.GatewayAccount || id.Name == gateway.Account):

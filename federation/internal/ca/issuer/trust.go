@@ -141,7 +141,7 @@ func (c *Issuer) AskTrust(ctx context.Context, region string) {
 	}
 }
 
-// ExchangeTrust is [Issuer.AskTrust] of one replica.
+// ExchangeTrust is like [Issuer.AskTrust], for one replica.
 func (c *Issuer) ExchangeTrust(ctx context.Context, with catalog.Replica) {
 	ctx, cancel := context.WithTimeout(sockets.With(ctx, c.Peers.Network), 3*time.Second)
 	defer cancel()
@@ -152,14 +152,15 @@ func (c *Issuer) ExchangeTrust(ctx context.Context, with catalog.Replica) {
 		return
 	}
 	c.Learn(&pb.SignedTrust{List: list, Lineage: lineage})
-	// The other may not know where this one is: after a restore on a new machine, for example.
+	// Send the newer versions too. The other replica may be unable to ask for them, for example after this one was restored on a
+	// new machine.
 	if !bytes.Equal(list, c.Verifier.Signed()) || !bytes.Equal(lineage, c.Verifier.SignedLineage()) {
 		_, _ = joiner.Report(ctx, address, c.Members.TrustDomain, with.Region, &pb.ReportRequest{Trust: c.TrustFor(&pb.SignedTrust{})}) // older builds refuse it
 	}
 }
 
-// IsRevoked reports whether this replica's region was removed: the trust list revokes something of
-// it, and has no CA of it any more.
+// IsRevoked reports whether this replica's region was removed: the trust list has a revocation for the region, and lists none of
+// its CAs.
 func (c *Issuer) IsRevoked() bool {
 	chain, err := identity.ParseCertificates(c.Source.Chain())
 	if err != nil || len(chain) < 2 {

@@ -115,7 +115,7 @@ func (k *Store) Root() (*identity.Root, bool) {
 	return k.root, k.root != nil
 }
 
-// Write seals a CA as the generation that follows another.
+// Write returns the write that seals the CA to the recipients, and replaces the generation follows.
 func (ca CA) Write(name string, follows uint64, recipients []string) (state.SecretWrite, error) {
 	ca.Generation = follows + 1
 	if ca.Holders != nil {

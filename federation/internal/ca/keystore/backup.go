@@ -24,7 +24,7 @@ func (k *Store) Export() (keys Backup, err error) {
 	}
 	keys.Keyring, keys.Intermediate = k.keyring, k.cas[SecretIntermediate]
 	keys.UpdateKeys = k.updateKeys
-	keys.Intermediate.JWT = nil // a restored region makes a new one
+	keys.Intermediate.JWT = nil // a restored region creates a new JWT key
 	if root, ok := k.cas[SecretRoot]; ok {
 		keys.Root = &root
 	}
@@ -57,7 +57,7 @@ func (k Backup) Secrets(ca *identity.Intermediate, recipient string) (*state.Put
 	}
 	holders := []string{recipient, k.Root.Recovery}
 	root := *k.Root
-	root.Generation = 0 // it gets a new one
+	root.Generation = 0 // the restored secret gets a new generation
 	blob, err := SealCA(root, holders)
 	if err != nil {
 		return nil, err

@@ -30,7 +30,7 @@ const (
 	SecretKeyring = "gossip/keyring"
 	// SecretUpdateKeys holds the TSIG keys of ACME clients, sealed to every replica of the region. It has no copy on disk.
 	SecretUpdateKeys = "acme/keys"
-	// SecretSpare and a key id name a spare root, sealed to the recovery key alone.
+	// SecretSpare is the prefix of the names of spare roots, which end in a key ID. They are sealed only to the recovery key.
 	SecretSpare = "ca/spare/"
 	// SecretLineage is the authority region's signed lineage. It is public. It is stored as a secret so that
 	// one command changes it together with the root, and so that older releases keep it without parsing it.
@@ -50,7 +50,7 @@ type CA struct {
 	Round uint64 `json:"round,omitempty"`
 	// Requested is the key that an upstream CA is asked to certify. Only the root's secret has it.
 	Requested []byte `json:"requested,omitempty"`
-	// JWT are the keys that sign a region's JWT SVIDs, and JWTRound what the last was made for.
+	// JWT are the keys that sign a region's JWT SVIDs, and JWTRound is the rotation for which the last one was created.
 	JWT      [][]byte `json:"jwt,omitempty"`
 	JWTRound uint64   `json:"jwtRound,omitempty"`
 	// Holders are the recipients that could ever open a CA of the region; nil if that is not known.
@@ -84,16 +84,16 @@ type Store struct {
 	saving chan struct{}
 
 	mu           sync.Mutex
-	generations  map[string]uint64 // that were opened, or are not for this replica
-	unsaved      map[string][]byte // sealed, while the copy on disk is another; nil if that copy is to be deleted
+	generations  map[string]uint64 // the latest generations that were unsealed, or that are not sealed to this replica
+	unsaved      map[string][]byte // sealed secrets that differ from their copies on disk; nil if the copy must be deleted
 	locked       map[string]error
-	cas          map[string]CA // as they are sealed
+	cas          map[string]CA // the plaintext of the CA secrets, by name
 	intermediate *identity.Intermediate
 	root         *identity.Root
-	jwt          []*jwtsvid.Signer // those of the intermediate's secret, in its order
+	jwt          []*jwtsvid.Signer // the JWT keys of the intermediate's secret, in the same order
 	keyring      Keyring
 	keyringFrom  uint64  // the generation that the keyring was opened from
-	savedKeyring Keyring // on disk at the start
+	savedKeyring Keyring // the keyring that was on disk at startup
 	updateKeys   []byte
 }
 
@@ -132,7 +132,7 @@ func (k *Store) OpenFiles() error {
 func (k *Store) Refresh(secrets []state.Secret) error {
 	changed, err := k.openNew(secrets)
 	if changed {
-		_ = k.Save() // they are open whether the disk has room or not; the next Save tries again
+		_ = k.Save() // the secrets are usable even if the disk is full, and the next Save retries
 	}
 	return err
 }
@@ -144,7 +144,7 @@ func (k *Store) openNew(secrets []state.Secret) (changed bool, _ error) {
 	for _, s := range secrets {
 		_, ours := k.files[s.Name]
 		if !ours && s.Name != SecretUpdateKeys || s.Generation <= k.generations[s.Name] {
-			continue // or somebody read it before another refresh
+			continue // not a secret of this store, or not newer than the unsealed generation
 		}
 		err := k.open(s)
 		k.locked[s.Name] = err
@@ -293,8 +293,8 @@ type Stage string
 
 const (
 	Settled    Stage = ""
-	Installing Stage = "installing" // the new key is last, nobody seals with it yet
-	using      Stage = "using"      // the new key is first, the old one still opens
+	Installing Stage = "installing" // the new key is installed, but no replica encrypts with it yet
+	using      Stage = "using"      // the new key encrypts, and the old one still decrypts
 )
 
 // Next is the keyring of the following stage.

@@ -35,7 +35,7 @@ func newTestStore(t *testing.T, file string) *Store {
 	return New(key, map[string]string{SecretIntermediate: file, SecretKeyring: filepath.Join(t.TempDir(), "ring")}, ring)
 }
 
-func TestASecretThatCouldNotBeKeptIsTriedAgain(t *testing.T) {
+func TestStoreRetriesFailedSave(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "full") // no file can be written there yet
 	v := newTestStore(t, filepath.Join(dir, "sealed"))
 	root, err := identity.NewRoot("test.example", time.Now())
@@ -66,7 +66,7 @@ func TestASecretThatCouldNotBeKeptIsTriedAgain(t *testing.T) {
 	}
 }
 
-func TestAnOlderReadingOfASecretChangesNothing(t *testing.T) {
+func TestRefreshIgnoresOlderGeneration(t *testing.T) {
 	v := newTestStore(t, "")
 	me := v.key.Recipient()
 	old, now := sealedRing(t, 1, 1, me), sealedRing(t, 2, 2, me)

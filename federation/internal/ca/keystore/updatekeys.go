@@ -23,7 +23,7 @@ type UpdateKeys struct {
 // Open returns the current content, which is nil if it has never been written. The caller must not change it.
 func (u UpdateKeys) Open() (content []byte, generation uint64, err error) {
 	secrets := slices.DeleteFunc(u.Region.Secrets(), func(s state.Secret) bool { return s.Name != SecretUpdateKeys })
-	_ = u.Store.Refresh(secrets) // it notes the error
+	_ = u.Store.Refresh(secrets) // Refresh records the error for each secret
 	k := u.Store
 	k.mu.Lock()
 	defer k.mu.Unlock()

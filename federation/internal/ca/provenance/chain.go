@@ -120,7 +120,7 @@ func (c Credential) split() (kind, name string) {
 	return kind, name
 }
 
-// replica returns empty strings for other credentials.
+// replica returns the region and the name of a replica's credential, or empty strings for other credentials.
 func (c Credential) replica() (region, name string) {
 	if kind, rest := c.split(); kind == typeReplica {
 		region, name, _ = strings.Cut(rest, "/")

@@ -20,8 +20,8 @@ func (t *Tracker) CheckPeer(p rpc.Peer, method string) error {
 	if p.ID.Kind == identity.Operator {
 		return t.checkOperator(p)
 	}
-	// Replicas of its own region tell a removed replica so in their answers, unless another replica
-	// has taken its name.
+	// A removed replica may still call its own region, whose responses tell it of the removal, unless another replica has taken
+	// its name.
 	ownRegion := strings.HasPrefix(method, "/"+pb.Siblings_ServiceDesc.ServiceName+"/")
 	if t.departed(p) && (!ownRegion || t.Region.Registered(p.ID.Name)) {
 		return fmt.Errorf("replica %s was removed from region %s; to come back, it must join with an empty data directory and a new token", p.ID.Name, p.ID.Region)

@@ -13,7 +13,7 @@ import (
 
 var noon = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 
-func TestWhichChainsATaintCovers(t *testing.T) {
+func TestChainTainted(t *testing.T) {
 	former, active, other := identity.KeyID{1}, identity.KeyID{2}, identity.KeyID{3}
 	for name, c := range map[string]struct {
 		ca        identity.KeyID
@@ -68,7 +68,7 @@ func FuzzUntag(f *testing.F) {
 	})
 }
 
-func TestAVoterIsRemovedOnlyByAQuorumWithoutIt(t *testing.T) {
+func TestRevokerRequiresUntaintedQuorum(t *testing.T) {
 	for name, c := range map[string]struct {
 		voters, dependable, actor string
 		quorum                    bool

@@ -17,7 +17,7 @@ const (
 	maxNamed = 50
 )
 
-// Findings is what taints leave to the operator.
+// Findings lists the consequences of taints that an operator must review.
 type Findings struct {
 	// Replicas joined with a token that a tainted credential created, and are still members.
 	Replicas []TaintedReplica

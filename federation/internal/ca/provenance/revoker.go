@@ -46,7 +46,7 @@ type Revoker struct {
 	lastRun time.Time
 }
 
-// Reconcile does what is due. Every replica calls it, and one replica of each region acts.
+// Reconcile performs the pending revocations and cleanups. Every replica calls it, and one replica of each region acts.
 func (r *Revoker) Reconcile(ctx context.Context) error {
 	plan := r.Plan()
 	if time.Since(r.lastRun) < tidyEvery && !r.recentlyTainted(plan) {
@@ -73,8 +73,8 @@ func (r *Revoker) age(o *catalog.Object) time.Duration {
 	return r.Now().Sub(time.Unix(0, o.Version.HLC))
 }
 
-// maintains reports whether this region looks after what belongs to a region: its own, and in the
-// authority region also what belongs to regions that are no members.
+// maintains reports whether the local region is responsible for a region's objects. Each region maintains its own, and the
+// authority region also those of regions that are not members.
 func (r *Revoker) maintains(region string) bool {
 	self := r.Members.Self.Region
 	return region == self || self == r.Members.Authority() && !slices.Contains(r.Members.Regions(), region)
@@ -108,7 +108,7 @@ func (r *Revoker) revoke(ctx context.Context, c Credential) error {
 	}
 	key := catalog.ObjectKey{Kind: catalog.ObjectKind(kind), Name: name}
 	o, _ := r.newest(key)
-	if o == nil || o.Deleted || !r.IsTainted(c) { // it was deleted, created again or kept this moment
+	if o == nil || o.Deleted || !r.IsTainted(c) { // the credential was just deleted, recreated or kept
 		return nil
 	}
 	return r.audited(ctx, c, fmt.Sprint(o.Version), func() error { return r.replace(ctx, r.Region.Meta(), key, o, nil) })

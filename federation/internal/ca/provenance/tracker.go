@@ -148,7 +148,7 @@ func (t *Tracker) Redeem(ctx context.Context, meta state.Meta, token state.Token
 	if chain.Tainted(plan) || token.ID != "" && token.Redeemed == nil && token.CreatedAt.Before(plan.TaintedAt) {
 		return ErrTainted
 	}
-	if token.ID == "" || token.Redeemed != nil { // revoked this moment, or a retry
+	if token.ID == "" || token.Redeemed != nil { // the token was just revoked, or this is a retry
 		return nil
 	}
 	return t.setChain(ctx, meta, Replica(replica.Region, replica.Name), chain)

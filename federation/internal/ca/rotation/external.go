@@ -77,7 +77,7 @@ func (p *Plan) AwaitsUpstream() bool {
 
 // Import makes a root that an upstream CA has certified the next root. s must be a Prepare step.
 func (p *Plan) Import(s Step, now time.Time) ([]string, error) {
-	if k := p.Root.Pending(); k != nil { // it has signed nothing
+	if k := p.Root.Pending(); k != nil { // a pending root has signed nothing, so it can be dropped
 		p.Root.remove(k)
 	}
 	if len(p.Root.Listed()) >= maxListed {

@@ -54,11 +54,11 @@ func (hs Holders) With(now time.Time, others ...Holder) (merged Holders) {
 		if !h.Until.After(now) {
 			continue
 		}
-		if h.Kind == Partners { // so they are one entry, which always has room
+		if h.Kind == Partners { // all partners share one entry, which is exempt from the limit
 			h.Chain, h.Sequence = Chain{}, 0
 		}
 		i := slices.IndexFunc(merged, h.same)
-		if i < 0 && len(merged) >= maxHolders && h.Kind != Partners { // the worst is assumed of the rest
+		if i < 0 && len(merged) >= maxHolders && h.Kind != Partners { // merge the excess into one worst-case entry
 			h.Kind, h.Chain, h.Sequence = Workloads, Chain{}, 0
 			i = slices.IndexFunc(merged, h.same)
 		}

@@ -18,7 +18,7 @@ import (
 // HeldJWT lists the public JWT keys of a region, as SubjectPublicKeyInfo.
 type HeldJWT struct {
 	Keys [][]byte `json:"keys,omitempty"`
-	// Round is the one that the last of them was made for.
+	// Round is the rotation for which the last key was created.
 	Round uint64 `json:"round,omitempty"`
 }
 
@@ -99,7 +99,7 @@ func (w World) prepareJWT(l *KeyHistory, held *HeldJWT) *Step {
 	return nil
 }
 
-// signingWith returns the replicas of its region that may not know that a key is old.
+// signingWith returns a wait for each replica of the key's region that may still sign with the old key.
 func (w World) signingWith(l *KeyHistory, k *Key) []Wait {
 	return w.member(l.Region).Lagging(l, func(a Ack) bool { return a.Plan < k.Listed })
 }
@@ -108,13 +108,13 @@ func (w World) signingWith(l *KeyHistory, k *Key) []Wait {
 type jwtGate World
 
 func (g jwtGate) Unaware(l *KeyHistory, k *Key) []Wait {
-	if l.Active() == nil { // tokens that some refuse for a while are better than none
+	if l.Active() == nil { // without an active key, do not wait: tokens that some verifiers reject at first are better than none
 		return nil
 	}
 	w, lifetimes := World(g), g.Plan.Policy.Lifetimes()
 	waits := w.resting(l.Ordered)
 	for _, m := range w.Members {
-		if len(m.Outdated) == 0 { // such a region hands out no key, old or new
+		if len(m.Outdated) == 0 { // a region with an older release distributes no JWT keys, so there is nothing to wait for
 			waits = append(waits, m.Lagging(l, func(a Ack) bool { return a.Plan < k.Listed })...)
 		}
 	}
@@ -132,7 +132,8 @@ func (g jwtGate) Relying(l *KeyHistory, k *Key) []Wait {
 	return nil
 }
 
-// applyJWT never sets Begun: a build without rotation loses nothing by dropping these keys.
+// applyJWT applies a step to the JWT keys. It never sets Begun, because a build without rotation loses nothing by dropping these
+// keys.
 func (p *Plan) applyJWT(s Step, now time.Time) {
 	if p.JWTOf(s.Region) == nil {
 		p.JWT = append(p.JWT, KeyHistory{Level: JWT, Region: s.Region})

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// outside is two regions whose CAs never change, and whose replicas acknowledge at once.
+// outside has two regions whose CAs never change, and whose replicas acknowledge immediately.
 type outside struct {
 	World
 	t    *testing.T
@@ -31,7 +31,7 @@ func newOutside(t *testing.T) *outside {
 	return o
 }
 
-// pass lets time go by, and then takes all steps of JWT keys that are due.
+// pass advances the time, and then applies all steps of JWT keys that are due.
 func (o *outside) pass(d time.Duration) {
 	o.Now = o.Now.Add(d)
 	for range 8 {
@@ -122,7 +122,7 @@ func TestLostAndStolenJWTKeysAreReplacedAtOnce(t *testing.T) {
 	}
 }
 
-func TestARootWaitsForPartnersThatAreAway(t *testing.T) {
+func TestRootRotationWaitsForPartners(t *testing.T) {
 	for name, c := range map[string]struct {
 		fetched bool
 		order   Order
@@ -150,7 +150,7 @@ func TestARootWaitsForPartnersThatAreAway(t *testing.T) {
 	}
 }
 
-func TestBeneathAnotherCAEachRootWaitsForItsCertificate(t *testing.T) {
+func TestRootRotationWaitsForUpstreamCertificate(t *testing.T) {
 	o := newOutside(t)
 	root, end := &o.Plan.Root, o.Now.Add(3*usualRoot)
 	if _, err := o.Plan.Import(Step{Action: Prepare, Level: Root, Key: Key{ID: identity.KeyID{3}, Upstream: &identity.Upstream{NotAfter: end}}}, o.Now); err != nil {

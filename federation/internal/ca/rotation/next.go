@@ -53,7 +53,7 @@ func Next(w World) (steps []Step, waits []Wait) {
 	}
 	for _, l := range w.Plan.Histories() {
 		step, blocked := w.unlessHeldByClock(w.next(l))
-		if step != nil && l.Level == Root { // it may change who signs for the others
+		if step != nil && l.Level == Root { // a step of the root may change which key signs the remaining steps
 			return []Step{*step}, nil
 		}
 		// Two regions that offer the same key would make a trust list that nobody accepts.
@@ -83,8 +83,14 @@ type Gate interface {
 	Relying(*KeyHistory, *Key) []Wait
 }
 
-// Advance activates a published key or removes an old one, if the gate allows it. It works the same for
-// gossip keys, CAs and roots.
+// Advance activates a published key or removes an old one, if the gate allows it. It works the same for gossip keys, CAs and
+// roots.
+//
+// At every moment, each party must trust every key that another party still uses. So a new key starts to sign only when the gate
+// finds no party that is unaware of it. Otherwise the first certificate that it signs would be rejected. An old key is removed
+// only when no party relies on it. Otherwise certificates that are still in use would stop working. A replica that sends no
+// acknowledgement counts as both unaware and relying, so an unreachable region stalls the rotation instead of being locked out,
+// until an operator skips it.
 func Advance(l *KeyHistory, g Gate) (*Step, []Wait) {
 	var waits []Wait
 	for _, k := range l.In(Published) {
@@ -167,7 +173,7 @@ func (w World) certify(l *KeyHistory) *Step {
 		left := k.NotAfter.Sub(w.Now)
 		moves := l.Level == Intermediate && k.Issuer != w.Plan.Root.Active().ID
 		switch {
-		case k.Tainted && l.Level == Intermediate: // no new root must vouch for it
+		case k.Tainted && l.Level == Intermediate: // a new root must not certify a tainted CA
 		case k.Phase == Old && moves:
 			step := l.step(Certify, *k)
 			step.Lifetime = max(left, time.Second)
@@ -175,7 +181,7 @@ func (w World) certify(l *KeyHistory) *Step {
 		case k.Phase == Old, !moves && left >= life/4:
 		case k.Phase == Active && l.Level != Spare, l.Level == Intermediate:
 			return w.certified(l.step(Certify, *k))
-		case k.Phase != Active: // it has waited so long that a new one is better
+		case k.Phase != Active: // the key is close to expiry before its first use, so replace it
 			return l.step(Remove, *k)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-func TestWhomAPublishedKeyWaitsFor(t *testing.T) {
+func TestNextWaitsBeforeActivation(t *testing.T) {
 	holding := func(kind Kind, sequence uint64) func(*World, *Member) {
 		return func(w *World, m *Member) {
 			m.Report.Holders = Holders{{Kind: kind, Sequence: sequence, Until: w.Now.Add(time.Hour)}}
@@ -25,7 +25,7 @@ func TestWhomAPublishedKeyWaitsFor(t *testing.T) {
 	for name, c := range map[string]struct {
 		change   func(*World, *Member)
 		order    Order
-		root, ca Why // "" if it becomes active
+		root, ca Why // why each rotation waits, or "" if its key becomes active
 	}{
 		"nobody":                            {change: func(*World, *Member) {}},
 		"a silent region":                   {change: func(_ *World, m *Member) { m.Report = nil }, root: Silent, ca: Silent},
@@ -61,7 +61,7 @@ func TestWhomAPublishedKeyWaitsFor(t *testing.T) {
 	}
 }
 
-func TestNothingRunsOutWhileARegionIsSilent(t *testing.T) {
+func TestCertificatesAreRenewedWhileRegionIsUnreachable(t *testing.T) {
 	f := newFederation(t, 1, Policy{})
 	if err := f.live(30, func() {}); err != nil || f.trust.plan.Root.Active().NotAfter.After(f.now.AddDate(1, 0, 0)) {
 		t.Fatalf("expected a root of one year within a month, found %v, %v", f.trust.plan.Root, err)
@@ -75,7 +75,7 @@ func TestNothingRunsOutWhileARegionIsSilent(t *testing.T) {
 	}
 }
 
-func TestATaintedCAIsRefusedByEverybodyInTheEnd(t *testing.T) {
+func TestTaintedCAIsEventuallyRejected(t *testing.T) {
 	f := newFederation(t, 1, Policy{Paused: true})
 	thief, plan := &party{Chain: f.regions[1].parties[0].Chain, ends: f.now.AddDate(1, 0, 0)}, f.trust.plan.Successor()
 	plan.Taint(Order{Level: Intermediate, Region: "south"}, f.now)
@@ -93,7 +93,7 @@ func TestATaintedCAIsRefusedByEverybodyInTheEnd(t *testing.T) {
 	}
 }
 
-func TestLifetimesFollowFromThoseThatAreSet(t *testing.T) {
+func TestPolicyDerivesUnsetLifetimes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		some := func(name string, most time.Duration) time.Duration {
 			return time.Duration(rapid.OneOf(rapid.Just[int64](0), rapid.Int64Range(0, int64(most/time.Minute))).Draw(t, name)) * time.Minute
@@ -119,7 +119,7 @@ func TestLifetimesFollowFromThoseThatAreSet(t *testing.T) {
 	}
 }
 
-func TestTooManyHoldersAreWaitedForAsOne(t *testing.T) {
+func TestHoldersBeyondLimitAreMerged(t *testing.T) {
 	now := time.Now()
 	var all Holders
 	for i := range 2 * maxHolders {

@@ -84,7 +84,7 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 	if o.Level == Root {
 		said = append(said, "federator cannot tell whether a program has loaded the new bundle. Restart programs that read it only at startup.")
 	}
-	if slices.ContainsFunc(lines, (*KeyHistory).urgent) { // a pause does not hold a tainted key
+	if slices.ContainsFunc(lines, (*KeyHistory).urgent) { // a pause does not delay the replacement of a tainted key
 		return said, nil
 	}
 	return append(said, p.pauseNotice()...), nil
@@ -128,11 +128,15 @@ const TakeoverLead = 1_000_000
 // versions for their retired root, and neither could ever learn from the other. A takeover on the other side must still win.
 const SkipLead = 1_000
 
-// ReadySpare returns the spare root that most have acknowledged; nil if there is none.
+// ReadySpare returns the active spare root, or else a published one, or nil.
 func (p *Plan) ReadySpare() *Key { return cmp.Or(p.Spare.Active(), cmp.Or(p.Spare.In(Published)...)) }
 
-// TakeOver makes the spare root the active root, and a region the authority region. It waits for no
-// acknowledgement.
+// TakeOver makes the spare root the active root, and a region the authority region. It waits for no acknowledgement.
+//
+// The former authority region may be lost, or may still be running on the other side of a partition. It may have signed versions
+// of the plan that this region never received, so the version jumps by [TakeoverLead], and the takeover wins wherever the two
+// plans meet. It may also have activated its next root. That root is therefore kept as an old one instead of being dropped, so
+// that certificates which depend on it stay valid. If the root was stolen, all of these roots are tainted.
 func (p *Plan) TakeOver(region string, o Order, stolen bool, now time.Time) ([]string, error) {
 	if p.ReadySpare() == nil {
 		return nil, errors.New("expected a spare root, found none: the authority region creates one when all its replicas run this release")
@@ -151,7 +155,6 @@ func (p *Plan) TakeOver(region string, o Order, stolen bool, now time.Time) ([]s
 	if region != p.Authority {
 		said = append(said, fmt.Sprintf("Region %s becomes the authority. If %s returns it is an ordinary region; until then rotations wait for it, or for federator region remove %[2]s.", region, p.Authority))
 	}
-	// The former authority may have activated its next root, unknown to this region.
 	for _, k := range p.Root.In(Prepared, Published) {
 		k.Phase, k.Since = Old, now
 	}

@@ -59,7 +59,7 @@ func TestAJWTRotationThatCreatesNoKeyIsAnError(t *testing.T) {
 	}
 }
 
-func TestSettingTheWorkloadLifetimeNamesWhatPodsGet(t *testing.T) {
+func TestSetPolicyReportsPodLifetime(t *testing.T) {
 	for lifetime, want := range map[time.Duration]string{10 * time.Minute: "still get 1h", 2 * time.Hour: "", 12 * time.Hour: "still get at most 8h"} {
 		said, err := newOutside(t).Plan.SetPolicy(Policy{Set: Lifetimes{Workload: lifetime}})
 		if text := strings.Join(said, " "); err != nil || !strings.Contains(text, want) || want == "" && strings.Contains(text, "kubelet") {
@@ -68,7 +68,7 @@ func TestSettingTheWorkloadLifetimeNamesWhatPodsGet(t *testing.T) {
 	}
 }
 
-func TestGoingOnWithoutARegionAppliesToAllThatATaintReplaces(t *testing.T) {
+func TestSkippedRegionAppliesToWholeTaint(t *testing.T) {
 	o := newOutside(t)
 	o.Plan.Taint(Order{Level: Intermediate, Region: "west"}, o.Now)
 	if _, err := o.Plan.Rotate(Order{Level: Intermediate, Region: "west", Without: []string{"east"}}); err != nil {

@@ -21,7 +21,7 @@ type Lifetimes struct {
 	Every    time.Duration `json:"every,omitempty"`
 	Leaf     time.Duration `json:"leaf,omitempty"`
 	Workload time.Duration `json:"workload,omitempty"`
-	// Refresh is how often those who hold the bundle should fetch it again.
+	// Refresh is how often clients should fetch the bundle again.
 	Refresh time.Duration `json:"refresh,omitempty"`
 }
 

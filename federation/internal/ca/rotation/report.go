@@ -15,7 +15,7 @@ type Chain struct {
 // Ack is what one replica acknowledges.
 type Ack struct {
 	Replica string `json:"replica"`
-	// Sequence is that of its trust list, Keyring the version of its gossip keys, and Rekey the last
+	// Sequence is the sequence number of the replica's trust list, Keyring the version of its gossip keys, and Rekey the last
 	// [KeyHistory.Rekey] that it has followed.
 	Sequence uint64 `json:"sequence"`
 	Keyring  uint64 `json:"keyring"`

@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-func TestOnlyATaintVoidsWhatACASigned(t *testing.T) {
+func TestSignersExcludeOnlyTaintedCAs(t *testing.T) {
 	now := time.Now()
 	first, second, anew := Key{ID: identity.KeyID{1}}, Key{ID: identity.KeyID{2}}, Key{ID: identity.KeyID{3}}
 	p := New("west", Key{ID: identity.KeyID{9}}, now)

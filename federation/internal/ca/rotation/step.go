@@ -24,7 +24,7 @@ const (
 	Revive  Action = "revive"
 	// Retire records that an old JWT key no longer signs, and when its last token expires.
 	Retire Action = "retire"
-	// Adopt and Forget follow the registry, and Fit the replicas' leafLifetime.
+	// Adopt and Forget add and remove a region to match the registry. Fit adapts the lifetimes to the replicas' leafLifetime.
 	Adopt  Action = "adopt"
 	Forget Action = "forget"
 	Fit    Action = "fit"
@@ -86,7 +86,7 @@ func (p *Plan) Apply(s Step, now time.Time) {
 		p.Withdrawn = last(append(p.Withdrawn, k.ID), identity.MaxSuccessions)
 	case Certify, Revive:
 		k.Certificate, k.Issuer, k.NotAfter = s.Key.Certificate, s.Key.Issuer, s.Key.NotAfter
-		if s.Action == Revive { // it has lain in a backup, so it signs no longer than it must
+		if s.Action == Revive { // the key was stored in a backup, so replace it as soon as possible
 			p.activate(l, k, now)
 			p.begin(l, Order{})
 		}

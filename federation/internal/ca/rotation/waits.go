@@ -17,7 +17,7 @@ const (
 	Paused    Why = "paused"
 	Window    Why = "window"
 	Crowded   Why = "crowded"
-	// Clock: the clock of the authority region's leader is in doubt.
+	// Clock means that the clock of the authority region's leader is in doubt.
 	Clock Why = "clock"
 	// Caches means that clients may still have cached an older bundle.
 	Caches Why = "caches"
@@ -86,8 +86,12 @@ func (w World) Unaware(l *KeyHistory, k *Key) []Wait {
 	return waits
 }
 
-// Relying implements [Gate]. A replica must use the active key, not just any key other than k. A replica that
-// is two rotations behind still has to pass through k.
+// Relying implements [Gate]. A replica must use the active key, not just any key other than k. A replica that is two rotations
+// behind still has to pass through k.
+//
+// Workloads and operators send no acknowledgements, so the removal normally waits until their certificates have expired. It does
+// not wait for those of a tainted CA, because the stolen key would stay trusted for as long. Certificates of replicas are waited
+// for even then: a replica that is locked out could not fetch its next certificate or trust list.
 func (w World) Relying(l *KeyHistory, k *Key) []Wait {
 	if l.Level == Spare {
 		return nil

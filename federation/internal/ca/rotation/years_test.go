@@ -24,16 +24,16 @@ type federation struct {
 	now     time.Time
 	trust   *trust
 	regions []*region
-	// tamper changes what the authority region is told, for the negative controls.
+	// tamper falsifies the reports to the authority region, to prove that the model detects errors.
 	tamper func(*Report)
-	steps  map[Level]int // activations
+	steps  map[Level]int // the number of activations at each level
 }
 
-// trust is a plan and the list that follows from it, as somebody has received them.
+// trust is one party's copy of the plan and of its trust list.
 type trust struct {
 	plan     *Plan
 	sequence uint64
-	ends     map[identity.KeyID]time.Time // of what is listed
+	ends     map[identity.KeyID]time.Time // the expiry of each listed key
 }
 
 type region struct {
@@ -57,7 +57,7 @@ type party struct {
 
 func newFederation(t rapid.TB, seed uint64, policy Policy) *federation {
 	f := &federation{t: t, luck: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), trust: &trust{}, steps: map[Level]int{}}
-	// It begins as a build without rotation leaves it.
+	// Start from the state of a release without rotation.
 	root := Key{ID: f.newKey(), NotAfter: f.now.Add(identity.RootTTL)}
 	plan := New("east", root, f.now)
 	plan.Policy = policy
@@ -95,7 +95,7 @@ func (f *federation) publish(plan *Plan) {
 	}
 }
 
-// tick lets up to a day pass, in which news arrive or not, and certificates are renewed.
+// tick advances the time by up to a day. Updates are delivered or lost at random, and certificates are renewed.
 func (f *federation) tick() {
 	f.now = f.now.Add(time.Duration(f.luck.Int64N(int64(brief.Day))))
 	for _, r := range f.regions {
@@ -108,7 +108,7 @@ func (f *federation) tick() {
 		f.renew(r)
 		if cut {
 			r.report = nil
-		} else if f.luck.IntN(4) > 0 { // else the last one still counts
+		} else if f.luck.IntN(4) > 0 { // otherwise the previous report stays valid
 			r.report = f.reportOf(r)
 		}
 	}
@@ -193,7 +193,7 @@ func (f *federation) certify(s *Step, root *Key) {
 	}
 }
 
-// disturb now and then cuts a region off, or has an operator order something.
+// disturb occasionally cuts off a region, or issues an operator's order.
 func (f *federation) disturb() {
 	n, r := f.luck.IntN(400), f.regions[f.luck.IntN(len(f.regions))]
 	if n > 7 {
@@ -201,7 +201,7 @@ func (f *federation) disturb() {
 	}
 	plan := f.trust.plan.Successor()
 	switch n {
-	case 0, 1: // for as long as the CA lasts that each of its replicas knows
+	case 0, 1: // cut the region off, but not beyond the expiry of the CA that its replicas know
 		left := 365 * brief.Day
 		for _, p := range r.parties[:2] {
 			left = min(left, p.knows.ends[p.CA].Sub(f.now)-4*brief.Day)
@@ -219,7 +219,7 @@ func (f *federation) disturb() {
 	f.publish(plan)
 }
 
-// refusal returns the first certificate that somebody would refuse who should trust it.
+// refusal returns an error if any party would reject a certificate that it should trust.
 func (f *federation) refusal() error {
 	for _, r := range f.regions {
 		for _, holder := range r.parties {
@@ -251,7 +251,7 @@ func (p *party) accepts(holder *party, now time.Time) bool {
 	return slices.ContainsFunc(p.knows.plan.Bridges(), func(k *Key) bool { return k.ID == holder.CA && now.Before(k.NotAfter) })
 }
 
-// live returns the first refusal in so many days.
+// live simulates the given number of days, and returns the first wrongly rejected certificate as an error.
 func (f *federation) live(days int, each func()) error {
 	for end := f.now.AddDate(0, 0, days); f.now.Before(end); each() {
 		f.tick()
@@ -262,10 +262,10 @@ func (f *federation) live(days int, each func()) error {
 	return nil
 }
 
-func TestInTenYearsNobodyIsRefused(t *testing.T) {
+func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 	suite.Simulations.Require(t)
 	checks := flag.Lookup("rapid.checks").Value
-	if os.Getenv("RAPID_CHECKS") == "" { // each has 7,000 steps
+	if os.Getenv("RAPID_CHECKS") == "" { // use fewer runs, because each has 7,000 steps
 		defer checks.Set(checks.String())
 		_ = checks.Set("12")
 	}

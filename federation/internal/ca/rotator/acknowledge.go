@@ -21,7 +21,7 @@ const maxReport = 1 << 20
 
 // Follow returns the task that every replica runs at each [Tick]: it follows the plan and acknowledges it.
 func (r *Rotator) Follow() func(context.Context) error {
-	if slices.Contains(r.outdated(r.Members.Self.Region), r.Members.Self.Name) { // it ran another build last
+	if slices.Contains(r.outdated(r.Members.Self.Region), r.Members.Self.Name) { // the replica last ran a release that kept no ledger
 		r.Certs.Ledger.Doubt()
 	}
 	return r.paced(func(ctx context.Context) error {
@@ -52,7 +52,7 @@ func (r *Rotator) acknowledge(ctx context.Context) error {
 		return pb.NewSiblingsClient(c).Acknowledge(ctx, req)
 	})
 	if err != nil {
-		r.Log.Debug("could not send the acknowledgement to the leader", "error", err) // there is none, or it is of an older build
+		r.Log.Debug("could not send the acknowledgement to the leader", "error", err) // there is no leader, or it runs an older release
 		return errors.Join(ackErr, holdersErr)
 	}
 	r.learn(answer.GetTrust(), answer.GetProgress())

@@ -17,7 +17,7 @@ type auditEntry struct {
 	state.Audit
 }
 
-// entriesOf describes an operator's change. said is its effect, and is empty if it has none.
+// entriesOf describes an operator's change. effects is empty if the change has no effect.
 func entriesOf(req *pb.ForwardCAChangeRequest, said []string) []auditEntry {
 	c := req.GetChange()
 	said = slices.Concat(said, orderOf(c).Risks())

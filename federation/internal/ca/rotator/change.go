@@ -147,7 +147,7 @@ func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, s := range r.world(rev.plan, rev.now).FollowRegistry() { // a region may have joined this moment
+	for _, s := range r.world(rev.plan, rev.now).FollowRegistry() { // a region may have just joined
 		rev.plan.Apply(s, rev.now)
 	}
 	if c.GetAction() == csr && !c.GetDryRun() {
@@ -165,7 +165,7 @@ func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest
 	}
 	rev.entries = entriesOf(req, said)
 	err = r.commit(ctx, rev)
-	if c.GetAction() == taint { // the last report may be the thief's
+	if c.GetAction() == taint { // the last report may come from the attacker
 		r.mu.Lock()
 		delete(r.reports, c.GetRegion())
 		r.mu.Unlock()

@@ -40,7 +40,7 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 	return []feature.Examination{{Name: "key rotation", Area: feature.Certificates, Problems: advisor{s, facts.Region}.checkRotations()}}
 }
 
-// advisor words the problems of a snapshot for the operators of one region.
+// advisor describes the problems of a snapshot for the operators of one region.
 type advisor struct {
 	*Snapshot
 	region string

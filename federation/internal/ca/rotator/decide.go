@@ -72,7 +72,7 @@ func (r *Rotator) revise() (*revision, error) {
 	if r.Certs.Verifier.Lineage().Version != rev.plan.Version-1 {
 		return nil, fmt.Errorf("%w: this replica has not read the latest rotation plan yet", enroll.ErrUnavailable)
 	}
-	if rev.plan.Authority == "" { // founded by a build without rotation
+	if rev.plan.Authority == "" { // the federation was created by a release without rotation
 		rev.plan = rotation.New(r.Members.Self.Region, rotation.KeyOf(root.Certificate, root.KeyID()), rev.now)
 	}
 	active := rev.plan.Root.Active()
@@ -104,7 +104,7 @@ func (r *Rotator) world(plan *rotation.Plan, now time.Time) rotation.World {
 			continue
 		}
 		m := rotation.Member{Name: region.Name, CA: rotation.KeyOf(cert, issuers[string(cert.AuthorityKeyId)]), Outdated: r.outdated(region.Name)}
-		_, m.Epoch, _ = identity.RegionOf(cert) // a root of ours wrote it
+		_, m.Epoch, _ = identity.RegionOf(cert) // the federation's root issued this certificate, so it names a region
 		r.mu.Lock()
 		m.Report, _ = r.reports.get(region.Name)
 		r.mu.Unlock()

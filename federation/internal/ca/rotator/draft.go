@@ -41,7 +41,7 @@ func (d *draft) execute(s *rotation.Step, report *rotation.Report) (err error) {
 			s.Key, d.held.Certificate = rotation.KeyOf(d.root.Certificate, d.root.KeyID()), d.root.Certificate.Raw
 		}
 	case s.Action == rotation.Activate && s.Level == rotation.Root && d.held.KeyFor(s.Key.ID) == nil:
-		s.Action = rotation.Remove // it was made after the backup that this region is from
+		s.Action = rotation.Remove // the key was created after the backup from which this region was restored
 	case s.Action == rotation.Activate && s.Level == rotation.Root:
 		if err = d.useRoot(&s.Key); err == nil {
 			err = d.root.Test(d.now)

@@ -9,13 +9,13 @@ import (
 
 // FollowSecrets unseals the region's secrets when they change, and saves sealed copies for the next start.
 func (r *Rotator) FollowSecrets(ctx context.Context) error {
-	select { // a founder's own secrets are written first
+	select { // the first replica of a region must write its secrets first
 	case <-ctx.Done():
 		return nil
 	case <-r.Founded:
 	}
 	warned := map[string]time.Time{}
-	warn := func(message string, err error) { // not five times a second
+	warn := func(message string, err error) { // avoids repeating the warning at every poll
 		if now := time.Now(); now.Sub(warned[message]) > time.Minute {
 			warned[message] = now
 			r.Log.Error(message, "error", err)

@@ -38,7 +38,7 @@ func (r *Rotator) KeepKeyring(ctx context.Context) error {
 		return r.followKeyring(ctx, r.Members.Authority(), own, generation)
 	}
 	w := r.world(r.Certs.Plan(), time.Now())
-	for _, m := range w.Members { // this region may be from a backup, or have just taken over
+	for _, m := range w.Members { // After a restore or a takeover, another region may have a newer keyring than the authority.
 		if m.Name != r.Members.Self.Region && m.Report != nil && slices.ContainsFunc(m.Report.Acks, func(a rotation.Ack) bool { return a.Keyring > own.Version }) {
 			return r.followKeyring(ctx, m.Name, own, generation)
 		}
@@ -67,7 +67,7 @@ func (l lacking) Unaware(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { 
 func (l lacking) Relying(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
 
 func (r *Rotator) lacking(ctx context.Context, w rotation.World, line *rotation.KeyHistory, own keystore.Keyring) (waits lacking) {
-	var mute []string // regions that hold the keyring, and whose replicas cannot say so
+	var mute []string // regions that have the keyring, but whose replicas send no acknowledgements
 	laggards := r.LaggingRegions(ctx, own)
 	for _, m := range w.Members {
 		switch {
@@ -94,7 +94,7 @@ type spreadKeyring struct {
 	at      time.Time
 }
 
-// since reports whether the version was first seen everywhere that long ago.
+// since reports whether every region has held the version for at least grace.
 func (s *spreadKeyring) since(version uint64, now time.Time, grace time.Duration) bool {
 	if s.version != version {
 		*s = spreadKeyring{version, now}

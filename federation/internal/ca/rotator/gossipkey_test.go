@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestAKeyringGoesOnOnceEverybodyHasHeldItForAWhile(t *testing.T) {
+func TestSpreadKeyringWaitsForGracePeriod(t *testing.T) {
 	var s spreadKeyring
 	at := time.Now()
 	for _, step := range []struct {

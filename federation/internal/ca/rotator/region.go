@@ -37,7 +37,7 @@ func (r *Rotator) keepCA(ctx context.Context, plan *rotation.Plan) error {
 	}
 	next := held
 	if next.Certificate, next.Root, next.Key = signer.Certificate.Raw, signer.Root.Raw, held.KeyFor(signer.KeyID()); next.Key == nil {
-		return nil // the secret has changed this moment
+		return nil // the secret has just changed
 	}
 	if slices.ContainsFunc(line.In(rotation.Active, rotation.Old, rotation.Removed), isKey(held.Next)) {
 		next.Next, next.Round = nil, 0

@@ -188,7 +188,8 @@ func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) er
 	key, current := line.Key(report.Key), report.Holds(line.Active())
 	_, heard := r.reports.get(report.Region)
 	switch {
-	case key == nil && r.Certs.Verifier.List().Lists(report.Key) && r.Certs.Plan().Key(report.Key) == nil: // just founded
+	case key == nil && r.Certs.Verifier.List().Lists(report.Key) && r.Certs.Plan().Key(report.Key) == nil:
+		// the region was just created, and is not in the plan yet
 	case key == nil, key.Tainted && key.Phase == rotation.Removed:
 		return fmt.Errorf("%w: key %s is no CA of region %.64q, or was tainted; restore a newer backup, and only if there is none, remove the region and create it again", enroll.ErrInvalid, report.Key.Short(), report.Region)
 	// An attacker has the tainted key too, but not the key of a registered replica.

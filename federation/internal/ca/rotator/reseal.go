@@ -50,7 +50,7 @@ func (r *Rotator) holders() []string {
 
 // Reseal seals each secret again if its recipients have changed.
 func (r *Rotator) Reseal(ctx context.Context) error {
-	secrets := r.Region.Secrets() // read once: each is replaced only as it was opened
+	secrets := r.Region.Secrets() // read once, so that each write replaces exactly the generation that was unsealed
 	shut := r.Keystore.Refresh(secrets)
 	holders := r.holders()
 	everyone := make([]string, 0, 8)
@@ -69,7 +69,7 @@ func (r *Rotator) Reseal(ctx context.Context) error {
 			return errors.Join(shut, err)
 		}
 		if blob == nil {
-			continue // not open here: just promoted, or just started
+			continue // not unsealed here yet, because this replica has just started or become a voter
 		}
 		writes = append(writes, state.SecretWrite{Name: s.Name, Blob: blob, Recipients: want, Expect: s.Generation})
 	}
@@ -78,7 +78,7 @@ func (r *Rotator) Reseal(ctx context.Context) error {
 	}
 	err := r.Region.Write(ctx, &state.PutSecrets{Secrets: writes})
 	if errors.Is(err, state.ErrConflict) {
-		return shut // somebody else did; the next look decides
+		return shut // a concurrent write has changed the secrets; the next run checks them again
 	}
 	return errors.Join(shut, err)
 }

@@ -46,7 +46,7 @@ type Rotator struct {
 
 	deciding wait.Mutex // one change of the plan at a time
 	progress atomic.Pointer[pb.RotationProgress]
-	upstream atomic.Pointer[pb.SignedTrust] // what the leader, or the authority region, had last
+	upstream atomic.Pointer[pb.SignedTrust] // the latest versions of the leader or of the authority region
 
 	mu sync.Mutex
 	// candidates are the recipients of replicas that are about to become voters.
@@ -56,7 +56,7 @@ type Rotator struct {
 	strangers   recent[bool]             // by region
 	leadsSince  time.Time
 	gossipWaits []rotation.Wait
-	spread      spreadKeyring // of the duty KeepKeyring alone
+	spread      spreadKeyring // used only by KeepKeyring
 }
 
 const (

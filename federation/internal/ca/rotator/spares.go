@@ -30,7 +30,7 @@ func (r *Rotator) spare(k *rotation.Key) []byte {
 	return nil
 }
 
-// keepSpares stores those of the sealed keys that the active root has signed for.
+// keepSpares stores the offered spare keys that the signed plan lists.
 func (r *Rotator) keepSpares(ctx context.Context, offered [][]byte) error {
 	var writes []state.SecretWrite
 	for _, k := range r.Certs.Plan().Spare.Listed() {
@@ -42,7 +42,7 @@ func (r *Rotator) keepSpares(ctx context.Context, offered [][]byte) error {
 	return r.putSecrets(ctx, writes...)
 }
 
-// dropSpares deletes those that were replaced or used.
+// dropSpares deletes the spare keys that were replaced or used.
 func (r *Rotator) dropSpares(ctx context.Context, plan *rotation.Plan) error {
 	var writes []state.SecretWrite
 	for _, k := range slices.Concat(plan.Spare.In(rotation.Removed), plan.Root.In(rotation.Active, rotation.Old, rotation.Removed)) {

@@ -16,7 +16,7 @@ import (
 // takeOver activates the spare root, and makes the local region the authority.
 func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
 	c := req.GetChange()
-	r.exchangeWithAll(ctx) // the authority region may have told others more before it was lost
+	r.exchangeWithAll(ctx) // other regions may have received a newer plan before the authority region was lost
 	self, stolen := r.Members.Self.Region, c.GetAction() == taint
 	switch former := r.authority(); {
 	case former == self && !stolen && r.Authority.HoldsRoot():

@@ -23,7 +23,8 @@ type Trust struct {
 
 // Loss has the decisions that the current trust list lacks.
 type Loss struct {
-	// Revocations are all that must be enforced meanwhile. RevokedKeys are those that concern no CA of a member.
+	// Revocations must be enforced until the authority region repeats them. RevokedKeys are the revocations of keys other than the
+	// CAs of members.
 	Revocations, RevokedKeys []identity.Revocation
 	// Removed and Tainted name the regions that were removed, or whose CA was tainted.
 	Removed, Tainted []string
@@ -45,7 +46,8 @@ func (l *Loss) IsRepeatable() bool {
 // ChangesPlan reports whether the rotation plan lacks anything.
 func (l *Loss) ChangesPlan() bool { return len(l.Tainted)+len(l.NewRegions)+len(l.Rotated) > 0 }
 
-// Compare returns what the current trust lacks of an old one. removed reports whether an epoch of a region was removed.
+// Compare returns the decisions of an old trust list that the current one lacks. removed reports whether an epoch of a region was
+// removed.
 func Compare(old, current Trust, removed func(region string, epoch uint64) bool) Loss {
 	var loss Loss
 	for _, r := range old.List.Revoked {
