@@ -92,7 +92,7 @@ func (c *Catalog) accessRefusal(o traffic.Origin, region string) string {
 		return ""
 	}
 	service := ServiceName{o.Namespace, o.Name}
-	if rules := c.rules.refusing(c.rules.naming(service), region, o.Cluster); len(rules) > 0 {
+	if rules := c.rules.refusing(c.rules.matching(service), region, o.Cluster); len(rules) > 0 {
 		return fmt.Sprintf("the export rules (%s) do not allow cluster %s to export %s", strings.Join(rules, ", "), o.Cluster, service)
 	}
 	return ""

@@ -30,7 +30,7 @@ func TestMTLSRequiredByAnySource(t *testing.T) {
 		"a cluster without rights": {[]Record{required, ruleObject("r", 1, "west", []string{checkout.String()}, []string{"w2"})}, nil},
 	} {
 		c := New("west", "west")
-		_ = west(c, 1, tt.records...)
+		_ = resetWest(c, 1, tt.records...)
 		got := slices.DeleteFunc([]uint16{80, 81, 82}, func(n uint16) bool {
 			return !c.Conditions().MTLS[checkout.String()].Covers(Port{Protocol: TCP, Number: n})
 		})
@@ -42,7 +42,7 @@ func TestMTLSRequiredByAnySource(t *testing.T) {
 
 func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 	c := New("west", "west")
-	_ = west(c, 1, namedSet("w1", checkout, false, "shop/checkout"), jsonRecord("mtls", checkout.String(), MTLS{Callers: []string{"shop/*"}}),
+	_ = resetWest(c, 1, namedSet("w1", checkout, false, "shop/checkout"), jsonRecord("mtls", checkout.String(), MTLS{Callers: []string{"shop/*"}}),
 		clusterMTLSRecord("w1", access.StoredMTLS{Required: true, Callers: []access.Caller{"shop/web", "other/web"}}))
 	s := c.Service(checkout)
 	for _, tt := range []struct {
@@ -58,11 +58,11 @@ func TestAuthorizeLimitsClusterCallersToItsServers(t *testing.T) {
 
 func TestPrepareMTLSWaitsForIdentitiesAndFailsClosed(t *testing.T) {
 	c := New("west", "west")
-	_ = west(c, 1, namedSet("w1", checkout, false, "shop/checkout"), namedSet("w2", checkout, false))
+	_ = resetWest(c, 1, namedSet("w1", checkout, false, "shop/checkout"), namedSet("w2", checkout, false))
 	if got := c.PrepareMTLS(checkout, access.MTLS{}, access.StoredMTLS{}, accessDomain); got.Required || got.Pending == "" {
 		t.Errorf("cluster w2 would lose its traffic: %+v", got)
 	}
-	_ = west(c, 2, namedSet("w1", checkout, false, "shop/checkout"))
+	_ = resetWest(c, 2, namedSet("w1", checkout, false, "shop/checkout"))
 	stored := c.PrepareMTLS(checkout, access.MTLS{}, access.StoredMTLS{}, accessDomain)
 	if !stored.Required || len(stored.ServerIdentities) != 1 || len(stored.ServerPorts) == 0 {
 		t.Fatalf("got %+v, want a requirement with its servers", stored)
@@ -72,7 +72,7 @@ func TestPrepareMTLSWaitsForIdentitiesAndFailsClosed(t *testing.T) {
 			t.Errorf("%s: got %+v", name, got)
 		}
 	}
-	_ = west(c, 3)
+	_ = resetWest(c, 3)
 	if got := c.PrepareMTLS(checkout, access.MTLS{}, stored, accessDomain); !got.Required || !slices.Equal(got.ServerIdentities, stored.ServerIdentities) {
 		t.Errorf("a withdrawn service lost its protection: %+v", got)
 	}

@@ -140,7 +140,7 @@ type Copy struct {
 func (c *Catalog) UnsignedCopies() (all []Copy) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for k := range c.objects.secondHand {
+	for k := range c.objects.forwarded {
 		for holder, o := range c.records.copies(k) {
 			if holder != c.region && c.objects.wouldChangeWinner(o) && c.objects.verdict(holder, o) == Unsigned {
 				all = append(all, Copy{holder, o})

@@ -30,7 +30,7 @@ func signers(tainted ...string) Signers {
 	return s
 }
 
-func wrote(region string, kind ObjectKind, name string, generation uint64, spec string) *Object {
+func objectBy(region string, kind ObjectKind, name string, generation uint64, spec string) *Object {
 	return &Object{ObjectKey: ObjectKey{kind, name}, Version: ObjectVersion{Generation: generation, Region: region}, Spec: json.RawMessage(spec), Actor: "ada"}
 }
 
@@ -61,8 +61,8 @@ func threeRegions(s Signers) *Catalog {
 	return c
 }
 
-// hold publishes objects as a region, with one delta for each.
-func (c *Catalog) hold(region string, objects ...*Object) {
+// publishCopy publishes objects as a region, with one delta for each.
+func (c *Catalog) publishCopy(region string, objects ...*Object) {
 	_ = c.Reset(Snapshot{Region: region, Version: Version{Epoch: 1, Seq: 1}}, time.Time{}) // ignored if the region is already known
 	for _, o := range objects {
 		v := c.Version(region)
@@ -72,47 +72,47 @@ func (c *Catalog) hold(region string, objects ...*Object) {
 }
 
 func TestVerdictOnObjectCopies(t *testing.T) {
-	policy, admin := wrote("east", KindPolicy, "default", 2, `{}`), wrote("east", KindOperator, "ada", 2, `{"role":"admin"}`)
+	policy, admin := objectBy("east", KindPolicy, "default", 2, `{}`), objectBy("east", KindOperator, "ada", 2, `{"role":"admin"}`)
 	changed := func(change func(*Object)) *Object { o := *policy; change(&o); return &o }
-	signed, ofGone := signatures("east", "east", 1, policy, admin), wrote("gone", KindPolicy, "default", 2, `{}`)
+	signed, ofGone := signatures("east", "east", 1, policy, admin), objectBy("gone", KindPolicy, "default", 2, `{}`)
 	eastSigns := signatures("east", "east", 1)
 	for name, c := range map[string]struct {
 		holder         string
 		o              *Object
-		beside         []*Object // the other objects that south holds
+		otherObjects   []*Object // the other objects that south holds
 		trust, tainted string
 		want           Verdict
 	}{
-		"at first hand":                      {holder: "east", o: policy, beside: eastSigns},
-		"passed on with its signature":       {holder: "south", o: policy, beside: signed},
-		"without":                            {holder: "south", o: policy, beside: eastSigns, want: Unsigned},
-		"signed by another region":           {holder: "south", o: policy, beside: append(signatures("east", "south", 2, policy), eastSigns...), want: Unsigned},
-		"with another spec":                  {holder: "south", o: changed(func(o *Object) { o.Spec = []byte(`{"ramp":"1s"}`) }), beside: signed, want: Unsigned},
-		"with another actor":                 {holder: "south", o: changed(func(o *Object) { o.Actor = "eve" }), beside: signed, want: Unsigned},
-		"with a later version":               {holder: "south", o: changed(func(o *Object) { o.Version.Generation++ }), beside: signed, want: Unsigned},
-		"as a deletion":                      {holder: "south", o: changed(func(o *Object) { o.Deleted = true }), beside: signed, want: Unsigned},
-		"with acknowledgements":              {holder: "south", o: changed(func(o *Object) { o.Acks = []string{"south"} }), beside: signed},
+		"at first hand":                      {holder: "east", o: policy, otherObjects: eastSigns},
+		"passed on with its signature":       {holder: "south", o: policy, otherObjects: signed},
+		"without":                            {holder: "south", o: policy, otherObjects: eastSigns, want: Unsigned},
+		"signed by another region":           {holder: "south", o: policy, otherObjects: append(signatures("east", "south", 2, policy), eastSigns...), want: Unsigned},
+		"with another spec":                  {holder: "south", o: changed(func(o *Object) { o.Spec = []byte(`{"ramp":"1s"}`) }), otherObjects: signed, want: Unsigned},
+		"with another actor":                 {holder: "south", o: changed(func(o *Object) { o.Actor = "eve" }), otherObjects: signed, want: Unsigned},
+		"with a later version":               {holder: "south", o: changed(func(o *Object) { o.Version.Generation++ }), otherObjects: signed, want: Unsigned},
+		"as a deletion":                      {holder: "south", o: changed(func(o *Object) { o.Deleted = true }), otherObjects: signed, want: Unsigned},
+		"with acknowledgements":              {holder: "south", o: changed(func(o *Object) { o.Acks = []string{"south"} }), otherObjects: signed},
 		"of a region that does not sign":     {holder: "south", o: policy},
 		"and from one that is not trusted":   {holder: "south", o: policy, trust: `{"regions":["east"]}`, want: Unsigned},
-		"of a region that never was":         {holder: "south", o: wrote("mars", KindPolicy, "default", 2, `{}`), want: Unsigned},
-		"the last write of a removed region": {holder: "south", o: ofGone, beside: signatures("gone", "gone", 1)},
-		"what a removed region signed":       {holder: "south", o: ofGone, beside: signatures("gone", "gone", 1, ofGone), trust: `{}`},
-		"not after its taint":                {holder: "south", o: ofGone, beside: signatures("gone", "gone", 1, ofGone), tainted: "gone", want: Unsigned},
-		"adopted":                            {holder: "west", o: policy, beside: eastSigns},
-		"adopted before a taint":             {holder: "west", o: policy, beside: signed, tainted: "east", want: Unsigned},
-		"at first hand after a taint":        {holder: "east", o: policy, beside: signed, tainted: "east"},
-		"an operator of a trusted region":    {holder: "south", o: admin, beside: signed, trust: `{"regions":["east"]}`},
+		"of a region that never was":         {holder: "south", o: objectBy("mars", KindPolicy, "default", 2, `{}`), want: Unsigned},
+		"the last write of a removed region": {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1)},
+		"what a removed region signed":       {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1, ofGone), trust: `{}`},
+		"not after its taint":                {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1, ofGone), tainted: "gone", want: Unsigned},
+		"adopted":                            {holder: "west", o: policy, otherObjects: eastSigns},
+		"adopted before a taint":             {holder: "west", o: policy, otherObjects: signed, tainted: "east", want: Unsigned},
+		"at first hand after a taint":        {holder: "east", o: policy, otherObjects: signed, tainted: "east"},
+		"an operator of a trusted region":    {holder: "south", o: admin, otherObjects: signed, trust: `{"regions":["east"]}`},
 		"of another":                         {holder: "east", o: admin, trust: `{"regions":["south"]}`, want: Untrusted},
-		"a foreign bundle of another":        {holder: "east", o: wrote("east", "bundle", "x@east", 1, `{}`), trust: `{}`, want: Untrusted},
+		"a foreign bundle of another":        {holder: "east", o: objectBy("east", "bundle", "x@east", 1, `{}`), trust: `{}`, want: Untrusted},
 		"a policy of another":                {holder: "east", o: policy, trust: `{}`},
 		"a list that cannot be read":         {holder: "east", o: admin, trust: `[]`, want: Untrusted},
-		"whom another region trusts":         {holder: "east", o: wrote("east", KindRegionTrust, "west", 9, `{"all":true}`), want: Unsigned},
+		"whom another region trusts":         {holder: "east", o: objectBy("east", KindRegionTrust, "west", 9, `{"all":true}`), want: Unsigned},
 	} {
 		view := threeRegions(signers(c.tainted))
-		view.hold(c.holder, c.o) // the copy arrives before the objects that decide about it
-		view.hold("south", c.beside...)
+		view.publishCopy(c.holder, c.o) // the copy arrives before the objects that decide about it
+		view.publishCopy("south", c.otherObjects...)
 		if c.trust != "" {
-			view.hold("west", wrote("west", KindRegionTrust, "west", 1, c.trust))
+			view.publishCopy("west", objectBy("west", KindRegionTrust, "west", 1, c.trust))
 		}
 		if got, inForce := view.Verdict(c.holder, c.o), view.Object(c.o.ObjectKey) == c.o; got != c.want || inForce != (c.want == Counts) {
 			t.Errorf("%s: expected verdict %d, found %d, and in force: %t", name, c.want, got, inForce)
@@ -124,17 +124,17 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 }
 
 func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
-	admin := wrote("east", KindOperator, "ada", 1, `{"role":"admin"}`)
+	admin := objectBy("east", KindOperator, "ada", 1, `{"role":"admin"}`)
 	view := threeRegions(signers())
-	view.hold("south", append(signatures("east", "east", 1, admin), admin)...)
+	view.publishCopy("south", append(signatures("east", "east", 1, admin), admin)...)
 	if view.Object(admin.ObjectKey) != admin || len(view.UnsignedCopies()) > 0 {
 		t.Fatal("expected it in force while east lists it")
 	}
-	beside := wrote("east", KindOperator, "bob", 1, `{}`)
-	for beside.part() != admin.part() {
-		beside.Name += "b"
+	otherObjects := objectBy("east", KindOperator, "bob", 1, `{}`)
+	for otherObjects.part() != admin.part() {
+		otherObjects.Name += "b"
 	}
-	view.hold("east", signatures("east", "east", 2, beside)...) // east has deleted the object and dropped its tombstone
+	view.publishCopy("east", signatures("east", "east", 2, otherObjects)...) // east has deleted the object and dropped its tombstone
 	if got := view.UnsignedCopies(); view.Object(admin.ObjectKey) != nil || !slices.Equal(got, []Copy{{"south", admin}}) {
 		t.Errorf("expected the old copy to be named and not in force, found %v", got)
 	}
@@ -143,12 +143,12 @@ func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
 func TestTrustsNoRegionBeforeLocalStateIsKnown(t *testing.T) {
 	view := New("west", "east")
 	view.SetSigners(signers())
-	admin := wrote("east", KindOperator, "ada", 1, `{"role":"admin"}`)
-	view.hold("east", admin)
+	admin := objectBy("east", KindOperator, "ada", 1, `{"role":"admin"}`)
+	view.publishCopy("east", admin)
 	if view.Trusts("east") || view.Object(admin.ObjectKey) != nil {
 		t.Error("expected that east does not count yet")
 	}
-	if view.hold("west"); !view.Trusts("east") || view.Object(admin.ObjectKey) != admin {
+	if view.publishCopy("west"); !view.Trusts("east") || view.Object(admin.ObjectKey) != admin {
 		t.Error("expected that a region without a list trusts all")
 	}
 }
@@ -165,12 +165,12 @@ func TestObjectAcceptanceIsOrderIndependent(t *testing.T) {
 			case 0:
 				view.SetSigners(signers(writer))
 			case 1:
-				view.hold("west", wrote("west", KindRegionTrust, "west", step+1, `{"regions":["`+writer+`"]}`))
+				view.publishCopy("west", objectBy("west", KindRegionTrust, "west", step+1, `{"regions":["`+writer+`"]}`))
 			case 2, 3:
-				view.hold(holder, signatures(writer, writer, step+1, written[len(written)/2:]...)...)
+				view.publishCopy(holder, signatures(writer, writer, step+1, written[len(written)/2:]...)...)
 			default:
-				written = append(written, wrote(writer, rapid.SampledFrom([]ObjectKind{KindPolicy, KindOperator}).Draw(t, "kind"), "x", step+1, `{}`))
-				view.hold(holder, written[len(written)-1])
+				written = append(written, objectBy(writer, rapid.SampledFrom([]ObjectKind{KindPolicy, KindOperator}).Draw(t, "kind"), "x", step+1, `{}`))
+				view.publishCopy(holder, written[len(written)-1])
 			}
 			for _, o := range written {
 				var want ObjectVersion
@@ -195,7 +195,7 @@ func FuzzSignature(f *testing.F) {
 		o := *genuine
 		o.Name, o.Spec = name, spec
 		view := threeRegions(signers())
-		view.hold("south", &o)
+		view.publishCopy("south", &o)
 		if s := view.objects.signatures[o.ObjectKey]; s != nil && (name != genuine.Name || s.epoch != 1 || len(s.digests) > 0) {
 			t.Errorf("%q %q counts, and east did not sign it", name, spec)
 		}

@@ -4,8 +4,8 @@ import "testing"
 
 func TestSetBehindMarksLocalServicesStale(t *testing.T) {
 	c := New("west", "west")
-	write(t, c, "west", aSet("west-1", "checkout", "e1"))
-	write(t, c, "east", aSet("east-1", "checkout", "e2"))
+	write(t, c, "west", setRecordOf("west-1", "checkout", "e1"))
+	write(t, c, "east", setRecordOf("east-1", "checkout", "e2"))
 	for _, behind := range []bool{false, true, false} {
 		c.SetBehind(behind)
 		for _, s := range c.Services() {

@@ -32,7 +32,7 @@ func TestBreakerDecisionExpiry(t *testing.T) {
 		"the duration is too long":    {t0, 24 * time.Hour, MaxBreakerDuration},
 	} {
 		c := New("west", "west")
-		_ = west(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false), errorFailoverRecord(), breakerRecord("west", tt.decidedAt, tt.duration))
+		_ = resetWest(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false), errorFailoverRecord(), breakerRecord("west", tt.decidedAt, tt.duration))
 		c.Advance(t0.Add(tt.lasts - time.Second))
 		c.SetSigners(Signers{}) // reads all objects again, which must not extend the decision
 		if c.Service(checkout).Breakers["west"] == nil {
@@ -54,7 +54,7 @@ func TestBreakerDecisionRequiresPolicyAndOwnRegion(t *testing.T) {
 		"another region wrote it": {errorFailoverRecord(), breakerRecord("east", t0, time.Minute)},
 	} {
 		c := New("west", "west")
-		_ = west(c, 1, append(records, namedSet("w1", checkout, false))...)
+		_ = resetWest(c, 1, append(records, namedSet("w1", checkout, false))...)
 		if got := c.Service(checkout).Breakers; got != nil {
 			t.Errorf("%s: got decisions %v", name, got)
 		}
@@ -65,7 +65,7 @@ func TestOfferingReducesTheVersions(t *testing.T) {
 	c := New("west", "west")
 	otherPort := namedSet("w3", canaryName, false, "shop/canary")
 	otherPort.Set.Ports = []Port{{Name: "other", Protocol: TCP, Number: 81}}
-	_ = west(c, 1, namedSet("w1", checkout, false, "shop/checkout"), routeRecord("", checkout, canaryName),
+	_ = resetWest(c, 1, namedSet("w1", checkout, false, "shop/checkout"), routeRecord("", checkout, canaryName),
 		namedSet("w1", canaryName, false, "shop/canary"), namedSet("w2", canaryName, false), otherPort)
 	s := c.Service(checkout)
 	for policy, want := range map[*MTLS]int{nil: 2, {}: 1} {

@@ -28,7 +28,7 @@ func set(cluster string, ids ...string) *EndpointSet {
 	return s
 }
 
-func west(c *Catalog, seq uint64, records ...Record) error {
+func resetWest(c *Catalog, seq uint64, records ...Record) error {
 	return c.Reset(Snapshot{Region: "west", Version: Version{1, seq}, Records: records}, t0)
 }
 
@@ -44,13 +44,13 @@ func healthOf(c *Catalog) []Health {
 	return out
 }
 
-func flip(id string, h Health, seq uint64) HealthDelta {
+func healthDelta(id string, h Health, seq uint64) HealthDelta {
 	return HealthDelta{Cluster: "w1", Changes: []HealthChange{{Service: checkout, Endpoint: id, Health: h, Version: HealthVersion{1, 256, seq}}}}
 }
 
 func TestApplyRejectsGap(t *testing.T) {
 	c := New("west", "west")
-	if err := west(c, 5, Record{Set: set("w1", "a")}); err != nil {
+	if err := resetWest(c, 5, Record{Set: set("w1", "a")}); err != nil {
 		t.Fatal(err)
 	}
 	err := c.Apply(Delta{Region: "west", Version: Version{1, 7}, Deletes: []RecordKey{"set/w1/shop/checkout"}}, t0)
@@ -64,7 +64,7 @@ func TestApplyRejectsGap(t *testing.T) {
 
 func TestNewEpochRequiresSnapshot(t *testing.T) {
 	c := New("west", "west")
-	_ = west(c, 5, Record{Set: set("w1", "a")})
+	_ = resetWest(c, 5, Record{Set: set("w1", "a")})
 	if err := c.Apply(Delta{Region: "west", Version: Version{2, 6}}, t0); !errors.Is(err, ErrGap) {
 		t.Fatalf("expected ErrGap, found %v", err)
 	}
@@ -74,7 +74,7 @@ func TestNewEpochRequiresSnapshot(t *testing.T) {
 	if c.Service(checkout) != nil {
 		t.Fatal("the snapshot of the new epoch holds no service, the view still does")
 	}
-	_ = west(c, 99, Record{Set: set("w1", "a")})
+	_ = resetWest(c, 99, Record{Set: set("w1", "a")})
 	if c.Service(checkout) != nil {
 		t.Fatal("a snapshot of an older epoch must be ignored")
 	}
@@ -82,8 +82,8 @@ func TestNewEpochRequiresSnapshot(t *testing.T) {
 
 func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 	c := New("east", "east")
-	_ = west(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
-	if n := len(c.ApplyHealth(flip("a", Unhealthy, 1), t0)); n != 1 {
+	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
+	if n := len(c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0)); n != 1 {
 		t.Fatalf("expected one fresh change, found %d", n)
 	}
 	if diff := cmp.Diff([]Health{Unhealthy, Healthy}, healthOf(c)); diff != "" {
@@ -97,7 +97,7 @@ func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 	if healthOf(c)[0] != Healthy {
 		t.Fatal("an unconfirmed change must lapse")
 	}
-	if n := len(c.ApplyHealth(flip("a", Unhealthy, 1), t0.Add(HealthLapse))); n != 0 {
+	if n := len(c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0.Add(HealthLapse))); n != 0 {
 		t.Fatal("a late copy of a lapsed change must not count again")
 	}
 	_ = c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{
@@ -111,7 +111,7 @@ func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 
 func TestOwnershipIgnoresForeignCluster(t *testing.T) {
 	c := New("east", "west")
-	_ = west(c, 1,
+	_ = resetWest(c, 1,
 		Record{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"w1"}, Authority: true}},
 		Record{Region: &Region{Name: "south", Epoch: 1, Clusters: []string{"s1"}}},
 		Record{Set: set("w1", "a")})
@@ -124,7 +124,7 @@ func TestOwnershipIgnoresForeignCluster(t *testing.T) {
 
 func TestRemovedRegionIsNotServed(t *testing.T) {
 	c := New("east", "west")
-	_ = west(c, 1, Record{Region: &Region{Name: "south", Epoch: 3, Clusters: []string{"s1"}}})
+	_ = resetWest(c, 1, Record{Region: &Region{Name: "south", Epoch: 3, Clusters: []string{"s1"}}})
 	_ = c.Reset(Snapshot{Region: "south", Version: Version{3, 1}, Records: []Record{{Set: set("s1", "b")}}}, t0)
 	if c.Service(checkout) == nil {
 		t.Fatal("south is a member")
@@ -142,7 +142,7 @@ func TestConflictOldestExportWins(t *testing.T) {
 	old.AffinitySeconds = 60
 	young.Ports = []Port{{Name: "http", Protocol: TCP, Number: 8080}, {Name: "metrics", Protocol: TCP, Number: 9090}}
 	c := New("east", "east")
-	_ = west(c, 1, Record{Set: young}, Record{Set: old})
+	_ = resetWest(c, 1, Record{Set: young}, Record{Set: old})
 	s := c.Service(checkout)
 	want := []Port{{Name: "http", Protocol: TCP, Number: 80}, {Name: "metrics", Protocol: TCP, Number: 9090}}
 	if diff := cmp.Diff(want, s.Ports); diff != "" {
@@ -166,7 +166,7 @@ func TestConflictOnAppProtocol(t *testing.T) {
 	old.Ports = []Port{{Name: "http", Protocol: TCP, Number: 80, AppProtocol: "http"}}
 	young.Ports = []Port{{Name: "http", Protocol: TCP, Number: 80, AppProtocol: "kubernetes.io/h2c"}}
 	c := New("east", "east")
-	_ = west(c, 1, Record{Set: young}, Record{Set: old})
+	_ = resetWest(c, 1, Record{Set: young}, Record{Set: old})
 	s := c.Service(checkout)
 	if diff := cmp.Diff(old.Ports, s.Ports); diff != "" || len(s.Conflicts) != 1 || s.Conflicts[0].Reason != PortConflict {
 		t.Errorf("expected the older export's port and a conflict over it, found %+v: %s", s.Conflicts, diff)
@@ -177,7 +177,7 @@ func TestEvacuationEndsDespiteClockSkew(t *testing.T) {
 	c := New("east", "east")
 	o := &Object{ObjectKey: ObjectKey{KindEvacuation, "west"}, Version: ObjectVersion{1, 1, "west"},
 		Spec: []byte(`{"region":"west","started":"2026-01-01T01:00:00Z","duration":"10m"}`)}
-	_ = west(c, 1, Record{Object: o})
+	_ = resetWest(c, 1, Record{Object: o})
 	if _, on := c.Conditions().Evacuations["west"]; !on {
 		t.Fatal("the evacuation is in force")
 	}
@@ -195,7 +195,7 @@ func TestWatchReportsAllChanges(t *testing.T) {
 	if !w.Take().All {
 		t.Fatal("a new watch must report everything")
 	}
-	_ = west(c, 1, Record{Set: set("w1", "a")})
+	_ = resetWest(c, 1, Record{Set: set("w1", "a")})
 	<-w.Changed()
 	if diff := cmp.Diff([]ServiceName{checkout}, w.Take().Services); diff != "" {
 		t.Fatal(diff)
@@ -311,8 +311,8 @@ func indexes(n int) []int {
 
 func TestHoldHealthRestartsTheLapse(t *testing.T) {
 	c := New("east", "east")
-	_ = west(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
-	c.ApplyHealth(flip("a", Unhealthy, 1), t0)
+	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, Record{Set: set("w1", "a", "b")})
+	c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0)
 	streamReturns := t0.Add(2 * healthRetention)
 	for now := t0; !now.After(streamReturns); now = now.Add(HealthLapse / 2) {
 		c.HoldHealth([]string{"west"}, now)

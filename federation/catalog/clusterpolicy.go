@@ -218,7 +218,7 @@ func (c *Catalog) noteClusterPolicies(objects []*Object, cond *Conditions) {
 	c.policies.standings = JudgePolicies(claims, PolicyLaw{
 		Owns: c.records.mayWrite,
 		Refuses: func(region, cluster string, service ServiceName) []string {
-			return c.rules.refusing(c.rules.naming(service), region, cluster)
+			return c.rules.refusing(c.rules.matching(service), region, cluster)
 		},
 		Operator: func(service ServiceName) bool { return operators[service.String()] },
 	})

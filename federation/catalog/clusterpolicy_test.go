@@ -14,8 +14,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// claimed returns a region's claim for a service, created the given minutes after t0. origin is CLUSTER/NAMESPACE/NAME.
-func claimed(region, origin, service string, minutes int) PolicyClaim {
+// newClaim returns a region's claim for a service, created the given minutes after t0. origin is CLUSTER/NAMESPACE/NAME.
+func newClaim(region, origin, service string, minutes int) PolicyClaim {
 	o, err := ParsePolicyOrigin(origin)
 	if err != nil {
 		panic(err)
@@ -34,8 +34,8 @@ func claimObject(c PolicyClaim, generation uint64, deleted bool) Record {
 	return Record{Object: o}
 }
 
-// openLaw lets region R own the clusters whose names begin with R's first letter.
-func openLaw() PolicyLaw {
+// permissiveLaw lets region R own the clusters whose names begin with R's first letter.
+func permissiveLaw() PolicyLaw {
 	return PolicyLaw{
 		Owns:     func(region, cluster string) bool { return region[0] == cluster[0] },
 		Refuses:  func(string, string, ServiceName) []string { return nil },
@@ -44,26 +44,59 @@ func openLaw() PolicyLaw {
 }
 
 func TestJudgePolicies(t *testing.T) {
-	old, young := claimed("west", "w1/shop/old", "checkout", 1), claimed("east", "e1/shop/young", "checkout", 2)
-	other := claimed("east", "e1/shop/other", "cart", 3)
+	old, young := newClaim("west", "w1/shop/old", "checkout", 1), newClaim("east", "e1/shop/young", "checkout", 2)
+	other := newClaim("east", "e1/shop/other", "cart", 3)
+	type status struct {
+		Origin   string
+		Standing Standing
+		Winner   string
+		Rules    []string
+	}
 	for name, c := range map[string]struct {
 		claims []PolicyClaim
 		law    func(*PolicyLaw)
-		want   string
+		want   []status
 	}{
-		"one is in force":                        {[]PolicyClaim{old}, nil, "w1/shop/old in force"},
-		"the oldest is in force, across regions": {[]PolicyClaim{young, old}, nil, "e1/shop/young behind an older policy w1/shop/old; w1/shop/old in force"},
-		"of two services each":                   {[]PolicyClaim{other, old}, nil, "e1/shop/other in force; w1/shop/old in force"},
-		"of the same age the first name": {
-			[]PolicyClaim{claimed("west", "w2/shop/a", "checkout", 1), claimed("west", "w1/shop/b", "checkout", 1), claimed("west", "w1/shop/a", "checkout", 1)}, nil,
-			"w1/shop/a in force; w1/shop/b behind an older policy w1/shop/a; w2/shop/a behind an older policy w1/shop/a",
+		"one is in force": {
+			claims: []PolicyClaim{old},
+			want: []status{
+				{Origin: "w1/shop/old", Standing: StandsInForce},
+			},
+		},
+		"the oldest is in force, across regions": {
+			claims: []PolicyClaim{young, old},
+			want: []status{
+				{Origin: "e1/shop/young", Standing: StandsBehindOlder, Winner: "w1/shop/old"},
+				{Origin: "w1/shop/old", Standing: StandsInForce},
+			},
+		},
+		"each service has its own": {
+			claims: []PolicyClaim{other, old},
+			want: []status{
+				{Origin: "e1/shop/other", Standing: StandsInForce},
+				{Origin: "w1/shop/old", Standing: StandsInForce},
+			},
+		},
+		"the name breaks a tie": {
+			claims: []PolicyClaim{newClaim("west", "w2/shop/a", "checkout", 1), newClaim("west", "w1/shop/b", "checkout", 1), newClaim("west", "w1/shop/a", "checkout", 1)},
+			want: []status{
+				{Origin: "w1/shop/a", Standing: StandsInForce},
+				{Origin: "w1/shop/b", Standing: StandsBehindOlder, Winner: "w1/shop/a"},
+				{Origin: "w2/shop/a", Standing: StandsBehindOlder, Winner: "w1/shop/a"},
+			},
 		},
 		"an operator comes first": {
-			[]PolicyClaim{old, young, other}, func(l *PolicyLaw) { l.Operator = func(s ServiceName) bool { return s == checkout } },
-			"e1/shop/other in force; e1/shop/young behind an operator's policy; w1/shop/old behind an operator's policy",
+			claims: []PolicyClaim{old, young, other},
+			law:    func(l *PolicyLaw) { l.Operator = func(s ServiceName) bool { return s == checkout } },
+			want: []status{
+				{Origin: "e1/shop/other", Standing: StandsInForce},
+				{Origin: "e1/shop/young", Standing: StandsBehindOperator},
+				{Origin: "w1/shop/old", Standing: StandsBehindOperator},
+			},
 		},
 		"a refused one does not hold the next up": {
-			[]PolicyClaim{old, young}, func(l *PolicyLaw) {
+			claims: []PolicyClaim{old, young},
+			law: func(l *PolicyLaw) {
 				l.Refuses = func(region, cluster string, s ServiceName) []string {
 					if cluster == "w1" && s == checkout {
 						return []string{"shop"}
@@ -71,30 +104,34 @@ func TestJudgePolicies(t *testing.T) {
 					return nil
 				}
 			},
-			"e1/shop/young in force; w1/shop/old refused [shop]",
+			want: []status{
+				{Origin: "e1/shop/young", Standing: StandsInForce},
+				{Origin: "w1/shop/old", Standing: StandsRefused, Rules: []string{"shop"}},
+			},
 		},
 		"a region does not speak for another's cluster": {
-			[]PolicyClaim{claimed("east", "w1/shop/old", "checkout", 1), young}, nil, "e1/shop/young in force; w1/shop/old foreign",
+			claims: []PolicyClaim{newClaim("east", "w1/shop/old", "checkout", 1), young},
+			want: []status{
+				{Origin: "e1/shop/young", Standing: StandsInForce},
+				{Origin: "w1/shop/old", Standing: StandsForeign},
+			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			law := openLaw()
+			law := permissiveLaw()
 			if c.law != nil {
 				c.law(&law)
 			}
-			var got []string
+			var got []status
 			for _, s := range JudgePolicies(c.claims, law) {
-				text := s.PolicyOrigin.String() + " " + string(s.Standing)
+				next := status{Origin: s.PolicyOrigin.String(), Standing: s.Standing, Rules: s.Rules}
 				if s.Winner != (PolicyOrigin{}) {
-					text += " " + s.Winner.String()
+					next.Winner = s.Winner.String()
 				}
-				if len(s.Rules) > 0 {
-					text += fmt.Sprint(" ", s.Rules)
-				}
-				got = append(got, text)
+				got = append(got, next)
 			}
-			if text := strings.Join(got, "; "); text != c.want {
-				t.Errorf("expected %s\nfound    %s", c.want, text)
+			if diff := cmp.Diff(c.want, got); diff != "" {
+				t.Errorf("statuses (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -108,13 +145,13 @@ func TestJudgePoliciesIsOrderIndependent(t *testing.T) {
 			region := rapid.SampledFrom([]string{"west", "east"}).Draw(t, "region")
 			origin := fmt.Sprintf("%s%d/%s/%s", rapid.SampledFrom([]string{"w", "e"}).Draw(t, "owner"), rapid.IntRange(1, 2).Draw(t, "n"),
 				rapid.SampledFrom([]string{"shop", "bank"}).Draw(t, "namespace"), rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name"))
-			c := claimed(region, origin, rapid.SampledFrom([]string{"checkout", "cart"}).Draw(t, "service"), rapid.IntRange(0, 2).Draw(t, "age"))
+			c := newClaim(region, origin, rapid.SampledFrom([]string{"checkout", "cart"}).Draw(t, "service"), rapid.IntRange(0, 2).Draw(t, "age"))
 			if !origins[c.PolicyOrigin] {
 				origins[c.PolicyOrigin] = true
 				claims = append(claims, c)
 			}
 		}
-		law := openLaw()
+		law := permissiveLaw()
 		law.Refuses = func(_, cluster string, s ServiceName) []string {
 			if cluster == "w2" && s.Namespace == "bank" {
 				return []string{"bank"}
@@ -143,22 +180,25 @@ func TestJudgePoliciesIsOrderIndependent(t *testing.T) {
 	})
 }
 
-// inForce is the policy of shop/checkout: its region order and where it comes from.
-func inForce(c *Catalog) string {
-	p, name := c.Conditions().Policy(checkout)
-	return strings.TrimSpace(fmt.Sprint(name, " ", p.RegionOrder, " ", c.Conditions().PolicyOrigins[name]))
+// effectivePolicy describes the policy that applies to shop/checkout.
+type effectivePolicy struct {
+	Name        string
+	RegionOrder []string
+	Origin      PolicyOrigin
 }
 
-func wantInForce(t *testing.T, c *Catalog, want string) {
+func wantInForce(t *testing.T, c *Catalog, want effectivePolicy) {
 	t.Helper()
-	if got := inForce(c); got != want {
-		t.Errorf("expected %q in force, found %q", want, got)
+	p, name := c.Conditions().Policy(checkout)
+	got := effectivePolicy{Name: name, RegionOrder: p.RegionOrder, Origin: c.Conditions().PolicyOrigins[name]}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Fatalf("policy of shop/checkout (-want +got):\n%s", diff)
 	}
 }
 
 func TestClusterPolicyAppliesToWholeFederation(t *testing.T) {
-	c, east := federated(t)
-	mine, theirs := claimed("west", "w1/shop/old", "checkout", 1), claimed("east", "e1/shop/young", "checkout", 2)
+	c, east := twoRegionCatalog(t)
+	mine, theirs := newClaim("west", "w1/shop/old", "checkout", 1), newClaim("east", "e1/shop/young", "checkout", 2)
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
@@ -166,31 +206,31 @@ func TestClusterPolicyAppliesToWholeFederation(t *testing.T) {
 	if !w.Take().Conditions {
 		t.Error("expected the watch to tell of it")
 	}
-	wantInForce(t, c, "shop/checkout [east] e1/shop/young")
+	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
 	east(claimObject(mine, 1, false)) // east forwards its adopted copy
-	wantInForce(t, c, "shop/checkout [west] w1/shop/old")
+	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"west"}, Origin: PolicyOrigin{"w1", "shop", "old"}})
 	east(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
-	wantInForce(t, c, "shop/checkout [east] e1/shop/young")
+	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
 	want := []PolicyStanding{{PolicyClaim: theirs, Standing: StandsInForce}, {PolicyClaim: mine, Standing: StandsRefused, Rules: []string{"shop"}}}
 	if diff := cmp.Diff(want, c.ClusterPolicies()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	operators, _ := json.Marshal(Policy{RegionOrder: []string{"operators"}})
 	east(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{1, 1, "east"}, Spec: operators}})
-	wantInForce(t, c, "shop/checkout [operators] //")
+	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"operators"}})
 	east(Record{Object: &Object{ObjectKey: ObjectKey{KindPolicy, "shop/checkout"}, Version: ObjectVersion{2, 2, "east"}, Deleted: true}}, claimObject(theirs, 2, true))
-	wantInForce(t, c, "[] //")
+	wantInForce(t, c, effectivePolicy{})
 }
 
 func TestClusterPolicyEndsWithClusterOwnership(t *testing.T) {
-	c, east := federated(t)
-	east(claimObject(claimed("east", "e1/shop/young", "checkout", 2), 1, false))
-	wantInForce(t, c, "shop/checkout [east] e1/shop/young")
+	c, east := twoRegionCatalog(t)
+	east(claimObject(newClaim("east", "e1/shop/young", "checkout", 2), 1, false))
+	wantInForce(t, c, effectivePolicy{Name: "shop/checkout", RegionOrder: []string{"east"}, Origin: PolicyOrigin{"e1", "shop", "young"}})
 	registry := []Record{{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"w1"}}}, {Region: &Region{Name: "east", Epoch: 1}}}
-	if err := west(c, 2, registry...); err != nil {
+	if err := resetWest(c, 2, registry...); err != nil {
 		t.Fatal(err)
 	}
-	wantInForce(t, c, "[] //")
+	wantInForce(t, c, effectivePolicy{})
 	if s := c.ClusterPolicies(); len(s) != 1 || s[0].Standing != StandsForeign {
 		t.Errorf("expected it to be foreign, found %v", s)
 	}

@@ -138,7 +138,7 @@ func (m *composer) withTraffic(name ServiceName, s *Service) *Service {
 			return slices.Collect(maps.Keys(m.traffic.grants[namespace]))
 		},
 		Refuses: func(region, cluster string, service traffic.Name) []string {
-			return m.rules.refusing(m.rules.naming(ServiceName(service)), region, cluster)
+			return m.rules.refusing(m.rules.matching(ServiceName(service)), region, cluster)
 		},
 		Backend: func(t traffic.Target) *traffic.Service {
 			if _, known := versions[t]; !known {
@@ -196,7 +196,7 @@ func (m *composer) versionAmong(parent *Service, t traffic.Target, all *Service)
 			// An unexported set falls under the parent's export rule. To serve more than its own cluster's share of the parent, it
 			// must also pass the rules for its own name.
 			own := slices.IndexFunc(parent.Backends, func(p Backend) bool { return p.Set.Cluster == b.Set.Cluster })
-			if own < 0 || t.Cluster == "" && m.rules.refusing(m.rules.naming(name), b.Region, b.Set.Cluster) != nil {
+			if own < 0 || t.Cluster == "" && m.rules.refusing(m.rules.matching(name), b.Region, b.Set.Cluster) != nil {
 				continue
 			}
 			inheriting := *b.Set

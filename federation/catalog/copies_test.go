@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -26,8 +25,8 @@ func newCopyFeeder(fail func(...any), holders ...string) copyFeeder {
 	return f
 }
 
-// hold replaces a region's copy. Generation 0 removes it.
-func (f copyFeeder) hold(holder string, generation uint64) {
+// publishCopy replaces a region's copy. Generation 0 removes it.
+func (f copyFeeder) publishCopy(holder string, generation uint64) {
 	record := Record{Object: &Object{ObjectKey: copiedPolicy, Version: ObjectVersion{Generation: generation, Region: "a"}, Spec: []byte("{}")}}
 	d := Delta{Region: holder, Version: Version{Epoch: 1, Seq: f.Version(holder).Seq + 1}, Upserts: []Record{record}}
 	if generation == 0 {
@@ -41,10 +40,10 @@ func (f copyFeeder) hold(holder string, generation uint64) {
 func TestForwardedCopiesOfAWriteRebuildNothing(t *testing.T) {
 	f := newCopyFeeder(t.Fatal, "a", "b", "c")
 	for generation := uint64(1); generation <= 2; generation++ {
-		f.hold("a", generation)
+		f.publishCopy("a", generation)
 		before := f.Conditions()
-		f.hold("b", generation)
-		f.hold("c", generation)
+		f.publishCopy("b", generation)
+		f.publishCopy("c", generation)
 		if f.Conditions() != before {
 			t.Errorf("copies of generation %d rebuilt the conditions", generation)
 		}
@@ -59,7 +58,7 @@ func TestSkippingRepeatedCopiesLeavesTheSameWinner(t *testing.T) {
 			f.SetSigners(Signers{Verify: func(_, _, _ []byte) bool { return false }})
 		}
 		for range 30 {
-			f.hold(rapid.SampledFrom(holders).Draw(t, "holder"), rapid.Uint64Range(0, 3).Draw(t, "generation"))
+			f.publishCopy(rapid.SampledFrom(holders).Draw(t, "holder"), rapid.Uint64Range(0, 3).Draw(t, "generation"))
 			got, unsigned := f.Object(copiedPolicy), len(f.UnsignedCopies())
 			want := f.objects.winner(copiedPolicy)
 			if (got == nil) != (want == nil) || got != nil && got.Version != want.Version || unsigned != len(f.UnsignedCopies()) {
@@ -74,17 +73,17 @@ func TestSizeFollowsSnapshotsDeltasAndRemovals(t *testing.T) {
 		return Record{Set: &EndpointSet{SetKey: SetKey{Cluster: "c", Service: ServiceName{Namespace: "n", Name: name}}, Endpoints: make([]Endpoint, endpoints)}}
 	}
 	c, gone := New("own", "own"), set("b", 0)
-	expect := func(err error, want string) {
+	expect := func(err error, want size) {
 		t.Helper()
-		if got := fmt.Sprint(c.Size()); err != nil || got != want {
-			t.Fatalf("got %s sets and endpoints, want %s: %v", got, want, err)
+		if sets, endpoints := c.Size(); err != nil || sets != want.sets || endpoints != want.endpoints {
+			t.Fatalf("got %d sets and %d endpoints, want %+v: %v", sets, endpoints, want, err)
 		}
 	}
-	expect(c.Reset(Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 1}, Records: []Record{set("a", 2), set("b", 3)}}, time.Time{}), "2 5")
-	expect(c.Apply(Delta{Region: "eu", Version: Version{Epoch: 1, Seq: 2}, Upserts: []Record{set("a", 4)}, Deletes: []RecordKey{gone.Key()}}, time.Time{}), "1 4")
-	expect(c.Reset(Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 9}, Records: []Record{set("a", 4), set("c", 1)}}, time.Time{}), "2 5")
+	expect(c.Reset(Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 1}, Records: []Record{set("a", 2), set("b", 3)}}, time.Time{}), size{sets: 2, endpoints: 5})
+	expect(c.Apply(Delta{Region: "eu", Version: Version{Epoch: 1, Seq: 2}, Upserts: []Record{set("a", 4)}, Deletes: []RecordKey{gone.Key()}}, time.Time{}), size{sets: 1, endpoints: 4})
+	expect(c.Reset(Snapshot{Region: "eu", Version: Version{Epoch: 1, Seq: 9}, Records: []Record{set("a", 4), set("c", 1)}}, time.Time{}), size{sets: 2, endpoints: 5})
 	c.Forget("eu")
-	expect(nil, "0 0")
+	expect(nil, size{sets: 0, endpoints: 0})
 }
 
 func TestUnadoptedObjects(t *testing.T) {
@@ -95,11 +94,11 @@ func TestUnadoptedObjects(t *testing.T) {
 			t.Errorf("%s: got %v, want %d objects", when, got, want)
 		}
 	}
-	f.hold("a", 2)
+	f.publishCopy("a", 2)
 	expect("not stored", f.Version("own"), 1)
-	f.hold("own", 2)
+	f.publishCopy("own", 2)
 	expect("stored", f.Version("own"), 0)
 	expect("the catalog lags behind the Raft state", Version{Epoch: 1, Seq: 9}, 1)
-	f.hold("own", 3)
+	f.publishCopy("own", 3)
 	expect("an older version, which may be a lost write", f.Version("own"), 1)
 }

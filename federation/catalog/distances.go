@@ -51,8 +51,8 @@ func (all *objects) published() map[string]map[string]time.Duration {
 	}
 	all.decodedDistances = decoded
 	back := map[string]map[string]time.Duration{}
-	for from, ways := range out {
-		for to, rtt := range ways {
+	for from, roundTrips := range out {
+		for to, rtt := range roundTrips {
 			if _, known := out[to][from]; !known {
 				if back[to] == nil {
 					back[to] = map[string]time.Duration{}
@@ -61,9 +61,9 @@ func (all *objects) published() map[string]map[string]time.Duration {
 			}
 		}
 	}
-	for from, ways := range back {
-		maps.Copy(ways, out[from]) // out[from] is cached and must not be modified
-		out[from] = ways
+	for from, roundTrips := range back {
+		maps.Copy(roundTrips, out[from]) // out[from] is cached and must not be modified
+		out[from] = roundTrips
 	}
 	all.distances = out
 	return out

@@ -28,7 +28,7 @@ func TestValidateDrill(t *testing.T) {
 		"negative objective":     func(d *Drill) { d.Objective = -1 },
 		"schedule of a bad name": func(d *Drill) { d.Schedule = "A B" },
 	} {
-		d := minute()
+		d := oneMinuteDrill()
 		change(&d)
 		if err := ValidateDrill(d); (err == nil) != (name == "") {
 			t.Errorf("%q: %v", name, err)
@@ -63,7 +63,7 @@ func TestValidateAlarm(t *testing.T) {
 
 func TestValidateSchedule(t *testing.T) {
 	good := func() Schedule {
-		d := minute()
+		d := oneMinuteDrill()
 		return Schedule{Region: "eu", At: []string{"02:30"}, Days: []string{"mon"}, Kind: d.Kind, Scope: d.Scope, Shape: d.Shape,
 			Blocked: []Window{{From: "22:00", To: "06:00"}, {From: "2026-12-20T00:00:00Z", To: "2027-01-02T00:00:00Z"}}}
 	}

@@ -50,12 +50,12 @@ func (b *drillStore) read(objects []*Object) {
 			continue
 		}
 		id := objectVersionKey{o.ObjectKey, o.Version}
-		said, known := b.parsed[id]
+		decoded, known := b.parsed[id]
 		if !known {
-			said = parseDrillObject(o)
+			decoded = parseDrillObject(o)
 		}
-		parsed[id] = said
-		switch said := said.(type) {
+		parsed[id] = decoded
+		switch said := decoded.(type) {
 		case Drill:
 			b.drills = append(b.drills, said)
 		case Ballot:

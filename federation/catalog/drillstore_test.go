@@ -10,8 +10,8 @@ import (
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// minute returns a drill that started at noon, ramps for 10 s and lasts one minute.
-func minute() Drill {
+// oneMinuteDrill returns a drill that started at noon, ramps for 10 s and lasts one minute.
+func oneMinuteDrill() Drill {
 	return Drill{
 		ID: "d", Kind: DrillEvacuate, Scope: Scope{Region: "us-west"}, Region: "us-west", Created: noon, State: DrillRunning, Begun: noon,
 		Shape: Shape{Ramp: Duration(10 * time.Second), Hold: Duration(50 * time.Second)},
@@ -21,7 +21,7 @@ func minute() Drill {
 func TestViewDrill(t *testing.T) {
 	sec := func(n int) time.Time { return noon.Add(time.Duration(n) * time.Second) }
 	state := func(s DrillState) Drill {
-		d := minute()
+		d := oneMinuteDrill()
 		d.State = s
 		if s == DrillPending {
 			d.Begun = time.Time{}
@@ -75,7 +75,7 @@ func TestViewDrill(t *testing.T) {
 
 func TestViewDrillIgnoresExtensionAfterEnd(t *testing.T) {
 	var clock drillTimer
-	d := minute()
+	d := oneMinuteDrill()
 	viewDrill(d, nil, &clock, noon)
 	viewDrill(d, nil, &clock, noon.Add(time.Minute))
 	late := []Ballot{{Drill: "d", Region: "eu", Extended: Duration(time.Hour)}}
@@ -85,7 +85,7 @@ func TestViewDrillIgnoresExtensionAfterEnd(t *testing.T) {
 }
 
 func TestDrillExtensionsAreLimited(t *testing.T) {
-	d := minute()
+	d := oneMinuteDrill()
 	d.Kind, d.Shape = DrillIsolate, Shape{Hold: Duration(9 * time.Minute)}
 	both := []Ballot{{Extended: Duration(40 * time.Second)}, {Extended: Duration(40 * time.Second)}}
 	if got := extended(d, both).Length(); got != MaxIsolate {
@@ -93,8 +93,8 @@ func TestDrillExtensionsAreLimited(t *testing.T) {
 	}
 }
 
-// published is an object as its region wrote it.
-func published(kind ObjectKind, name, region string, generation uint64, spec any) Record {
+// writtenRecord is an object as its region wrote it.
+func writtenRecord(kind ObjectKind, name, region string, generation uint64, spec any) Record {
 	raw, err := json.Marshal(spec)
 	if err != nil {
 		panic(err)
@@ -114,7 +114,7 @@ func TestConditionsFollowTheShapeOfARunningDrill(t *testing.T) {
 	c := New("eu", "us-west")
 	watch := c.Watch()
 	defer watch.Close()
-	publish(t, c, "us-west", 1, noon, published(KindDrill, "d", "us-west", 1, minute()))
+	publish(t, c, "us-west", 1, noon, writtenRecord(KindDrill, "d", "us-west", 1, oneMinuteDrill()))
 	share := func() uint32 {
 		if drills := c.Conditions().Drills; len(drills) > 0 {
 			return drills[0].Share
@@ -147,9 +147,9 @@ func TestConditionsFollowTheShapeOfARunningDrill(t *testing.T) {
 
 func TestDrillEndsWhenAnyRegionAborts(t *testing.T) {
 	c := New("eu", "us-west")
-	publish(t, c, "us-west", 1, noon, published(KindDrill, "d", "us-west", 1, minute()))
+	publish(t, c, "us-west", 1, noon, writtenRecord(KindDrill, "d", "us-west", 1, oneMinuteDrill()))
 	c.Tick(noon.Add(time.Second))
-	publish(t, c, "asia", 1, noon.Add(2*time.Second), published(KindBallot, "d@asia", "asia", 1,
+	publish(t, c, "asia", 1, noon.Add(2*time.Second), writtenRecord(KindBallot, "d@asia", "asia", 1,
 		Ballot{Drill: "d", Region: "asia", End: &DrillEnd{Outcome: OutcomeStopped, Reason: "enough", At: noon}}))
 	if got := c.Conditions().Drills; len(got) != 0 {
 		t.Fatalf("still in force: %+v", got)
@@ -162,15 +162,15 @@ func TestDrillEndsWhenAnyRegionAborts(t *testing.T) {
 
 func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 	c := New("eu", "us-west")
-	other := minute()
+	other := oneMinuteDrill()
 	other.ID = "other"
-	long := minute()
+	long := oneMinuteDrill()
 	long.ID, long.Shape.Hold = "long", Duration(1000*time.Hour)
 	publish(t, c, "us-west", 1, noon,
-		published(KindDrill, "d", "us-west", 1, minute()),
-		published(KindDrill, "other", "asia", 1, other),
-		published(KindDrill, "long", "us-west", 1, long),
-		published(KindBallot, "d@eu", "asia", 1, Ballot{Drill: "d", Region: "eu", End: &DrillEnd{Outcome: OutcomeStopped, Reason: "forged"}}),
+		writtenRecord(KindDrill, "d", "us-west", 1, oneMinuteDrill()),
+		writtenRecord(KindDrill, "other", "asia", 1, other),
+		writtenRecord(KindDrill, "long", "us-west", 1, long),
+		writtenRecord(KindBallot, "d@eu", "asia", 1, Ballot{Drill: "d", Region: "eu", End: &DrillEnd{Outcome: OutcomeStopped, Reason: "forged"}}),
 		Record{Object: &Object{ObjectKey: ObjectKey{KindBallot, "d@us-west"}, Spec: []byte(`{`), Version: ObjectVersion{Generation: 1, Region: "us-west"}}})
 	drills := c.Drills()
 	if len(drills) != 1 || drills[0].ID != "d" || len(drills[0].Ballots) != 0 || drills[0].State != DrillRunning {
@@ -179,11 +179,11 @@ func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 }
 
 func TestIsolationDrillCutsOffOnlyItsRegion(t *testing.T) {
-	d := minute()
+	d := oneMinuteDrill()
 	d.Kind, d.Shape = DrillIsolate, Shape{Hold: Duration(30 * time.Second)}
 	for region, want := range map[string]string{"us-west": "d", "eu": ""} {
 		c := New(region, "us-west")
-		publish(t, c, "us-west", 1, noon, published(KindDrill, "d", "us-west", 1, d))
+		publish(t, c, "us-west", 1, noon, writtenRecord(KindDrill, "d", "us-west", 1, d))
 		if got := c.Conditions(); got.CutOff != want || len(got.Drills) != 0 {
 			t.Errorf("%s: expected %q and no traffic taken away, found %q and %v", region, want, got.CutOff, got.Drills)
 		}
@@ -201,8 +201,8 @@ func TestSamplesGatesAndSchedulesAreRead(t *testing.T) {
 	forged.Region = "eu"
 	gate, schedule := Gate{Operators: []string{"ann"}}, Schedule{Region: "eu", At: []string{"10:00"}}
 	publish(t, c, "us-west", 1, noon,
-		published(KindDrillSamples, "d@us-west", "us-west", 1, sample), published(KindDrillSamples, "d@eu", "us-west", 1, forged),
-		published(KindGate, "payments", "us-west", 1, gate), published(KindSchedule, "nightly", "us-west", 1, schedule))
+		writtenRecord(KindDrillSamples, "d@us-west", "us-west", 1, sample), writtenRecord(KindDrillSamples, "d@eu", "us-west", 1, forged),
+		writtenRecord(KindGate, "payments", "us-west", 1, gate), writtenRecord(KindSchedule, "nightly", "us-west", 1, schedule))
 	if diff := cmp.Diff([]DrillSamples{sample}, c.Samples("d")); diff != "" {
 		t.Error(diff)
 	}
@@ -216,7 +216,7 @@ func TestSamplesGatesAndSchedulesAreRead(t *testing.T) {
 
 // Times can arrive out of order: callers read the clock before they get the lock, and a ticker reports when it was due.
 func TestDrillTimerIgnoresOutOfOrderTimes(t *testing.T) {
-	for name, tell := range map[string]func(*Catalog, time.Time){
+	for name, setTime := range map[string]func(*Catalog, time.Time){
 		"Tick":            (*Catalog).Tick,
 		"Advance":         (*Catalog).Advance,
 		"ApplyHealth":     func(c *Catalog, at time.Time) { c.ApplyHealth(HealthDelta{}, at) },
@@ -229,9 +229,9 @@ func TestDrillTimerIgnoresOutOfOrderTimes(t *testing.T) {
 		},
 	} {
 		c := New("eu", "us-west")
-		publish(t, c, "us-west", 1, noon, published(KindDrill, "d", "us-west", 1, minute()))
+		publish(t, c, "us-west", 1, noon, writtenRecord(KindDrill, "d", "us-west", 1, oneMinuteDrill()))
 		c.Tick(noon.Add(30 * time.Second))
-		tell(c, noon.Add(10*time.Second))
+		setTime(c, noon.Add(10*time.Second))
 		c.Drills()
 		c.Tick(noon.Add(31 * time.Second))
 		if v, _ := c.Drill("d"); v.Elapsed != 31*time.Second {

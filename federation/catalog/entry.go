@@ -141,7 +141,7 @@ func (table *serviceTable) touchSet(k SetKey, d *dirty) {
 
 // publish rebuilds the published service of an entry from its sets.
 func (c *Catalog) publish(e *serviceEntry) {
-	refused := c.judge(e)
+	refused := c.refusedSets(e)
 	c.refusals.replace(e.name, refused)
 	old := cmp.Or(e.published, &Service{})
 	backends := c.mergeBackends(e, refused, old.Backends)
@@ -181,5 +181,5 @@ func (c *Catalog) mergeBackends(e *serviceEntry, refused []Refusal, old []Backen
 func sameSet(a, b Backend) bool { return a.Set == b.Set && a.Region == b.Region }
 
 func sameState(a, b Backend) bool {
-	return a.Stale == b.Stale && a.Lanes == b.Lanes && slices.Equal(a.Health, b.Health) && slices.Equal(a.said, b.said)
+	return a.Stale == b.Stale && a.Lanes == b.Lanes && slices.Equal(a.Health, b.Health) && slices.Equal(a.reported, b.reported)
 }

@@ -35,7 +35,7 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 	} {
 		c := New("west", "west")
 		e := ScopedEvacuation{Scope: Scope{Region: "west"}, Target: 500_000, From: tt.from, Started: tt.started, Shape: Shape{minute, minute, minute}}
-		_ = west(c, 1, namedSet("w1", checkout, false), evacuationRecord(e))
+		_ = resetWest(c, 1, namedSet("w1", checkout, false), evacuationRecord(e))
 		for elapsed := time.Duration(0); elapsed <= 3*time.Minute; elapsed += 30 * time.Second {
 			c.Advance(t0.Add(elapsed))
 			if want, listed := tt.sharesAt[elapsed]; listed && evacuatedShare(c) != want {
@@ -52,7 +52,7 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 func TestScopedEvacuationChangesOnlyItsServices(t *testing.T) {
 	c := New("west", "west")
 	e := ScopedEvacuation{Scope: Scope{Region: "west", Service: checkout}, Target: 1_000_000, Started: t0, Shape: Shape{Ramp: Duration(time.Minute)}}
-	_ = west(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false), evacuationRecord(e))
+	_ = resetWest(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false), evacuationRecord(e))
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
@@ -81,7 +81,7 @@ func TestClusterEvacuationIsLimitedToItsNamespace(t *testing.T) {
 		tt.change(&e)
 		c := New("west", "west")
 		copied := jsonRecord(string(KindClusterEvacuation), "w1/shop/work", traffic.FromCluster[ScopedEvacuation]{Spec: e})
-		_ = west(c, 1, append(tt.others, namedSet("w1", checkout, false), copied)...)
+		_ = resetWest(c, 1, append(tt.others, namedSet("w1", checkout, false), copied)...)
 		if got := len(c.ScopedEvacuations()) == 1; got != tt.applies {
 			t.Errorf("%s: it applies: got %t, want %t", tt.name, got, tt.applies)
 		}
@@ -111,7 +111,7 @@ func TestHoldLastsAsThePolicySays(t *testing.T) {
 	} {
 		c := New("west", "west")
 		record := FailureRecord{Failures: []Failure{{Locality: Locality{Region: "west"}, Failed: failed, Recovered: tt.recovered}}}
-		_ = west(c, 1, append(tt.others, namedSet("w1", checkout, false), jsonRecord(string(KindFailures), "west", record),
+		_ = resetWest(c, 1, append(tt.others, namedSet("w1", checkout, false), jsonRecord(string(KindFailures), "west", record),
 			jsonRecord(string(KindPolicy), DefaultPolicy, Policy{Failback: tt.failback}))...)
 		c.Advance(t0.Add(10*time.Minute - time.Second))
 		now := len(c.Service(checkout).Holds) > 0

@@ -227,8 +227,8 @@ func (e *ExportRules) add(p namePattern) {
 	}
 }
 
-// naming returns the indexes of the rules that match a service, in order.
-func (e *ExportRules) naming(s ServiceName) []int {
+// matching returns the indexes of the rules that match a service, in order.
+func (e *ExportRules) matching(s ServiceName) []int {
 	if len(e.names) == 0 {
 		return nil
 	}
@@ -285,7 +285,7 @@ func (v ExportVerdict) Refused() bool { return len(v.Naming) > 0 && len(v.Allowi
 // Verdict decides whether a cluster may export a service. region is the cluster's owner in the
 // registry.
 func (e *ExportRules) Verdict(region, cluster string, service ServiceName) ExportVerdict {
-	naming := e.naming(service)
+	naming := e.matching(service)
 	v := ExportVerdict{Naming: e.named(naming)}
 	for _, i := range naming {
 		if e.allows(i, region, cluster) {

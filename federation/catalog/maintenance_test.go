@@ -35,7 +35,7 @@ func TestMaintenanceWithholdsOnlyWhatItSelects(t *testing.T) {
 	} {
 		c, first := New("west", "west"), set("w1", "a", "b")
 		first.Endpoints[1].Hostname = "second"
-		_ = west(c, 1, Record{Set: first}, Record{Set: set("w2", "a")}, jsonRecord(maintenance.StoredAs, "m", tt.spec))
+		_ = resetWest(c, 1, Record{Set: first}, Record{Set: set("w2", "a")}, jsonRecord(maintenance.StoredAs, "m", tt.spec))
 		if got := endpointIDs(c.Service(checkout)); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: clients get %v, want %v", name, got, tt.want)
 		}
@@ -50,7 +50,7 @@ func TestMaintenanceOfABackendReachesItsRoutesAndEnds(t *testing.T) {
 	records := []Record{namedSet("w1", checkout, false), namedSet("w1", canaryName, false), routeRecord("", checkout, canaryName)}
 	other := namedSet("w1", ServiceName{Namespace: "shop", Name: "other"}, false)
 	entry := jsonRecord(maintenance.StoredAs, "m", maintenance.Spec{Cluster: "w1", Endpoint: "a", Service: canaryName.String(), Until: until})
-	_ = west(c, 1, append(records, other, entry)...)
+	_ = resetWest(c, 1, append(records, other, entry)...)
 	version := func() []string {
 		return endpointIDs(c.Service(checkout).Versions[traffic.Target{Service: traffic.Name(canaryName)}])
 	}

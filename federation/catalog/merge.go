@@ -193,7 +193,7 @@ func (c *Catalog) settle(d *dirty) {
 // backend builds one cluster's part of a service.
 func (c *Catalog) backend(region string, set *EndpointSet) Backend {
 	b := Backend{Region: region, Set: set, Stale: c.isStale(region, set.Cluster), Lanes: c.lanes.bySet[set.SetKey]}
-	b.Health, b.said = c.effectiveHealth(region, set)
+	b.Health, b.reported = c.effectiveHealth(region, set)
 	return b
 }
 
@@ -201,7 +201,7 @@ func (c *Catalog) backend(region string, set *EndpointSet) Backend {
 // gossip and this replica's own probes. If the source marks an endpoint as draining, no probe overrides that, whether local or by
 // the health owner. In a set without a check, committed and gossiped health also come from the source. reported holds that value
 // when a local probe overrides it.
-func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, said []Health) {
+func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, reported []Health) {
 	var table map[string]Health
 	if r := c.records.regions[region].setRecord(RecordHealth, set.SetKey); r != nil {
 		table = r.Health.Health
@@ -210,7 +210,7 @@ func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, said []
 	probed := c.probed[set.SetKey]
 	out = make([]Health, len(set.Endpoints))
 	if set.Check == nil && len(probed) > 0 {
-		said = make([]Health, len(set.Endpoints))
+		reported = make([]Health, len(set.Endpoints))
 	}
 	for i := range set.Endpoints {
 		e := &set.Endpoints[i]
@@ -225,15 +225,15 @@ func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, said []
 		if v, ok := over.lookup(set.Service, e.ID); ok {
 			h = v
 		}
-		if said != nil {
-			said[i] = h
+		if reported != nil {
+			reported[i] = h
 		}
 		if v, ok := probed[e.ID]; ok && h != Draining {
 			h = v
 		}
 		out[i] = h
 	}
-	return out, said
+	return out, reported
 }
 
 func (c *Catalog) isStale(region, cluster string) bool {

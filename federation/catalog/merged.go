@@ -19,8 +19,8 @@ type objects struct {
 	distances map[string]map[string]time.Duration
 	// decodedDistances caches each region's own object, which changes less often than any of them does.
 	decodedDistances map[*Object]map[string]time.Duration
-	// secondHand are the objects of which a forwarded copy wins if it is signed.
-	secondHand map[ObjectKey]struct{}
+	// forwarded are the objects of which a forwarded copy wins if it is signed.
+	forwarded map[ObjectKey]struct{}
 }
 
 // acceptedObjects chooses the winning version of each object among the copies that the regions hold.
@@ -32,7 +32,7 @@ type acceptedObjects struct {
 }
 
 func newObjects() objects {
-	return objects{policies: map[*Object]*Policy{}, secondHand: map[ObjectKey]struct{}{}}
+	return objects{policies: map[*Object]*Policy{}, forwarded: map[ObjectKey]struct{}{}}
 }
 
 // Object returns the winning version of an object, also a deleted one; nil if there is none.
@@ -109,13 +109,13 @@ func (a *acceptedObjects) winner(k ObjectKey) (best *Object) {
 			best = o
 		}
 	}
-	delete(a.objects.secondHand, k)
+	delete(a.objects.forwarded, k)
 	for holder, o := range a.records.copies(k) {
 		if !o.newer(best) || a.needsNoSignature(holder, o) {
 			continue
 		}
 		if k.Kind != KindSignature {
-			a.objects.secondHand[k] = struct{}{}
+			a.objects.forwarded[k] = struct{}{}
 		}
 		if a.verdict(holder, o) == Counts {
 			best = o

@@ -14,30 +14,30 @@ import (
 // After any sequence of writes, deletions, snapshots and removed regions, the cached winners must equal those of a full scan.
 func TestObjectWinnersMatchFullScan(t *testing.T) {
 	const seed = 13
-	luck := rand.New(rand.NewPCG(seed, 1))
+	random := rand.New(rand.NewPCG(seed, 1))
 	regions := []string{"east", "south", "west"}
 	kinds := []ObjectKind{KindPolicy, KindPolicy + "x", KindGate}
 	c := New("west", "west")
 	versions := map[string]Version{}
 	object := func(region string) Record {
 		return Record{Object: &Object{
-			ObjectKey: ObjectKey{Kind: kinds[luck.IntN(len(kinds))], Name: fmt.Sprintf("shop/%d", luck.IntN(12))},
-			Version:   ObjectVersion{Generation: uint64(luck.IntN(40)), Region: region},
-			Spec:      json.RawMessage(fmt.Sprintf(`{"ramp": "%ds"}`, luck.IntN(60))), Deleted: luck.IntN(5) == 0,
+			ObjectKey: ObjectKey{Kind: kinds[random.IntN(len(kinds))], Name: fmt.Sprintf("shop/%d", random.IntN(12))},
+			Version:   ObjectVersion{Generation: uint64(random.IntN(40)), Region: region},
+			Spec:      json.RawMessage(fmt.Sprintf(`{"ramp": "%ds"}`, random.IntN(60))), Deleted: random.IntN(5) == 0,
 		}}
 	}
 	for step := range 4000 {
-		region := regions[luck.IntN(len(regions))]
+		region := regions[random.IntN(len(regions))]
 		v := versions[region]
 		v.Epoch = max(1, v.Epoch)
-		switch n := luck.IntN(40); {
+		switch n := random.IntN(40); {
 		case n == 0:
 			c.Forget(region)
 			v = Version{}
 		case n == 1 || c.Version(region) == (Version{}):
-			v = Version{Epoch: v.Epoch + uint64(luck.IntN(2)), Seq: v.Seq + 1}
+			v = Version{Epoch: v.Epoch + uint64(random.IntN(2)), Seq: v.Seq + 1}
 			seen := map[RecordKey]Record{}
-			for range luck.IntN(10) {
+			for range random.IntN(10) {
 				r := object(region)
 				seen[r.Key()] = r
 			}
@@ -48,21 +48,21 @@ func TestObjectWinnersMatchFullScan(t *testing.T) {
 			v.Seq++
 			d := Delta{Region: region, Version: v}
 			r := object(region)
-			if luck.IntN(4) == 0 {
+			if random.IntN(4) == 0 {
 				d.Deletes = append(d.Deletes, r.Key())
 			} else {
 				d.Upserts = append(d.Upserts, r)
 			}
-			if region == c.records.authority && luck.IntN(10) == 0 {
-				other := regions[luck.IntN(2)]
-				d.Upserts = append(d.Upserts, Record{Region: &Region{Name: other, Removed: luck.IntN(2) == 0, Epoch: versions[other].Epoch}})
+			if region == c.records.authority && random.IntN(10) == 0 {
+				other := regions[random.IntN(2)]
+				d.Upserts = append(d.Upserts, Record{Region: &Region{Name: other, Removed: random.IntN(2) == 0, Epoch: versions[other].Epoch}})
 			}
 			if err := c.Apply(d, time.Time{}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		versions[region] = v
-		if found, want := c.Objects(), walk(c); !slices.Equal(found, want) {
+		if found, want := c.Objects(), scanWinners(c); !slices.Equal(found, want) {
 			t.Fatalf("seed %d, step %d: expected %v, found %v", seed, step, want, found)
 		}
 		for _, o := range c.Objects() {
@@ -74,8 +74,8 @@ func TestObjectWinnersMatchFullScan(t *testing.T) {
 	}
 }
 
-// walk finds the winning versions by a full scan.
-func walk(c *Catalog) []*Object {
+// scanWinners finds the winning versions by a full scan.
+func scanWinners(c *Catalog) []*Object {
 	best := map[ObjectKey]*Object{}
 	for region, st := range c.records.regions {
 		for _, r := range st.records {
@@ -87,7 +87,7 @@ func walk(c *Catalog) []*Object {
 	return slices.SortedFunc(maps.Values(best), func(a, b *Object) int { return strings.Compare(a.String(), b.String()) })
 }
 
-func BenchmarkAPolicyChangesAmong5000(b *testing.B) {
+func BenchmarkPolicyChangeAmong5000(b *testing.B) {
 	policy := func(n int, generation uint64) Record {
 		return Record{Object: &Object{
 			ObjectKey: ObjectKey{Kind: KindPolicy, Name: fmt.Sprintf("shop/service-%d", n)},

@@ -10,7 +10,7 @@ import (
 
 var t1 = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func aSet(cluster, service string, ids ...string) Record {
+func setRecordOf(cluster, service string, ids ...string) Record {
 	set := &EndpointSet{SetKey: SetKey{Cluster: cluster, Service: ServiceName{Namespace: "n", Name: service}}}
 	for _, id := range ids {
 		set.Endpoints = append(set.Endpoints, Endpoint{ID: id, Weight: 1, Health: Healthy})
@@ -35,8 +35,8 @@ func write(t *testing.T, c *Catalog, region string, records ...Record) {
 	}
 }
 
-// exported returns a cluster's services according to the index, and according to a full scan.
-func exported(c *Catalog, region, cluster string) (index, walk []string) {
+// indexedAndScanned returns a cluster's services according to the index, and according to a full scan.
+func indexedAndScanned(c *Catalog, region, cluster string) (index, walk []string) {
 	for _, b := range c.Backends(region, cluster) {
 		index = append(index, b.Set.Service.Name)
 	}
@@ -58,19 +58,19 @@ func TestBackendsIndexFollowsChanges(t *testing.T) {
 	}
 	expect := func(step, region, cluster string, want ...string) {
 		t.Helper()
-		index, walk := exported(c, region, cluster)
+		index, walk := indexedAndScanned(c, region, cluster)
 		if !slices.Equal(index, want) || !slices.Equal(walk, want) {
 			t.Errorf("%s: expected %v of %s, found %v by the index and %v by a walk", step, want, cluster, index, walk)
 		}
 	}
-	write(t, c, "away", aSet("x", "a", "1"), aSet("x", "b", "1"), aSet("y", "a", "1"))
+	write(t, c, "away", setRecordOf("x", "a", "1"), setRecordOf("x", "b", "1"), setRecordOf("y", "a", "1"))
 	expect("before the registry", "away", "x", "a", "b")
 	write(t, c, "home", registry("home", "h"), registry("away", "x"))
 	expect("the registry gives away x only", "away", "x", "a", "b")
 	expect("the registry gives away x only", "away", "y")
 	write(t, c, "home", registry("away", "x", "y"))
 	expect("the registry gives away y too", "away", "y", "a")
-	gone := aSet("x", "a")
+	gone := setRecordOf("x", "a")
 	if err := c.Apply(Delta{Region: "away", Version: Version{Epoch: 1, Seq: 2}, Deletes: []RecordKey{gone.Key()}}, t1); err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestBackendsIndexFollowsChanges(t *testing.T) {
 	}
 }
 
-func flipOf(service, endpoint string, v HealthVersion) HealthDelta {
+func healthDeltaOf(service, endpoint string, v HealthVersion) HealthDelta {
 	return HealthDelta{Cluster: "k", Changes: []HealthChange{
 		{Service: ServiceName{Namespace: "n", Name: service}, Endpoint: endpoint, Health: Unhealthy, Version: v},
 	}}
@@ -93,26 +93,26 @@ func flipOf(service, endpoint string, v HealthVersion) HealthDelta {
 
 func TestApplyHealthIgnoresFutureEpoch(t *testing.T) {
 	c := New("home", "home")
-	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, aSet("k", "a", "e"))
-	c.ApplyHealth(flipOf("a", "e", HealthVersion{Epoch: ^uint64(0), Term: 256, Seq: 1}), t1)
-	if len(c.ApplyHealth(flipOf("a", "e", HealthVersion{Epoch: 1, Term: 256, Seq: 1}), t1)) != 1 {
+	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, setRecordOf("k", "a", "e"))
+	c.ApplyHealth(healthDeltaOf("a", "e", HealthVersion{Epoch: ^uint64(0), Term: 256, Seq: 1}), t1)
+	if len(c.ApplyHealth(healthDeltaOf("a", "e", HealthVersion{Epoch: 1, Term: 256, Seq: 1}), t1)) != 1 {
 		t.Error("a genuine flip is no news")
 	}
 }
 
 func TestApplyHealthLimitsUnknownEndpoints(t *testing.T) {
 	c := New("home", "home")
-	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, aSet("k", "a", "e"))
+	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, setRecordOf("k", "a", "e"))
 	version := HealthVersion{Epoch: 1, Term: 256}
 	for i := range maxOverlay + 10 {
 		version.Seq++
-		c.ApplyHealth(flipOf("nobody", fmt.Sprint(i), version), t1)
+		c.ApplyHealth(healthDeltaOf("nobody", fmt.Sprint(i), version), t1)
 	}
 	if n := c.PendingCount("k"); n != maxOverlay {
 		t.Errorf("expected %d changes of unknown endpoints, found %d", maxOverlay, n)
 	}
 	version.Seq++
-	if len(c.ApplyHealth(flipOf("a", "e", version), t1)) != 1 {
+	if len(c.ApplyHealth(healthDeltaOf("a", "e", version), t1)) != 1 {
 		t.Error("there is no room for the flip of a known endpoint")
 	}
 	if v := c.NewestHealth("k"); v != version {

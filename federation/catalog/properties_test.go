@@ -22,8 +22,8 @@ func TestReservedKey(t *testing.T) {
 	}
 }
 
-// many returns n key-value pairs of the given size each.
-func many(n, bytes int) map[string]string {
+// pairsOfSize returns n key-value pairs of the given size each.
+func pairsOfSize(n, bytes int) map[string]string {
 	out := map[string]string{}
 	for i := range n {
 		key := fmt.Sprintf("k%03d", i)
@@ -36,15 +36,15 @@ func TestPropertiesAreBounded(t *testing.T) {
 	label := func(k, v string) *Properties { return &Properties{Labels: map[string]string{k: v}} }
 	note := func(k, v string) *Properties { return &Properties{Annotations: map[string]string{k: v}} }
 	for name, c := range map[string]struct {
-		p    *Properties
-		says string // a part of the error, or "" if the properties are valid
+		p       *Properties
+		wantErr string // a part of the error, or "" if the properties are valid
 	}{
 		"none":                   {nil, ""},
-		"all there may be":       {&Properties{Labels: many(32, 64), Annotations: many(32, 192), NodeLocal: true}, ""},
+		"all there may be":       {&Properties{Labels: pairsOfSize(32, 64), Annotations: pairsOfSize(32, 192), NodeLocal: true}, ""},
 		"a reserved key":         {label("kubernetes.io/x", "v"), ""}, // valid, but never imported
-		"labels":                 {&Properties{Labels: many(33, 5)}, "33 labels and 0 annotations, expected at most 32"},
-		"annotations":            {&Properties{Annotations: many(33, 5)}, "33 annotations"},
-		"bytes":                  {&Properties{Annotations: many(32, 257)}, "8224 bytes, expected at most 8192"},
+		"labels":                 {&Properties{Labels: pairsOfSize(33, 5)}, "33 labels and 0 annotations, expected at most 32"},
+		"annotations":            {&Properties{Annotations: pairsOfSize(33, 5)}, "33 annotations"},
+		"bytes":                  {&Properties{Annotations: pairsOfSize(32, 257)}, "8224 bytes, expected at most 8192"},
 		"a word":                 {&Properties{TrafficDistribution: "PreferSameZone"}, ""},
 		"two words":              {&Properties{TrafficDistribution: "Prefer same zone"}, "traffic distribution"},
 		"a label without value":  {label("team", ""), ""},
@@ -65,19 +65,19 @@ func TestPropertiesAreBounded(t *testing.T) {
 		"a text from the right":  {note("team", "a\u202eb"), "control characters"},
 	} {
 		err := c.p.Validate()
-		if c.says == "" && err != nil || c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says)) {
-			t.Errorf("%s: expected %q, found %v", name, c.says, err)
+		if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {
+			t.Errorf("%s: expected %q, found %v", name, c.wantErr, err)
 		}
 	}
 }
 
 func TestEmptyPropertiesEqualNil(t *testing.T) {
 	var none *Properties
-	empty, said := &Properties{Labels: map[string]string{}}, &Properties{NodeLocal: true}
-	if !none.Empty() || !empty.Empty() || said.Empty() || !none.Equal(empty) || !empty.Equal(none) || none.Equal(said) || said.Equal(empty) || none.Bytes() != 0 {
+	empty, nonEmpty := &Properties{Labels: map[string]string{}}, &Properties{NodeLocal: true}
+	if !none.Empty() || !empty.Empty() || nonEmpty.Empty() || !none.Equal(empty) || !empty.Equal(none) || none.Equal(nonEmpty) || nonEmpty.Equal(empty) || none.Bytes() != 0 {
 		t.Error("expected nil and empty to be alike")
 	}
-	if !said.Equal(&Properties{NodeLocal: true, Annotations: map[string]string{}}) || said.Equal(&Properties{NodeLocal: true, Annotations: map[string]string{"a": "b"}}) {
+	if !nonEmpty.Equal(&Properties{NodeLocal: true, Annotations: map[string]string{}}) || nonEmpty.Equal(&Properties{NodeLocal: true, Annotations: map[string]string{"a": "b"}}) {
 		t.Error("expected them to be compared by value")
 	}
 }
@@ -92,7 +92,7 @@ func TestPropertiesOfOldestExportWin(t *testing.T) {
 	}
 	young.Properties = &Properties{Labels: map[string]string{"team": "pay"}, TrafficDistribution: "PreferClose"}
 	c := New("east", "east")
-	_ = west(c, 1, Record{Set: young}, Record{Set: old})
+	_ = resetWest(c, 1, Record{Set: young}, Record{Set: old})
 	s := c.Service(checkout)
 	want := &Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"acme.example/tier": "1"}, NodeLocal: true}
 	if diff := cmp.Diff(want, s.Properties); diff != "" {

@@ -56,9 +56,9 @@ func isAmong(refused []Refusal, cluster string) bool {
 	return slices.ContainsFunc(refused, func(r Refusal) bool { return r.Cluster == cluster })
 }
 
-// judge returns which of a service's sets the rules refuse, by cluster.
-func (c *Catalog) judge(e *serviceEntry) []Refusal {
-	naming := c.rules.naming(e.name)
+// refusedSets returns which of a service's sets the rules refuse, by cluster.
+func (c *Catalog) refusedSets(e *serviceEntry) []Refusal {
+	naming := c.rules.matching(e.name)
 	if len(naming) == 0 {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (c *Catalog) reloadExportRules(d *dirty) {
 	if d.ownership || !reflect.DeepEqual(rules, c.written) {
 		c.rules, c.written = NewExportRules(rules), rules
 		for name, e := range c.services.entries {
-			if !slices.EqualFunc(c.judge(e), c.refusals.byName[name], sameRefusal) {
+			if !slices.EqualFunc(c.refusedSets(e), c.refusals.byName[name], sameRefusal) {
 				d.services[name] = struct{}{}
 			}
 		}

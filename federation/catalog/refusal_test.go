@@ -32,15 +32,15 @@ func exporters(c *Catalog) []string {
 	return out
 }
 
-// federated is a catalog of west, where the registry gives w1 to west and e1 to
+// twoRegionCatalog is a catalog of west, where the registry gives w1 to west and e1 to
 // east, and both export shop/checkout.
-func federated(t *testing.T) (c *Catalog, east func(...Record)) {
+func twoRegionCatalog(t *testing.T) (c *Catalog, east func(...Record)) {
 	t.Helper()
 	c = New("west", "west")
 	registry := func(name string, clusters ...string) Record {
 		return Record{Region: &Region{Name: name, Epoch: 1, Clusters: clusters}}
 	}
-	if err := west(c, 1, registry("west", "w1"), registry("east", "e1"), Record{Set: set("w1", "a")}); err != nil {
+	if err := resetWest(c, 1, registry("west", "w1"), registry("east", "e1"), Record{Set: set("w1", "a")}); err != nil {
 		t.Fatal(err)
 	}
 	seq := uint64(1)
@@ -64,7 +64,7 @@ func wantExporters(t *testing.T, c *Catalog, want ...string) {
 }
 
 func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
-	c, east := federated(t)
+	c, east := twoRegionCatalog(t)
 	wantExporters(t, c, "e1", "w1")
 	w := c.Watch()
 	defer w.Close()
@@ -101,7 +101,7 @@ func TestRefusedSetReturnsWhenRuleIsDeleted(t *testing.T) {
 }
 
 func TestRefusedServiceIsAbsent(t *testing.T) {
-	c, east := federated(t)
+	c, east := twoRegionCatalog(t)
 	east(ruleObject("deny", 1, "east", []string{"*/*"}, nil))
 	if s := c.Service(checkout); s != nil || len(c.Services()) > 0 || len(c.Backends("east", "e1")) > 0 || len(c.Exporting("east")) > 0 {
 		t.Errorf("expected nothing, found %v", s)
@@ -113,7 +113,7 @@ func TestRefusedServiceIsAbsent(t *testing.T) {
 
 // The health owner must keep maintaining a refused set, so that the set can be deleted, and is current when the rule is lifted.
 func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
-	c, east := federated(t)
+	c, east := twoRegionCatalog(t)
 	east(Record{Cluster: &Cluster{Name: "e1"}}, ruleObject("deny", 1, "east", []string{"*/*"}, nil))
 	c.ApplyHealth(HealthDelta{Cluster: "e1", Changes: []HealthChange{{Service: checkout, Endpoint: "b", Health: Unhealthy, Version: HealthVersion{1, 1, 1}}}}, t0)
 	published := c.Published("east", "e1")
@@ -135,7 +135,7 @@ func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
 }
 
 func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
-	c, east := federated(t)
+	c, east := twoRegionCatalog(t)
 	east(ruleObject("deny", 2, "east", []string{"*/*"}, []string{"w1"}))
 	// West lags behind and still holds the previous version, which has no effect.
 	if err := c.Apply(Delta{Region: "west", Version: Version{1, 2}, Upserts: []Record{ruleObject("deny", 1, "west", []string{"*/*"}, []string{"*"})}}, t0); err != nil {
@@ -155,7 +155,7 @@ func TestExportRuleAppliesUntilReplacedOrRemoved(t *testing.T) {
 }
 
 func TestRegionSelectorFollowsRegistry(t *testing.T) {
-	c, east := federated(t)
+	c, east := twoRegionCatalog(t)
 	east(ruleObject("shop", 1, "east", []string{"shop/*"}, []string{"region:east"}))
 	wantExporters(t, c, "e1")
 	moved := []Record{{Region: &Region{Name: "west", Epoch: 1, Clusters: []string{"e1"}}}, {Region: &Region{Name: "east", Epoch: 1, Clusters: []string{"w1"}}}, {Set: set("e1", "c")}}
@@ -168,7 +168,7 @@ func TestRegionSelectorFollowsRegistry(t *testing.T) {
 }
 
 func TestExportRuleIsIgnoredIfUnreadable(t *testing.T) {
-	c, east := federated(t)
+	c, east := twoRegionCatalog(t)
 	for i, spec := range []string{`{`, `{"services":["**"]}`, `{"services":[]}`, `{"services":["*/*"],"clusters":[1]}`} {
 		o := &Object{ObjectKey: ObjectKey{KindExportRule, "new"}, Version: ObjectVersion{Generation: uint64(i + 1), Region: "east"}, Spec: json.RawMessage(spec)}
 		east(Record{Object: o})
@@ -202,12 +202,12 @@ func TestRefusalsDoNotDependOnTheOrderOfArrival(t *testing.T) {
 			var want []string
 			for _, cluster := range clusters {
 				key := RecordKey("set/" + cluster + "/shop/" + name)
-				exported, may := c.records.regions[regions[cluster]].records[key] != nil, allowed(rules, regions[cluster], cluster, name)
-				if exported && may {
+				indexedAndScanned, may := c.records.regions[regions[cluster]].records[key] != nil, referenceAllows(rules, regions[cluster], cluster, name)
+				if indexedAndScanned && may {
 					want = append(want, cluster)
 				}
-				if _, refused := c.Refused(cluster)[ServiceName{"shop", name}]; refused != (exported && !may) {
-					t.Fatalf("%s of %s with %v: expected refused %v, found %v", name, cluster, rules, exported && !may, refused)
+				if _, refused := c.Refused(cluster)[ServiceName{"shop", name}]; refused != (indexedAndScanned && !may) {
+					t.Fatalf("%s of %s with %v: expected refused %v, found %v", name, cluster, rules, indexedAndScanned && !may, refused)
 				}
 			}
 			var got []string
@@ -282,8 +282,8 @@ func deliver(t *rapid.T, c *Catalog, region string, records, registry []Record) 
 	}
 }
 
-// allowed is the reference implementation of export rules for the patterns in this test.
-func allowed(rules map[string]ExportRule, region, cluster, service string) bool {
+// referenceAllows is the reference implementation of export rules for the patterns in this test.
+func referenceAllows(rules map[string]ExportRule, region, cluster, service string) bool {
 	names := map[string]bool{"*/*": true, "s*/*": true, "shop/api": service == "api", "shop/w*": service == "web", "*/web": service == "web"}
 	allows := map[string]bool{"c1": cluster == "c1", "c*": cluster[0] == 'c', "*1": cluster[1] == '1', "region:east": region == "east", "region:west": region == "west"}
 	named := false
@@ -299,9 +299,9 @@ func allowed(rules map[string]ExportRule, region, cluster, service string) bool 
 	return !named
 }
 
-// BenchmarkARuleChangesAmong100kServices measures one change of the rules, of
+// BenchmarkRuleChangeAmong100kServices measures one change of the rules, of
 // which there are 300, that takes 1,000 services away and gives them back.
-func BenchmarkARuleChangesAmong100kServices(b *testing.B) {
+func BenchmarkRuleChangeAmong100kServices(b *testing.B) {
 	c := New("west", "west")
 	var records []Record
 	for i := range 100_000 {
@@ -312,7 +312,7 @@ func BenchmarkARuleChangesAmong100kServices(b *testing.B) {
 	for i := range 300 {
 		records = append(records, ruleObject(fmt.Sprintf("r%d", i), 1, "west", []string{fmt.Sprintf("ns%d/*", i), "*/tool-*"}, []string{"region:west"}))
 	}
-	if err := west(c, 1, records...); err != nil {
+	if err := resetWest(c, 1, records...); err != nil {
 		b.Fatal(err)
 	}
 	seq := uint64(1)

@@ -47,7 +47,7 @@ func (c *Catalog) RegionTrust(region string) (t RegionTrust, known bool) {
 }
 
 func (rs *regionRecords) regionTrust(region string) (t RegionTrust) {
-	if rs.regions[region] != nil && !rs.said(region, KindRegionTrust, &t) {
+	if rs.regions[region] != nil && !rs.readSetting(region, KindRegionTrust, &t) {
 		t.All = true
 	}
 	return t
@@ -69,12 +69,12 @@ func (rs *regionRecords) trusts(region string) bool {
 func (c *Catalog) Removal() (r Removal) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	c.records.said(c.region, KindRemoval, &r)
+	c.records.readSetting(c.region, KindRemoval, &r)
 	return r
 }
 
-// said decodes one of a region's own settings from its records, and reports whether it exists.
-func (rs *regionRecords) said(region string, kind ObjectKind, into any) bool {
+// readSetting decodes one of a region's own settings from its records, and reports whether it exists.
+func (rs *regionRecords) readSetting(region string, kind ObjectKind, into any) bool {
 	r := rs.regions[region].record(key(RecordObject, ObjectKey{kind, region}.String()))
 	if r == nil || r.Object.Deleted || r.Object.Version.Region != region {
 		return false

@@ -21,7 +21,7 @@ func (c *Catalog) Reset(s Snapshot, now time.Time) error {
 	}
 	dirty := newDirty()
 	dirty.conditions, dirty.ownership = true, s.Region == c.records.authority
-	dirty.everyObject = dirty.ownership || c.changesStanding(&s, old)
+	dirty.everyObject = dirty.ownership || c.changesAcceptance(&s, old)
 	next := newRegionState(s.Version, len(s.Records))
 	next.partial = s.Partial
 	if old != nil {
@@ -48,10 +48,10 @@ func (c *Catalog) Reset(s Snapshot, now time.Time) error {
 // Repairs counts the snapshots with [Snapshot.Repair], which can change records without changing a version.
 func (c *Catalog) Repairs() uint64 { return c.repairs.Load() }
 
-// changesStanding reports whether a snapshot can change which objects are accepted, even without
+// changesAcceptance reports whether a snapshot can change which objects are accepted, even without
 // changing a record. Removals and signatures depend on a region's epoch, and the local region
 // trusts no other until its own state is known.
-func (c *Catalog) changesStanding(s *Snapshot, old *regionState) bool {
+func (c *Catalog) changesAcceptance(s *Snapshot, old *regionState) bool {
 	if old != nil {
 		return old.version.Epoch != s.Version.Epoch
 	}

@@ -14,7 +14,7 @@ import (
 // clusters must pass the export rules of both names.
 func (m *composer) standIn(parent ServiceName, backend traffic.Name) *Service {
 	s := m.exported(ServiceName(backend))
-	naming := m.rules.naming(parent)
+	naming := m.rules.matching(parent)
 	if s == nil || len(naming) == 0 {
 		return s
 	}

@@ -26,7 +26,7 @@ func activeRecord() Record {
 
 func TestARolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	c := New("west", "west")
-	_ = west(c, 1, append(rolloutRecords(canary.Ballot{}), namedSet("w1", checkout, false), namedSet("w1", canaryName, false))...)
+	_ = resetWest(c, 1, append(rolloutRecords(canary.Ballot{}), namedSet("w1", checkout, false), namedSet("w1", canaryName, false))...)
 	share := func(region string) uint32 {
 		return c.Service(checkout).Traffic.SplitFor(80, "", region).Backends[1].Weight
 	}
@@ -70,7 +70,7 @@ func TestTheActiveBackendAnswersForItsService(t *testing.T) {
 		"unless another region wrote it":    {[]Record{jsonRecord(canary.KindActive, "shop/checkout@east", json.RawMessage(activeRecord().Object.Spec)), old, next}, []string{"w1"}},
 	} {
 		c := New("west", "west")
-		_ = west(c, 1, append(tt.records, namedSet("w1", other, false), routeRecord("", other, checkout))...)
+		_ = resetWest(c, 1, append(tt.records, namedSet("w1", other, false), routeRecord("", other, checkout))...)
 		if got := exporters(c); !slices.Equal(got, tt.want) || c.Service(checkout).Name != checkout {
 			t.Errorf("%s: expected the endpoints of %v, found %v", name, tt.want, got)
 		}
@@ -79,7 +79,7 @@ func TestTheActiveBackendAnswersForItsService(t *testing.T) {
 		}
 	}
 	c := New("west", "west")
-	_ = west(c, 1, Record{Cluster: &Cluster{Name: "w2"}}, activeRecord(), next)
+	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w2"}}, activeRecord(), next)
 	c.ApplyHealth(HealthDelta{Cluster: "w2", Changes: []HealthChange{{Service: canaryName, Endpoint: "a", Health: Unhealthy, Version: HealthVersion{1, 256, 1}}}}, t0)
 	if got := healthOf(c); !slices.Equal(got, []Health{Unhealthy}) {
 		t.Errorf("the backend's health did not reach the service: %v", got)
@@ -89,7 +89,7 @@ func TestTheActiveBackendAnswersForItsService(t *testing.T) {
 func TestARouteAndARolloutNeverGovernOneService(t *testing.T) {
 	for want, b := range map[traffic.Reason]canary.Ballot{traffic.Accepted: {}, traffic.Conflicted: {Granted: t0}} {
 		c := New("west", "west")
-		_ = west(c, 1, append(rolloutRecords(b), namedSet("w1", checkout, false), namedSet("w1", canaryName, false), routeRecord("", checkout, canaryName))...)
+		_ = resetWest(c, 1, append(rolloutRecords(b), namedSet("w1", checkout, false), namedSet("w1", canaryName, false), routeRecord("", checkout, canaryName))...)
 		config := c.Service(checkout).Traffic
 		byRollout := slices.ContainsFunc(config.Splits, func(s traffic.Split) bool { return s.Origin.Kind == "Rollout" })
 		if got := c.TrafficStatuses()[0].Acceptance.Reason; got != want || byRollout == (len(config.Rules) > 0) {
@@ -106,7 +106,7 @@ func FuzzRolloutObjects(f *testing.F) {
 		records := append(rolloutRecords(canary.Ballot{}), activeRecord(), namedSet("w1", checkout, false), namedSet("w1", canaryName, false))
 		records[0].Object.Spec, records[1].Object.Spec, records[2].Object.Spec = rollout, ballot, active
 		c := New("west", "west")
-		_ = west(c, 1, records...)
+		_ = resetWest(c, 1, records...)
 		if s := c.Service(checkout).Traffic.SplitFor(80, "", "west"); s != nil && (s.Backends[0].Weight > 100 || s.Backends[0].Weight+s.Backends[1].Weight != 100) {
 			t.Errorf("found the split %+v", s)
 		}

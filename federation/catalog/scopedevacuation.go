@@ -217,7 +217,7 @@ func (m *composer) readEvacuation(o *Object) (e ScopedEvacuation, valid bool) {
 	namespace, _, _ := strings.Cut(path, "/")
 	service, region := e.Scope.Service, o.Version.Region
 	return e, err == nil && e.Validate() == nil && !e.Forced && service != (ServiceName{}) && service.Namespace == namespace &&
-		m.records.mayWrite(region, cluster) && len(m.rules.refusing(m.rules.naming(service), region, cluster)) == 0
+		m.records.mayWrite(region, cluster) && len(m.rules.refusing(m.rules.matching(service), region, cluster)) == 0
 }
 
 // of returns the evacuations of the regions in which a service has endpoints, in their order.

@@ -125,7 +125,7 @@ func (a *acceptedObjects) readSignatures(d *dirty) {
 		}
 	}
 	if changed {
-		for k := range a.objects.secondHand {
+		for k := range a.objects.forwarded {
 			d.objects[k] = struct{}{}
 		}
 	}

@@ -28,7 +28,7 @@ func TestNamespaceTelemetryFollowsServicesAndCollector(t *testing.T) {
 		{[]Record{deleted, shop, otel}, false, "[]"},
 		{[]Record{again, shop, otel}, true, "[]"},
 	} {
-		if err := west(c, uint64(i+1), step.records...); err != nil {
+		if err := resetWest(c, uint64(i+1), step.records...); err != nil {
 			t.Fatal(err)
 		}
 		var problems []string

@@ -41,7 +41,7 @@ func routeRecord(cluster string, parent, backend ServiceName) Record {
 
 func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 	c := New("west", "west")
-	_ = west(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, namedSet("w1", checkout, false, "shop/checkout"), namedSet("w1", canaryName, true, "shop/other"),
+	_ = resetWest(c, 1, Record{Cluster: &Cluster{Name: "w1"}}, namedSet("w1", checkout, false, "shop/checkout"), namedSet("w1", canaryName, true, "shop/other"),
 		routeRecord("w1", checkout, canaryName), ruleObject("none", 1, "west", []string{"shop/canary"}, []string{}))
 	if c.Service(canaryName) != nil || len(c.Services()) != 1 || len(c.Refusals()) != 0 {
 		t.Errorf("an unexported set must be neither a service nor a refused export: %v, %v", c.Services(), c.Refusals())
@@ -63,7 +63,7 @@ func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 
 func TestAnUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
 	c := New("west", "west")
-	_ = west(c, 1, namedSet("w1", checkout, false), namedSet("w2", canaryName, true), routeRecord("", checkout, canaryName))
+	_ = resetWest(c, 1, namedSet("w1", checkout, false), namedSet("w2", canaryName, true), routeRecord("", checkout, canaryName))
 	if got := c.TrafficStatuses()[0].Backends.Reason; got != traffic.BackendNotFound || len(c.Service(checkout).Versions) != 0 {
 		t.Errorf("cluster w2 took the traffic of a service that it does not export: %s", got)
 	}
@@ -76,7 +76,7 @@ func TestARouteChangeRebuildsOnlyItsParent(t *testing.T) {
 		name := ServiceName{"shop", fmt.Sprint("s", i)}
 		records = append(records, namedSet("w1", name, false), routeRecord("", name, canaryName))
 	}
-	_ = west(c, 1, records...)
+	_ = resetWest(c, 1, records...)
 	w := c.Watch()
 	defer w.Close()
 	w.Take()
@@ -106,7 +106,7 @@ func TestRoutesDependOnlyOnTheCurrentRecords(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		c, current := New("west", "west"), map[RecordKey]Record{}
-		_ = west(c, 1)
+		_ = resetWest(c, 1)
 		for i, pick := range rapid.SliceOfN(rapid.IntRange(0, len(pool)-1), 20, 60).Draw(t, "records") {
 			r, d := pool[pick], Delta{Region: "west", Version: Version{1, uint64(i + 2)}}
 			if r.Object != nil {
@@ -123,7 +123,7 @@ func TestRoutesDependOnlyOnTheCurrentRecords(t *testing.T) {
 				t.Fatal(err)
 			}
 			fresh := New("west", "west")
-			_ = west(fresh, 1, slices.Collect(maps.Values(current))...)
+			_ = resetWest(fresh, 1, slices.Collect(maps.Values(current))...)
 			if diff := cmp.Diff(fresh.TrafficStatuses(), c.TrafficStatuses()); diff != "" {
 				t.Fatal(diff)
 			}

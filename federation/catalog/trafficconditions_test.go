@@ -4,7 +4,7 @@ import "testing"
 
 func TestARouteChangeIsReportedWithoutRebuildingTheConditions(t *testing.T) {
 	c := New("west", "west")
-	_ = west(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false))
+	_ = resetWest(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false))
 	w, before := c.Watch(), c.Conditions()
 	defer w.Close()
 	w.Take()

@@ -88,7 +88,7 @@ type Backend struct {
 	// Withheld are the endpoints in maintenance, which Set leaves out. Only the services that clients see have any.
 	Withheld []Withheld
 
-	said []Health // the health from the source if local probes may override it in Health, and otherwise nil
+	reported []Health // the health from the source if local probes may override it in Health, and otherwise nil
 }
 
 // Closed reports whether the source forbids endpoint i to serve, as for a pod that is not
@@ -99,21 +99,21 @@ func (b *Backend) Closed(i int) bool {
 	if i < len(b.Health) {
 		now = b.Health[i]
 	}
-	said := now
+	reported := now
 	switch {
 	case b.Set.Check != nil:
-		said = b.Set.Endpoints[i].Health
-	case i < len(b.said):
-		said = b.said[i]
+		reported = b.Set.Endpoints[i].Health
+	case i < len(b.reported):
+		reported = b.reported[i]
 	}
-	return now.closed() && said.closed()
+	return now.closed() && reported.closed()
 }
 
 // only returns the backend with the endpoints whose index keep accepts.
 func (b Backend) only(keep func(i int) bool) Backend {
 	reduced := b
 	reduced.Set = new(*b.Set)
-	reduced.Set.Endpoints, reduced.Health, reduced.said = nil, nil, nil
+	reduced.Set.Endpoints, reduced.Health, reduced.reported = nil, nil, nil
 	for i, e := range b.Set.Endpoints {
 		if !keep(i) {
 			continue
@@ -122,8 +122,8 @@ func (b Backend) only(keep func(i int) bool) Backend {
 		if i < len(b.Health) {
 			reduced.Health = append(reduced.Health, b.Health[i])
 		}
-		if i < len(b.said) {
-			reduced.said = append(reduced.said, b.said[i])
+		if i < len(b.reported) {
+			reduced.reported = append(reduced.reported, b.reported[i])
 		}
 	}
 	return reduced

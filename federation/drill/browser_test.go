@@ -52,14 +52,14 @@ func browser(t *testing.T) context.Context {
 	return ctx
 }
 
-// overheard collects the events that the browser reports for a page.
-type overheard struct {
+// browserEvents collects the events that the browser reports for a page.
+type browserEvents struct {
 	mu       sync.Mutex
 	errors   []string
 	requests []string
 }
 
-func (o *overheard) listen(ctx context.Context) error {
+func (o *browserEvents) listen(ctx context.Context) error {
 	return chromedp.Listen(ctx, func(event any) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
@@ -78,8 +78,8 @@ func (o *overheard) listen(ctx context.Context) error {
 	})
 }
 
-// seen describes the rendered page.
-type seen struct {
+// renderedPage describes the rendered page.
+type renderedPage struct {
 	Title     string
 	Verdict   string
 	Headings  []string
@@ -99,8 +99,8 @@ type plot struct {
 	Label         string
 }
 
-// look is a script that lists the page's elements, their sizes and any overflow.
-const look = `(() => {
+// inspectScript is a script that lists the page's elements, their sizes and any overflow.
+const inspectScript = `(() => {
   const rgb = s => s.match(/[\d.]+/g).slice(0, 3).map(Number);
   const light = s => { const [r, g, b] = rgb(s).map(v => (v /= 255) <= .03928 ? v / 12.92 : ((v + .055) / 1.055) ** 2.4); return .2126 * r + .7152 * g + .0722 * b; };
   const ground = el => { for (; el; el = el.parentElement) { const c = getComputedStyle(el).backgroundColor; if (c !== 'rgba(0, 0, 0, 0)') return c; } return 'rgb(255, 255, 255)'; };
@@ -140,34 +140,34 @@ func TestReportHTMLInBrowser(t *testing.T) {
 		scheme, ground string
 		width          int64
 	}{
-		{"passed", practised(), Passed, []string{"answers-asia-east", "answers-eu-central", "answers-us-west"}, "light", "rgb(246, 246, 243)", 1280},
-		{"passed", practised(), Passed, []string{"answers-asia-east", "answers-eu-central", "answers-us-west"}, "dark", "rgb(17, 19, 23)", 1280},
-		{"failed", spoiled(), Failed, []string{"answers-asia-east", "answers-us-west"}, "light", "rgb(246, 246, 243)", 1280},
-		{"failed", spoiled(), Failed, []string{"answers-asia-east", "answers-us-west"}, "dark", "rgb(17, 19, 23)", 420},
+		{"passed", passedDrill(), Passed, []string{"answers-asia-east", "answers-eu-central", "answers-us-west"}, "light", "rgb(246, 246, 243)", 1280},
+		{"passed", passedDrill(), Passed, []string{"answers-asia-east", "answers-eu-central", "answers-us-west"}, "dark", "rgb(17, 19, 23)", 1280},
+		{"failed", failedDrill(), Failed, []string{"answers-asia-east", "answers-us-west"}, "light", "rgb(246, 246, 243)", 1280},
+		{"failed", failedDrill(), Failed, []string{"answers-asia-east", "answers-us-west"}, "dark", "rgb(17, 19, 23)", 420},
 	} {
 		t.Run(fmt.Sprint(tt.name, " ", tt.scheme, " ", tt.width), func(t *testing.T) {
 			tab, cancel := chromedp.NewContext(ctx)
 			defer cancel()
 			url, asked := serve(t, MakeReport(tt.story))
-			var heard overheard
-			must(t, heard.listen(tab))
+			var events browserEvents
+			must(t, events.listen(tab))
 			must(t, prepare(tab, tt.scheme))
 			must(t, chromedp.Do(tab, chromedp.EmulateViewport(tt.width, 900), chromedp.Navigate(url)))
-			got, err := chromedp.Run(tab, chromedp.Evaluate[seen](look))
+			got, err := chromedp.Run(tab, chromedp.Evaluate[renderedPage](inspectScript))
 			must(t, err)
 			shot, err := chromedp.Run(tab, chromedp.FullScreenshot(100))
 			must(t, err)
-			heard.mu.Lock()
-			defer heard.mu.Unlock()
-			requests := append(asked(), heard.requests...)
-			if len(heard.errors) > 0 || len(requests) != 2 || strings.Join(requests, " ") != "/ "+url {
-				t.Errorf("errors %q, requests %q", heard.errors, requests)
+			events.mu.Lock()
+			defer events.mu.Unlock()
+			requests := append(asked(), events.requests...)
+			if len(events.errors) > 0 || len(requests) != 2 || strings.Join(requests, " ") != "/ "+url {
+				t.Errorf("errors %q, requests %q", events.errors, requests)
 			}
 			got.check(t, MakeReport(tt.story), tt.verdict, tt.charts)
 			if got.Ground != tt.ground {
 				t.Errorf("expected the ground %s in %s, found %s", tt.ground, tt.scheme, got.Ground)
 			}
-			keep(t, fmt.Sprintf("drill-report-%s-%s-%d.png", tt.name, tt.scheme, tt.width), shot)
+			saveScreenshot(t, fmt.Sprintf("drill-report-%s-%s-%d.png", tt.name, tt.scheme, tt.width), shot)
 		})
 	}
 }
@@ -218,13 +218,13 @@ func serve(t *testing.T, r Report) (url string, asked func() []string) {
 }
 
 // check compares what the browser saw with the report.
-func (s *seen) check(t *testing.T, r Report, verdict Verdict, answers []string) {
+func (s *renderedPage) check(t *testing.T, r Report, verdict Verdict, answers []string) {
 	t.Helper()
 	if s.Verdict != string(verdict) || s.Title != "Evacuation of us-west: "+string(verdict) {
 		t.Errorf("expected the verdict %s, found %q under the title %q", verdict, s.Verdict, s.Title)
 	}
 	want := []string{"Evacuation of us-west", "Drill settings", "When each region shifted", "Where the answers pointed", "Answers that pointed to us-west", "Time to answer, inside the replica", "Region by region", "What happened"}
-	if strings.Join(s.Headings, "|") != strings.Join(want, "|") {
+	if !slices.Equal(s.Headings, want) {
 		t.Errorf("expected the headings %q, found %q", want, s.Headings)
 	}
 	series := map[string]int{"timeline": 0, "named": len(answers), "latency": 2 * len(answers)}
@@ -282,8 +282,8 @@ func buckets(r Report) (n int) {
 
 var screenshots = flag.String("screenshots", "", "the `directory` to which the tests write screenshots")
 
-// keep saves a screenshot for manual inspection.
-func keep(t *testing.T, name string, png []byte) {
+// saveScreenshot saves a screenshot for manual inspection.
+func saveScreenshot(t *testing.T, name string, png []byte) {
 	t.Helper()
 	dir := *screenshots
 	if dir == "" {

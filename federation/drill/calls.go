@@ -17,7 +17,7 @@ func (s *Story) worseCalls(r *RegionReport) (why []string) {
 		return nil
 	}
 	for _, f := range r.Calls.Worse {
-		why = append(why, flat(f.String()))
+		why = append(why, stripControls(f.String()))
 	}
 	return brief.Most(why, 3)
 }
@@ -121,10 +121,10 @@ func (r *Report) callLists() []callList {
 			continue
 		}
 		for _, f := range g.Calls.Worse {
-			worse.Rows = append(worse.Rows, callRow{g.Region, flat(f.String())})
+			worse.Rows = append(worse.Rows, callRow{g.Region, stripControls(f.String())})
 		}
 		for _, s := range g.Calls.Stranded {
-			stranded.Rows = append(stranded.Rows, callRow{g.Region, flat(s.String())})
+			stranded.Rows = append(stranded.Rows, callRow{g.Region, stripControls(s.String())})
 		}
 	}
 	return slices.DeleteFunc([]callList{worse, stranded}, func(l callList) bool { return len(l.Rows) == 0 })

@@ -13,9 +13,9 @@ import (
 	"github.com/federator/federator/internal/signals"
 )
 
-// judged is a drill whose lookups passed. us-west has the given result, and the other regions saw no calls.
-func judged(west calljudge.Result) Story {
-	s := practised()
+// drillWithCalls is a drill whose lookups passed. us-west has the given result, and the other regions saw no calls.
+func drillWithCalls(west calljudge.Result) Story {
+	s := passedDrill()
 	west.Complete = true
 	west.Baseline = seconds(300)
 	s.Calls = map[string]*calljudge.Result{"asia-east": {Complete: true}, "eu-central": {Complete: true}, "us-west": &west}
@@ -32,11 +32,11 @@ var (
 
 func TestVerdictFollowsFromTheCalls(t *testing.T) {
 	worse := calljudge.Result{Calls: 900, Worse: []calljudge.Finding{failingCheckout}}
-	recorded := judged(worse)
+	recorded := drillWithCalls(worse)
 	recorded.Drill.Calls.RecordOnly = true
-	withoutSamples := judged(worse)
+	withoutSamples := drillWithCalls(worse)
 	withoutSamples.Samples = nil
-	olderRegion := judged(calljudge.Result{Calls: 900})
+	olderRegion := drillWithCalls(calljudge.Result{Calls: 900})
 	delete(olderRegion.Calls, "asia-east")
 	for _, c := range []struct {
 		name    string
@@ -44,12 +44,12 @@ func TestVerdictFollowsFromTheCalls(t *testing.T) {
 		verdict Verdict
 		last    string
 	}{
-		{"no worse", judged(calljudge.Result{Calls: 900}), Passed, "in 3 regions"},
-		{"worse", judged(worse), Failed, "us-west: 100 % of 80 calls to shop/checkout failed in eu-central"},
+		{"no worse", drillWithCalls(calljudge.Result{Calls: 900}), Passed, "in 3 regions"},
+		{"worse", drillWithCalls(worse), Failed, "us-west: 100 % of 80 calls to shop/checkout failed in eu-central"},
 		{"worse, before the samples arrive", withoutSamples, Failed, "to shop/checkout failed"},
 		{"only recorded", recorded, Passed, "calls got worse"},
-		{"no calls", judged(calljudge.Result{}), Passed, "no calls were seen"},
-		{"calls into the scope", judged(calljudge.Result{Calls: 900, Stranded: []calljudge.Stranded{strandedLedger}}), Passed, "would fail in a real loss"},
+		{"no calls", drillWithCalls(calljudge.Result{}), Passed, "no calls were seen"},
+		{"calls into the scope", drillWithCalls(calljudge.Result{Calls: 900, Stranded: []calljudge.Stranded{strandedLedger}}), Passed, "would fail in a real loss"},
 		{"a region of an earlier release", olderRegion, Passed, "the calls of asia-east were not judged"},
 	} {
 		r := MakeReport(c.story)
@@ -60,7 +60,7 @@ func TestVerdictFollowsFromTheCalls(t *testing.T) {
 }
 
 func TestReportListsCalls(t *testing.T) {
-	r := MakeReport(judged(calljudge.Result{Calls: 900, Worse: []calljudge.Finding{failingCheckout}, Stranded: []calljudge.Stranded{strandedLedger}}))
+	r := MakeReport(drillWithCalls(calljudge.Result{Calls: 900, Worse: []calljudge.Finding{failingCheckout}, Stranded: []calljudge.Stranded{strandedLedger}}))
 	var text, page bytes.Buffer
 	if err := r.Text(&text); err != nil {
 		t.Fatal(err)
@@ -72,7 +72,7 @@ func TestReportListsCalls(t *testing.T) {
 }
 
 func TestPlanFollowsTheCallGraph(t *testing.T) {
-	w := newWorld(served("checkout", "us-west", "eu-central"), served("front", "us-west", "eu-central"), served("ledger", "us-west"))
+	w := newWorld(serviceIn("checkout", "us-west", "eu-central"), serviceIn("front", "us-west", "eu-central"), serviceIn("ledger", "us-west"))
 	call := func(from, to string, kind signals.Kind) callgraph.Call {
 		return callgraph.Call{Caller: "spiffe://td/ns/shop/sa/" + from, Region: "us-west", Service: catalog.ServiceName{Namespace: "shop", Name: to}, Kind: kind}
 	}

@@ -88,7 +88,7 @@ func (a axis) ticks() []tick {
 		if a.zero.Add(at).Before(a.from) {
 			continue
 		}
-		out = append(out, tick{a.x(a.zero.Add(at)), offset(at)})
+		out = append(out, tick{a.x(a.zero.Add(at)), formatOffset(at)})
 	}
 	return out
 }
@@ -106,8 +106,8 @@ func (a axis) step() time.Duration {
 	return max(4*time.Hour, (span / 8).Round(time.Hour))
 }
 
-// offset formats a time relative to the start of the drill.
-func offset(d time.Duration) string {
+// formatOffset formats a time relative to the start of the drill.
+func formatOffset(d time.Duration) string {
 	if d == 0 {
 		return "start"
 	}
@@ -153,16 +153,16 @@ func (s scale) ticks(label func(float64) string) []tick {
 	return out
 }
 
-// number formats a value with about three significant digits.
-func number(v float64) string {
+// formatNumber formats a value with about three significant digits.
+func formatNumber(v float64) string {
 	if v >= 1000 {
 		return strconv.FormatFloat(v/1000, 'g', 3, 64) + "k"
 	}
 	return strconv.FormatFloat(v, 'g', 3, 64)
 }
 
-// micros writes a value in microseconds as a duration.
-func micros(v float64) string {
+// formatMicros writes a value in microseconds as a duration.
+func formatMicros(v float64) string {
 	return time.Duration(v * float64(time.Microsecond)).Round(10 * time.Nanosecond).String()
 }
 
@@ -198,8 +198,8 @@ func (c *chart) share(class, name string, xs, below, above []float64) {
 	c.Shares = append(c.Shares, polyline{class, name, strings.TrimSpace(b.String()), 2 * len(xs)})
 }
 
-// moments draws the start, the objective and the end.
-func (c *chart) moments(r *Report, a axis) {
+// markTimes draws the start, the objective and the end.
+func (c *chart) markTimes(r *Report, a axis) {
 	add := func(t time.Time, label, class string) {
 		if t.IsZero() {
 			return
@@ -217,9 +217,9 @@ func (c *chart) moments(r *Report, a axis) {
 	add(r.Ended, "end", "moment")
 }
 
-// held shades the time in which no answer may point to the scope, and more lightly the rest of the
+// shadeHold shades the time in which no answer may point to the scope, and more lightly the rest of the
 // drill.
-func (c *chart) held(r *Report, a axis) {
+func (c *chart) shadeHold(r *Report, a axis) {
 	band := func(from, to time.Time, class string) {
 		if from.IsZero() || to.IsZero() || !to.After(from) {
 			return

@@ -69,14 +69,14 @@ func Unsafe(findings []Finding) []string {
 // [MakePlan], it skips the warnings that need resolutions, so it is cheap enough to call twice a
 // second. A forced drill is checked like any other.
 func Check(w World, d catalog.Drill) []Finding {
-	j := newEvaluator(&w, d)
-	j.clients = nil
+	ev := newEvaluator(&w, d)
+	ev.clients = nil
 	for _, s := range w.Services {
-		if j.concerns(s) {
-			j.add(s)
+		if ev.concerns(s) {
+			ev.add(s)
 		}
 	}
-	return j.findings()
+	return ev.findings()
 }
 
 // loadWarningFactor is the factor by which a region's load must grow for a plan to warn about it.
@@ -90,17 +90,17 @@ type ruleResult struct {
 
 // rules checks a service's safety rules. It evaluates the drill as if it were forced, so that it can
 // report what would be left.
-func (j *evaluator) rules(s *catalog.Service) ruleResult {
-	if j.d.Kind == catalog.DrillIsolate || j.d.Kind == catalog.DrillFault {
+func (ev *evaluator) rules(s *catalog.Service) ruleResult {
+	if ev.d.Kind == catalog.DrillIsolate || ev.d.Kind == catalog.DrillFault {
 		return ruleResult{}
 	}
-	of := locality.Safety(locality.Input{Service: s, Conditions: j.forced})
-	if why, aside := of.SetAside(j.d.ID); aside && of.Drill == nil {
+	of := locality.Safety(locality.Input{Service: s, Conditions: ev.forced})
+	if why, aside := of.SetAside(ev.d.ID); aside && of.Drill == nil {
 		backends := locality.AllBackends(s)
-		if !isElsewhere(backends, j.d.Scope) {
+		if !isElsewhere(backends, ev.d.Scope) {
 			return ruleResult{NowhereElse, "it has no endpoints outside the scope, so the drill would skip it"}
 		}
-		if !locality.CanTunnel(s) && !isElsewhere(locality.InOwnNetwork(backends, j.forced.Topology), j.d.Scope) {
+		if !locality.CanTunnel(s) && !isElsewhere(locality.InOwnNetwork(backends, ev.forced.Topology), ev.d.Scope) {
 			return ruleResult{NowhereElse, "its other endpoints are in other networks, and gateways cannot carry its traffic, so the drill would skip it"}
 		}
 		return ruleResult{NothingLeft, "it " + why + ", so the drill would skip it"}
@@ -140,9 +140,9 @@ func gatesOf(c *catalog.Conditions, name catalog.ServiceName) []string {
 }
 
 // findings returns all findings, blocking ones first.
-func (j *evaluator) findings() []Finding {
-	out := slices.Concat(j.scope(), j.others(), j.regions(), j.closedGates(), j.broken(), j.isolation(), j.effects(), j.unreachedFault(),
-		j.overloads(), j.crowded(), j.dependencies())
+func (ev *evaluator) findings() []Finding {
+	out := slices.Concat(ev.scope(), ev.overlappingDrills(), ev.regions(), ev.closedGates(), ev.brokenRules(), ev.isolation(), ev.effects(), ev.unreachedFault(),
+		ev.overloads(), ev.crowded(), ev.dependencies())
 	slices.SortStableFunc(out, func(a, b Finding) int {
 		return strings.Compare(string(a.Severity), string(b.Severity))
 	})
@@ -150,35 +150,35 @@ func (j *evaluator) findings() []Finding {
 }
 
 // scope reports a scope that does not exist or is empty.
-func (j *evaluator) scope() []Finding {
-	s := j.d.Scope
+func (ev *evaluator) scope() []Finding {
+	s := ev.d.Scope
 	missing := func(what, do string) []Finding {
 		return []Finding{{NoSuchScope, Blocks, s.String(), 0, what, do}}
 	}
-	regions := j.w.Conditions.Regions()
+	regions := ev.w.Conditions.Regions()
 	switch {
 	case !slices.Contains(regions, s.Region):
-		return missing("there is no such region", "choose one of "+strings.Join(some(regions), ", "))
-	case s.Cluster != "" && j.w.Conditions.ClusterRegion[s.Cluster] != s.Region:
+		return missing("there is no such region", "choose one of "+strings.Join(firstNames(regions), ", "))
+	case s.Cluster != "" && ev.w.Conditions.ClusterRegion[s.Cluster] != s.Region:
 		return missing("the region has no such cluster", "list the clusters with: federator status")
-	case j.count > 0:
+	case ev.count > 0:
 		return nil
-	case s.Service != (catalog.ServiceName{}) && !slices.ContainsFunc(j.w.Services, func(o *catalog.Service) bool { return o.Name == s.Service }):
+	case s.Service != (catalog.ServiceName{}) && !slices.ContainsFunc(ev.w.Services, func(o *catalog.Service) bool { return o.Name == s.Service }):
 		return missing("there is no such service", "list the services with: federator services")
-	case j.d.Kind == catalog.DrillIsolate:
+	case ev.d.Kind == catalog.DrillIsolate:
 		return nil
 	}
 	return missing("it has no endpoints, so the drill would have no effect", "see where services run with: federator services, federator endpoints NAMESPACE/NAME")
 }
 
-// others reports overlapping drills.
-func (j *evaluator) others() []Finding {
+// overlappingDrills reports overlapping drills.
+func (ev *evaluator) overlappingDrills() []Finding {
 	var out []Finding
-	giving := j.w.GivingWay(j.d)
-	for _, o := range j.w.overlapping(j.d) {
+	giving := ev.w.GivingWay(ev.d)
+	for _, o := range ev.w.overlapping(ev.d) {
 		f := Finding{Code: OtherDrill, Severity: Blocks, Subject: "drill " + o.ID,
 			Found: fmt.Sprintf("it is %s, and its scope %s overlaps with this drill", o.State, o.Scope), Do: "wait until it ends, or stop it: federator drill stop " + o.ID}
-		if o.Schedule != "" && j.d.Schedule == "" {
+		if o.Schedule != "" && ev.d.Schedule == "" {
 			f.Severity, f.Found, f.Do = Warns, f.Found+"; it is a scheduled drill and would be stopped", "nothing"
 		}
 		if slices.ContainsFunc(giving, func(g catalog.DrillView) bool { return g.ID == o.ID }) {
@@ -190,8 +190,8 @@ func (j *evaluator) others() []Finding {
 }
 
 // regions finds real failures, and evacuations.
-func (j *evaluator) regions() []Finding {
-	c, scope := j.before, j.d.Scope.Region
+func (ev *evaluator) regions() []Finding {
+	c, scope := ev.before, ev.d.Scope.Region
 	var out []Finding
 	if c.Isolated {
 		out = append(out, Finding{RegionUnreachable, Blocks, "region " + c.Region, 0, "it is cut off from every other region", "find the cause before you run a drill: federator status"})
@@ -203,7 +203,7 @@ func (j *evaluator) regions() []Finding {
 			if name == scope { // drilling a region that has already failed does no harm
 				f.Severity = Warns
 			}
-			if !(name == scope && j.d.Kind == catalog.DrillIsolate && j.d.State == catalog.DrillRunning) {
+			if !(name == scope && ev.d.Kind == catalog.DrillIsolate && ev.d.State == catalog.DrillRunning) {
 				out = append(out, f)
 			}
 		}
@@ -219,10 +219,10 @@ func (j *evaluator) regions() []Finding {
 }
 
 // closedGates reports required gates that are closed or missing.
-func (j *evaluator) closedGates() []Finding {
+func (ev *evaluator) closedGates() []Finding {
 	wanted := map[string]int{}
 	var names []string
-	for _, v := range j.order {
+	for _, v := range ev.order {
 		for _, g := range v.gates {
 			if wanted[g] == 0 {
 				names = append(names, g)
@@ -233,34 +233,34 @@ func (j *evaluator) closedGates() []Finding {
 	slices.Sort(names)
 	var out []Finding
 	for _, name := range names {
-		gate, exists := j.w.Gates[name]
+		gate, exists := ev.w.Gates[name]
 		f := Finding{GateClosed, Blocks, "gate " + name, 0, "", ""}
 		of := fmt.Sprintf("; it must be open for %s", brief.Count(wanted[name], "service"))
 		switch {
 		case !exists:
 			f.Found, f.Do = "it does not exist, so it is closed"+of, "ask an admin to write a DrillGate named "+name+", and to run: federator apply -f FILE"
-		case gate.OpenUntil.After(j.w.Now):
+		case gate.OpenUntil.After(ev.w.Now):
 			continue
 		default:
-			f.Found, f.Do = "it is closed"+of, fmt.Sprintf("ask %s to open it: federator drill gate open %s --for 1h", strings.Join(some(gate.Operators), " or "), name)
+			f.Found, f.Do = "it is closed"+of, fmt.Sprintf("ask %s to open it: federator drill gate open %s --for 1h", strings.Join(firstNames(gate.Operators), " or "), name)
 		}
 		out = append(out, f)
 	}
 	return out
 }
 
-// broken finds services whose rules the drill would break.
-func (j *evaluator) broken() []Finding {
+// brokenRules finds services whose rules the drill would break.
+func (ev *evaluator) brokenRules() []Finding {
 	do := map[string]string{
 		NowhereElse:       "run it in another region too, or drill single services with --service",
 		NothingLeft:       "fix the unhealthy endpoints outside the scope, run it in another region too, or drill single services with --service",
 		UnderMinRegions:   "run it in another region too, or change the safety rules in its policy",
 		UnderMinEndpoints: "add endpoints in the other regions, or change the safety rules in its policy",
 	}
-	out := j.gather(Blocks, do, func(v *effect) (string, string) { return v.ruleResult.code, v.ruleResult.found })
+	out := ev.gather(Blocks, do, func(v *effect) (string, string) { return v.ruleResult.code, v.ruleResult.found })
 	// A drill skips services that run only in its scope. That does not block it if it affects other
 	// services too.
-	rest := slices.ContainsFunc(j.order, func(v *effect) bool { return v.ruleResult.code != NowhereElse })
+	rest := slices.ContainsFunc(ev.order, func(v *effect) bool { return v.ruleResult.code != NowhereElse })
 	for i := range out {
 		if out[i].Code == NowhereElse && rest {
 			out[i].Severity = Warns
@@ -270,15 +270,15 @@ func (j *evaluator) broken() []Finding {
 }
 
 // effects reports panic mode and load increases, which require resolving the services.
-func (j *evaluator) effects() []Finding {
-	if len(j.clients) == 0 {
+func (ev *evaluator) effects() []Finding {
+	if len(ev.clients) == 0 {
 		return nil
 	}
 	do := map[string]string{
 		Panics: "check the remaining endpoints: federator check",
 		Loads:  "make sure that the region has enough capacity, or shorten the drill",
 	}
-	panics := j.gather(Warns, do, func(v *effect) (string, string) {
+	panics := ev.gather(Warns, do, func(v *effect) (string, string) {
 		for _, c := range v.group.Clients {
 			if c.Panic {
 				return Panics, "too few of the remaining endpoints are healthy, so clients would be sent to all of them (panic mode)"
@@ -287,10 +287,10 @@ func (j *evaluator) effects() []Finding {
 		return "", ""
 	})
 	var out []Finding
-	for _, l := range j.forecast(j.groups()) {
+	for _, l := range ev.forecast(ev.groups()) {
 		if f := l.Factor(); f >= loadWarningFactor && !l.Drilled {
 			found := fmt.Sprintf("it would get %.1f times its current load of the affected services", f)
-			if l.Place == j.d.Scope.Region {
+			if l.Place == ev.d.Scope.Region {
 				found = "the rest of " + found
 			}
 			out = append(out, Finding{Loads, Warns, "region " + l.Place, 0, found, do[Loads]})
@@ -300,14 +300,14 @@ func (j *evaluator) effects() []Finding {
 }
 
 // isolation reports the services for which an isolated region would serve stale endpoints.
-func (j *evaluator) isolation() []Finding {
-	if j.inside == nil {
+func (ev *evaluator) isolation() []Finding {
+	if ev.inside == nil {
 		return nil
 	}
 	do := map[string]string{Unconfirmed: "ignore this if it is what you want to test; otherwise run the service in that region too"}
-	return j.gather(Warns, do, func(v *effect) (string, string) {
+	return ev.gather(Warns, do, func(v *effect) (string, string) {
 		for _, c := range v.group.Clients {
-			if c.Region == j.d.Scope.Region && c.Stale {
+			if c.Region == ev.d.Scope.Region && c.Stale {
 				return Unconfirmed, "it has no endpoints in the region, so clients there would get the last known endpoints of other regions"
 			}
 		}
@@ -316,9 +316,9 @@ func (j *evaluator) isolation() []Finding {
 }
 
 // unreachedFault warns of a fault that no measured request would meet.
-func (j *evaluator) unreachedFault() []Finding {
-	s := j.d.Scope
-	if j.d.Kind != catalog.DrillFault || len(j.clients) == 0 || j.count == 0 || j.w.Traffic[s.Service][s.Region] > 0 {
+func (ev *evaluator) unreachedFault() []Finding {
+	s := ev.d.Scope
+	if ev.d.Kind != catalog.DrillFault || len(ev.clients) == 0 || ev.count == 0 || ev.w.Traffic[s.Service][s.Region] > 0 {
 		return nil
 	}
 	return []Finding{{NoXDSTraffic, Warns, "service " + s.Service.String(), 0,
@@ -326,11 +326,11 @@ func (j *evaluator) unreachedFault() []Finding {
 }
 
 // gather combines the services with the same result into one finding.
-func (j *evaluator) gather(severity Severity, do map[string]string, of func(*effect) (code, found string)) []Finding {
+func (ev *evaluator) gather(severity Severity, do map[string]string, of func(*effect) (code, found string)) []Finding {
 	type same struct{ code, found string }
 	var order []same
 	services := map[same][]string{}
-	for _, v := range j.order {
+	for _, v := range ev.order {
 		code, found := of(v)
 		if code == "" {
 			continue
@@ -347,15 +347,15 @@ func (j *evaluator) gather(severity Severity, do map[string]string, of func(*eff
 		slices.Sort(names)
 		subject := "service " + names[0]
 		if len(names) > 1 {
-			subject = fmt.Sprintf("%d services (%s)", len(names), strings.Join(some(names), ", "))
+			subject = fmt.Sprintf("%d services (%s)", len(names), strings.Join(firstNames(names), ", "))
 		}
 		out = append(out, Finding{k.code, severity, subject, len(names), k.found, do[k.code]})
 	}
 	return out
 }
 
-// some returns the first few of the names.
-func some(names []string) []string {
+// firstNames returns the first few of the names.
+func firstNames(names []string) []string {
 	const few = 5
 	if len(names) <= few {
 		return names

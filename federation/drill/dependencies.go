@@ -22,15 +22,15 @@ const maxAlike = 20
 
 // dependencies warns of the services that would break in a real loss because of what they call. The drill itself hides
 // that, because it skips a service that has nowhere else to go.
-func (j *evaluator) dependencies() []Finding {
-	scope := j.d.Scope
-	if j.d.Kind != catalog.DrillEvacuate || len(j.w.Graph.Edges) == 0 {
+func (ev *evaluator) dependencies() []Finding {
+	scope := ev.d.Scope
+	if ev.d.Kind != catalog.DrillEvacuate || len(ev.w.Graph.Edges) == 0 {
 		return nil
 	}
-	world := whatif.World{Services: j.w.Services, Conditions: j.before, Graph: j.w.Graph}
+	world := whatif.World{Services: ev.w.Services, Conditions: ev.before, Graph: ev.w.Graph}
 	moves := func(name catalog.ServiceName) bool {
 		s := world.Service(name)
-		return s != nil && touched(scope, s) && !whatif.OnlyIn(s, j.before, scope)
+		return s != nil && touched(scope, s) && !whatif.OnlyIn(s, ev.before, scope)
 	}
 	var broken []Finding
 	for _, b := range world.Breaks(scope) {
@@ -47,17 +47,17 @@ func (j *evaluator) dependencies() []Finding {
 		}
 		broken = append(broken, f)
 	}
-	return append(firstFew(broken), firstFew(j.untriedExternals(moves))...)
+	return append(firstFew(broken), firstFew(ev.untriedExternals(moves))...)
 }
 
 // untriedExternals warns of the external services that a moved service has called only from the drilled region. They
 // may accept calls only from there, or may run there.
-func (j *evaluator) untriedExternals(moves func(catalog.ServiceName) bool) (out []Finding) {
-	scope := j.d.Scope
+func (ev *evaluator) untriedExternals(moves func(catalog.ServiceName) bool) (out []Finding) {
+	scope := ev.d.Scope
 	if scope.Zone != "" || scope.Cluster != "" {
 		return nil
 	}
-	direct := slices.DeleteFunc(slices.Clone(j.w.Graph.Edges), func(e callgraph.Edge) bool { return e.Kind != signals.External || e.Gateway != "" })
+	direct := slices.DeleteFunc(slices.Clone(ev.w.Graph.Edges), func(e callgraph.Edge) bool { return e.Kind != signals.External || e.Gateway != "" })
 	elsewhere := map[catalog.ServiceName]bool{}
 	for _, e := range direct {
 		elsewhere[e.To] = elsewhere[e.To] || e.Region != scope.Region

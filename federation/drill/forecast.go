@@ -14,13 +14,13 @@ import (
 type Traffic map[catalog.ServiceName]map[string]float64
 
 // measured returns the request rate of a service in each region of [evaluator.clients], and their sum.
-func (j *evaluator) measured(service string) (rates []float64, total float64) {
+func (ev *evaluator) measured(service string) (rates []float64, total float64) {
 	name, _ := catalog.ParseServiceName(service) // it is the name of a catalog.Service
-	byRegion := j.w.Traffic[name]
-	if demand := j.declared[name]; demand != nil {
+	byRegion := ev.w.Traffic[name]
+	if demand := ev.declared[name]; demand != nil {
 		byRegion = demand
 	}
-	for _, region := range j.clients {
+	for _, region := range ev.clients {
 		rate := byRegion[region]
 		rates, total = append(rates, rate), total+rate
 	}
@@ -28,25 +28,25 @@ func (j *evaluator) measured(service string) (rates []float64, total float64) {
 }
 
 // noteDeclaredDemand keeps the whole demand of a service whose policy declares some that no client reports.
-func (j *evaluator) noteDeclaredDemand(s *catalog.Service) {
-	if policy, _ := j.before.Policy(s.Name); policy.Capacity == nil || len(policy.Capacity.UnreportedDemand) == 0 {
+func (ev *evaluator) noteDeclaredDemand(s *catalog.Service) {
+	if policy, _ := ev.before.Policy(s.Name); policy.Capacity == nil || len(policy.Capacity.UnreportedDemand) == 0 {
 		return
 	}
 	byRegion := map[string]float64{}
-	for _, d := range locality.DemandOf(s, j.before) {
+	for _, d := range locality.DemandOf(s, ev.before) {
 		byRegion[d.Client.Region] += float64(d.RequestsPerSecond)
 	}
-	j.declared[s.Name] = byRegion
+	ev.declared[s.Name] = byRegion
 }
 
 // measuredServices returns how many of the groups' services have measured traffic, and its rate.
-func (j *evaluator) measuredServices(groups []Group) (count int, perSecond float64) {
-	if len(j.w.Traffic)+len(j.declared) == 0 {
+func (ev *evaluator) measuredServices(groups []Group) (count int, perSecond float64) {
+	if len(ev.w.Traffic)+len(ev.declared) == 0 {
 		return 0, 0
 	}
 	for i := range groups {
 		for _, service := range groups[i].Services {
-			if _, total := j.measured(service); total > 0 {
+			if _, total := ev.measured(service); total > 0 {
 				count, perSecond = count+1, perSecond+total
 			}
 		}
@@ -58,19 +58,19 @@ func (j *evaluator) measuredServices(groups []Group) (count int, perSecond float
 //
 // Each client region of each service counts with its measured request rate. A service without
 // measurements counts like the average measured one, with the same rate from every region.
-func (j *evaluator) forecast(groups []Group) []Load {
-	count, perSecond := j.measuredServices(groups)
+func (ev *evaluator) forecast(groups []Group) []Load {
+	count, perSecond := ev.measuredServices(groups)
 	if count == 0 {
 		return sum(groups)
 	}
-	assumed := perSecond / float64(count*len(j.clients))
+	assumed := perSecond / float64(count*len(ev.clients))
 	var clients []Client
 	var weights []float64
 	for i := range groups {
 		g := &groups[i]
-		byRegion := make([]float64, len(j.clients))
+		byRegion := make([]float64, len(ev.clients))
 		for _, service := range g.Services {
-			rates, total := j.measured(service)
+			rates, total := ev.measured(service)
 			for k, rate := range rates {
 				if total == 0 {
 					rate = assumed

@@ -58,15 +58,15 @@ func (r *Report) HTML(w io.Writer) error {
 }
 
 func (r *Report) view() *pageView {
-	r = r.flat()
+	r = r.sanitized()
 	a := r.span()
 	for i := range r.Regions {
 		r.Regions[i].Samples = a.within(r.Regions[i].Samples)
 	}
 	classes, order := palette(r)
-	what := r.what()
+	what := r.describeAction()
 	v := &pageView{
-		Report: r, Title: strings.ToUpper(what[:1]) + what[1:], Headline: strings.Join(r.Why, "; "), By: r.by(), Ran: r.ran(),
+		Report: r, Title: strings.ToUpper(what[:1]) + what[1:], Headline: strings.Join(r.Why, "; "), By: r.by(), Ran: r.describeTimes(),
 		Result: r.outcome(), Shaped: describeShape(r.Shape), Tiles: r.tiles(), Timeline: r.timeline(a),
 		Calls: r.describeCalls(), CallLists: r.callLists(),
 	}
@@ -80,7 +80,7 @@ func (r *Report) view() *pageView {
 	sampled := false
 	for i := range r.Regions {
 		g := &r.Regions[i]
-		v.Rows = append(v.Rows, regionRow{g, cmp.Or(r.shift(g), "–"), latency(g.P50), latency(g.P99), strings.Join(g.Why, "; "), g.Reason})
+		v.Rows = append(v.Rows, regionRow{g, cmp.Or(r.shift(g), "–"), formatLatency(g.P50), formatLatency(g.P99), strings.Join(g.Why, "; "), g.Reason})
 		if g.Samples != nil && len(g.Samples.Buckets) > 0 {
 			sampled = true
 			v.Answers = append(v.Answers, r.answers(g, a, classes))
@@ -93,22 +93,22 @@ func (r *Report) view() *pageView {
 		v.Others = append(v.Others, r.requests(a, classes))
 	}
 	for _, e := range r.Events {
-		v.Log = append(v.Log, eventRow{e.At.UTC().Format("15:04:05.000"), offset(brief.About(e.At.Sub(a.zero))), e.Region, e.What})
+		v.Log = append(v.Log, eventRow{e.At.UTC().Format("15:04:05.000"), formatOffset(brief.About(e.At.Sub(a.zero))), e.Region, e.What})
 	}
 	return v
 }
 
-// flat returns a copy of the report without control characters.
-func (r *Report) flat() *Report {
+// sanitized returns a copy of the report without control characters.
+func (r *Report) sanitized() *Report {
 	out := *r
-	out.Reason, out.Actor, out.Detail, out.Scope = flat(r.Reason), flat(r.Actor), flat(r.Detail), flat(r.Scope)
+	out.Reason, out.Actor, out.Detail, out.Scope = stripControls(r.Reason), stripControls(r.Actor), stripControls(r.Detail), stripControls(r.Scope)
 	out.Why, out.Regions, out.Events = allFlat(r.Why), slices.Clone(r.Regions), slices.Clone(r.Events)
 	for i := range out.Regions {
 		g := &out.Regions[i]
-		g.Reason, g.Why = flat(g.Reason), allFlat(g.Why)
+		g.Reason, g.Why = stripControls(g.Reason), allFlat(g.Why)
 	}
 	for i := range out.Events {
-		out.Events[i].What = flat(out.Events[i].What)
+		out.Events[i].What = stripControls(out.Events[i].What)
 	}
 	return &out
 }
@@ -116,7 +116,7 @@ func (r *Report) flat() *Report {
 func allFlat(texts []string) []string {
 	var out []string
 	for _, s := range texts {
-		out = append(out, flat(s))
+		out = append(out, stripControls(s))
 	}
 	return out
 }
@@ -137,9 +137,9 @@ func (r *Report) tiles() []tile {
 		}
 		return "bad"
 	}
-	out := []tile{{Value: number(float64(r.Totals.Failed)), Label: "failed lookups", Note: "of " + number(float64(r.Totals.Lookups)), Class: good(r.Totals.Failed)}}
+	out := []tile{{Value: formatNumber(float64(r.Totals.Failed)), Label: "failed lookups", Note: "of " + formatNumber(float64(r.Totals.Lookups)), Class: good(r.Totals.Failed)}}
 	if r.timed() {
-		out = append(out, tile{Value: number(float64(r.Totals.Late)), Label: "late answers", Note: "pointed to " + r.Scope + " after the objective", Class: good(r.Totals.Late)})
+		out = append(out, tile{Value: formatNumber(float64(r.Totals.Late)), Label: "late answers", Note: "pointed to " + r.Scope + " after the objective", Class: good(r.Totals.Late)})
 	}
 	if r.Totals.Requests.Total > 0 {
 		out = append(out, r.requestTile())
@@ -159,7 +159,7 @@ func (r *Report) tiles() []tile {
 			granted++
 		}
 	}
-	out = append(out, tile{Value: number(float64(granted)) + "/" + number(float64(len(r.Regions))), Label: "regions granted it", Note: "coordinated by " + r.Coordinator})
+	out = append(out, tile{Value: formatNumber(float64(granted)) + "/" + formatNumber(float64(len(r.Regions))), Label: "regions granted it", Note: "coordinated by " + r.Coordinator})
 	if !r.Begun.IsZero() && !r.Ended.IsZero() {
 		out = append(out, tile{Value: brief.About(r.Ended.Sub(r.Begun)).String(), Label: "from start to end", Note: r.Begun.UTC().Format("2 Jan 2006, 15:04 UTC")})
 	}

@@ -2,15 +2,16 @@ package drill
 
 import (
 	"net/netip"
-	"slices"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/federation/catalog"
 )
 
-// tunnelled is a service in us-west and eu-central, with open lanes to the latter.
-func tunnelled(name string) *catalog.Service {
-	s := served(name, "eu-central", "us-west")
+// tunnelledService is a service in us-west and eu-central, with open lanes to the latter.
+func tunnelledService(name string) *catalog.Service {
+	s := serviceIn(name, "eu-central", "us-west")
 	s.Ports = []catalog.Port{{Protocol: catalog.TCP, Number: 80}}
 	remote := &s.Backends[0]
 	remote.Set.Ports = s.Ports
@@ -23,29 +24,29 @@ func tunnelled(name string) *catalog.Service {
 }
 
 func TestADrillAcrossNetworksNeedsAPathAndSkipsHeadlessServices(t *testing.T) {
-	headless, withoutLanes := tunnelled("db"), tunnelled("new")
+	headless, withoutLanes := tunnelledService("db"), tunnelledService("new")
 	headless.Headless, withoutLanes.Backends[0].Lanes = true, nil
 	for name, tt := range map[string]struct {
 		other *catalog.Service
 		path  catalog.PathState
-		want  []string
+		want  []Finding
 	}{
-		"all is well":        {tunnelled("cart"), catalog.PathUp, nil},
-		"the path is down":   {tunnelled("cart"), catalog.PathDown, []string{"blocks nothing-left"}},
-		"a headless service": {headless, catalog.PathUp, []string{"warns nowhere-else"}},
-		"no lanes":           {withoutLanes, catalog.PathUp, []string{"blocks nothing-left"}},
+		"all is well":        {tunnelledService("cart"), catalog.PathUp, nil},
+		"the path is down":   {tunnelledService("cart"), catalog.PathDown, []Finding{{Severity: Blocks, Code: NothingLeft}}},
+		"a headless service": {headless, catalog.PathUp, []Finding{{Severity: Warns, Code: NowhereElse}}},
+		"no lanes":           {withoutLanes, catalog.PathUp, []Finding{{Severity: Blocks, Code: NothingLeft}}},
 	} {
-		w := newWorld(tunnelled("checkout"), tt.other)
+		w := newWorld(tunnelledService("checkout"), tt.other)
 		w.Conditions.Topology = &catalog.Topology{
 			Region: "us-west", Networks: map[string]string{"us-west": "aws", "asia-east": "aws", "eu-central": "gcp"},
 			Paths: map[string]catalog.Path{"eu-central": {State: tt.path, Gateways: []netip.Addr{netip.MustParseAddr("10.9.0.1")}}},
 		}
-		var got []string
+		var got []Finding
 		for _, f := range Check(w, evacuation("us-west")) {
-			got = append(got, string(f.Severity)+" "+f.Code)
+			got = append(got, Finding{Severity: f.Severity, Code: f.Code})
 		}
-		if !slices.Equal(got, tt.want) {
-			t.Errorf("%s: got %v, want %v", name, got, tt.want)
+		if diff := cmp.Diff(tt.want, got); diff != "" {
+			t.Errorf("%s: findings (-want +got):\n%s", name, diff)
 		}
 	}
 }

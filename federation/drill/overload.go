@@ -24,21 +24,21 @@ const fewEndpointsFactor = 2
 
 // overloads blocks a drill that would exceed a declared capacity. A running drill is judged by its calls instead, because
 // any workload can report a demand.
-func (j *evaluator) overloads() []Finding {
-	if j.d.Kind == catalog.DrillFault || j.d.State == catalog.DrillRunning {
+func (ev *evaluator) overloads() []Finding {
+	if ev.d.Kind == catalog.DrillFault || ev.d.State == catalog.DrillRunning {
 		return nil
 	}
-	during := j.during
-	if j.inside != nil {
-		during = j.inside
+	during := ev.during
+	if ev.inside != nil {
+		during = ev.inside
 	}
 	var out []Finding
-	for _, s := range j.w.Services {
-		if !j.concerns(s) {
+	for _, s := range ev.w.Services {
+		if !ev.concerns(s) {
 			continue
 		}
 		fills := whatif.Overloads(s, during)
-		if len(fills) == 0 || slices.Equal(fills, whatif.Overloads(s, j.before)) { // the drill would not be the cause
+		if len(fills) == 0 || slices.Equal(fills, whatif.Overloads(s, ev.before)) { // the drill would not be the cause
 			continue
 		}
 		out = append(out, Finding{Code: overload, Severity: Blocks, Subject: "service " + s.Name.String(), Count: 1,
@@ -49,8 +49,8 @@ func (j *evaluator) overloads() []Finding {
 }
 
 // crowding says that a service's traffic would move to far fewer endpoints, or returns "". loads are those of the service.
-func (j *evaluator) crowding(s *catalog.Service, loads []Load) string {
-	if j.d.Kind != catalog.DrillEvacuate || len(loads) == 0 || whatif.HasDemand(s, j.before) {
+func (ev *evaluator) crowding(s *catalog.Service, loads []Load) string {
+	if ev.d.Kind != catalog.DrillEvacuate || len(loads) == 0 || whatif.HasDemand(s, ev.before) {
 		return ""
 	}
 	type size struct{ count, weight float64 }
@@ -63,7 +63,7 @@ func (j *evaluator) crowding(s *catalog.Service, loads []Load) string {
 			e := &b.Set.Endpoints[k]
 			switch weight := float64(max(1, e.Weight)); {
 			case !feature.IsAvailable(healthOf(b, k)):
-			case holds(j.d.Scope, b.Region, b.Set.Cluster, e.Zone):
+			case scopeContains(ev.d.Scope, b.Region, b.Set.Cluster, e.Zone):
 				inside = size{inside.count + 1, inside.weight + weight}
 			default:
 				outside[b.Region] = size{outside[b.Region].count + 1, outside[b.Region].weight + weight}
@@ -88,9 +88,9 @@ func (j *evaluator) crowding(s *catalog.Service, loads []Load) string {
 }
 
 // crowded warns of the services whose traffic would move to far fewer endpoints.
-func (j *evaluator) crowded() []Finding {
+func (ev *evaluator) crowded() []Finding {
 	do := map[string]string{FewEndpoints: "add endpoints there, or declare a capacity in the service's ResolutionPolicy, which the plan then checks"}
-	return firstFew(j.gather(Warns, do, func(v *effect) (string, string) {
+	return firstFew(ev.gather(Warns, do, func(v *effect) (string, string) {
 		if v.crowding == "" {
 			return "", ""
 		}

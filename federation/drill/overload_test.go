@@ -39,7 +39,7 @@ func TestPlanBlocksAnOverload(t *testing.T) {
 		}},
 		{"a reported demand aborts no running drill", running, 400, 200, nil},
 	} {
-		s := served("checkout", "eu-central/a", "us-west/a", "us-west/b/us-west-2")
+		s := serviceIn("checkout", "eu-central/a", "us-west/a", "us-west/b/us-west-2")
 		s.Demand = []catalog.Demand{{Client: catalog.Locality{Region: "us-west", Zone: "a"}, RequestsPerSecond: c.west}}
 		capacity := &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"eu-central": c.east}}
 		w := newWorld(s).policy("shop/checkout", catalog.Policy{Capacity: capacity})
@@ -53,11 +53,11 @@ func TestPlanBlocksAnOverload(t *testing.T) {
 }
 
 func TestPlanWarnsOfMovingManyEndpointsOntoFew(t *testing.T) {
-	s := served("checkout", "eu-central!3", "us-west")
+	s := serviceIn("checkout", "eu-central!3", "us-west")
 	west := &s.Backends[1]
 	west.Set.Endpoints = slices.Repeat(west.Set.Endpoints[:1], 30)
 	west.Health = slices.Repeat(west.Health[:1], 30)
-	w := newWorld(s, served("search", "eu-central", "us-west"))
+	w := newWorld(s, serviceIn("search", "eu-central", "us-west"))
 	want := []string{
 		"warns service shop/checkout: the traffic of 30 endpoints would move onto 1 in eu-central; " +
 			"without a capacity and a demand, it is unknown whether that is enough",

@@ -86,17 +86,17 @@ func (p *Plan) Unsafe() []string { return Unsafe(p.Findings) }
 // once.
 func MakePlan(w World, d catalog.Drill) Plan {
 	p := Plan{Kind: d.Kind, Scope: d.Scope, Fault: d.Fault.Describe(), Services: len(w.Services)}
-	j := newEvaluator(&w, d)
+	ev := newEvaluator(&w, d)
 	for _, s := range w.Services {
-		if j.concerns(s) {
-			j.add(s)
+		if ev.concerns(s) {
+			ev.add(s)
 		}
 	}
-	p.Concerned = j.count
-	p.Groups = j.groups()
-	p.Load = j.forecast(p.Groups)
-	p.Measured, p.RequestsPerSecond = j.measuredServices(p.Groups)
-	p.Assumptions = p.assumptions(len(j.declared) > 0)
+	p.Concerned = ev.count
+	p.Groups = ev.groups()
+	p.Load = ev.forecast(p.Groups)
+	p.Measured, p.RequestsPerSecond = ev.measuredServices(p.Groups)
+	p.Assumptions = p.assumptions(len(ev.declared) > 0)
 	if w.Conditions.Topology.Separate() && d.Kind != catalog.DrillFault {
 		p.Assumptions = append(p.Assumptions, "the gateways of other networks work, and clients can use gateways; a client that uses only DNS never leaves its network")
 	}
@@ -104,7 +104,7 @@ func MakePlan(w World, d catalog.Drill) Plan {
 		p.Assumptions = append(p.Assumptions, w.graphAssumptions()...)
 	}
 	p.bound()
-	p.Findings = j.findings()
+	p.Findings = ev.findings()
 	return p
 }
 
@@ -144,15 +144,15 @@ type evaluator struct {
 }
 
 func newEvaluator(w *World, d catalog.Drill) *evaluator {
-	j := &evaluator{w: w, d: d, before: w.without(d.ID), during: w.during(d, d.Forced), forced: w.during(d, true), clients: w.Conditions.Regions(), alike: map[string]*effect{}}
-	j.declared = Traffic{}
+	ev := &evaluator{w: w, d: d, before: w.without(d.ID), during: w.during(d, d.Forced), forced: w.during(d, true), clients: w.Conditions.Regions(), alike: map[string]*effect{}}
+	ev.declared = Traffic{}
 	if d.Kind == catalog.DrillIsolate {
-		j.during, j.inside = isolated(j.before, d.Scope.Region)
+		ev.during, ev.inside = isolated(ev.before, d.Scope.Region)
 	}
 	if d.Kind == catalog.DrillFault {
-		j.during = j.before // this kind of drill moves no traffic
+		ev.during = ev.before // this kind of drill moves no traffic
 	}
-	return j
+	return ev
 }
 
 // isolated returns the conditions outside and inside an isolated region. From outside, its replicas
@@ -167,64 +167,64 @@ func isolated(c *catalog.Conditions, region string) (outside, inside *catalog.Co
 }
 
 // concerns reports whether the drill changes anything for a service.
-func (j *evaluator) concerns(s *catalog.Service) bool {
-	if j.d.Kind == catalog.DrillIsolate || j.d.Kind == catalog.DrillFault {
-		return j.d.Scope.Concerns(s.Name)
+func (ev *evaluator) concerns(s *catalog.Service) bool {
+	if ev.d.Kind == catalog.DrillIsolate || ev.d.Kind == catalog.DrillFault {
+		return ev.d.Scope.Concerns(s.Name)
 	}
-	return touched(j.d.Scope, s)
+	return touched(ev.d.Scope, s)
 }
 
-func (j *evaluator) add(s *catalog.Service) {
-	j.count++
-	j.noteDeclaredDemand(s)
-	j.buf = signature(j.buf[:0], j.before, j.d.Scope, s)
-	v := j.alike[string(j.buf)]
+func (ev *evaluator) add(s *catalog.Service) {
+	ev.count++
+	ev.noteDeclaredDemand(s)
+	ev.buf = signature(ev.buf[:0], ev.before, ev.d.Scope, s)
+	v := ev.alike[string(ev.buf)]
 	if v == nil {
-		v = j.evaluate(s)
-		j.alike[string(j.buf)] = v
-		j.order = append(j.order, v)
+		v = ev.evaluate(s)
+		ev.alike[string(ev.buf)] = v
+		ev.order = append(ev.order, v)
 	}
 	v.group.Count++
 	v.group.Services = append(v.group.Services, s.Name.String())
 }
 
 // evaluate resolves a service for the clients of every region, before and during.
-func (j *evaluator) evaluate(s *catalog.Service) *effect {
-	v := &effect{ruleResult: j.rules(s), gates: gatesOf(j.before, s.Name)}
+func (ev *evaluator) evaluate(s *catalog.Service) *effect {
+	v := &effect{ruleResult: ev.rules(s), gates: gatesOf(ev.before, s.Name)}
 	loads := newLoadTable()
-	for _, region := range j.clients {
-		during := j.during
-		if j.inside != nil && region == j.d.Scope.Region {
-			during = j.inside
+	for _, region := range ev.clients {
+		during := ev.during
+		if ev.inside != nil && region == ev.d.Scope.Region {
+			during = ev.inside
 		}
 		client := catalog.Locality{Region: region}
-		before := locality.Resolve(locality.Input{Service: s, Conditions: j.before, Client: client, Port: splitPort(s)})
+		before := locality.Resolve(locality.Input{Service: s, Conditions: ev.before, Client: client, Port: splitPort(s)})
 		after := locality.Resolve(locality.Input{Service: s, Conditions: during, Client: client, Port: splitPort(s)})
 		own := newLoadTable()
-		own.add(before, j.d.Scope, func(l *Load) *uint32 { return &l.Before })
-		own.add(after, j.d.Scope, func(l *Load) *uint32 { return &l.After })
+		own.add(before, ev.d.Scope, func(l *Load) *uint32 { return &l.Before })
+		own.add(after, ev.d.Scope, func(l *Load) *uint32 { return &l.After })
 		v.group.Clients = append(v.group.Clients, Client{Region: region, Load: own.list(1), Panic: after.Panic && !before.Panic, Stale: after.Stale && !before.Stale})
-		v.group.SetAside = v.group.SetAside || j.keeps(after)
+		v.group.SetAside = v.group.SetAside || ev.ignoresDrill(after)
 		loads.merge(own)
 	}
-	v.group.Load = loads.list(uint64(max(1, len(j.clients))))
-	v.crowding = j.crowding(s, v.group.Load)
+	v.group.Load = loads.list(uint64(max(1, len(ev.clients))))
+	v.crowding = ev.crowding(s, v.group.Load)
 	v.key = effectKey(&v.group)
 	return v
 }
 
-// keeps reports whether a resolution ignores the drill.
-func (j *evaluator) keeps(res locality.Resolution) bool {
+// ignoresDrill reports whether a resolution ignores the drill.
+func (ev *evaluator) ignoresDrill(res locality.Resolution) bool {
 	return slices.ContainsFunc(res.Ignored, func(o locality.Omission) bool {
-		return o.Cause == locality.Drilled && o.Drill == j.d.ID
+		return o.Cause == locality.Drilled && o.Drill == ev.d.ID
 	})
 }
 
 // groups merges the effects with the same numbers.
-func (j *evaluator) groups() []Group {
+func (ev *evaluator) groups() []Group {
 	byKey := map[string]int{}
 	var out []Group
-	for _, v := range j.order {
+	for _, v := range ev.order {
 		i, ok := byKey[v.key]
 		if !ok {
 			i = len(out)

@@ -1,53 +1,114 @@
 package drill
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/federator/federator/federation/catalog"
 )
 
-// told writes a plan as the tests expect it: a line for each group, each with its
-// services, its load by place and what each client region gets.
-func told(p Plan) string {
-	var b strings.Builder
-	for _, g := range p.Groups {
-		fmt.Fprintf(&b, "%s x%d:%s", strings.Join(g.Services, "+"), g.Count, loads(g.Load))
-		if g.SetAside {
-			b.WriteString(" set aside")
-		}
-		for _, c := range g.Clients {
-			fmt.Fprintf(&b, "\n  from %s:%s", c.Region, loads(c.Load))
-			if c.Stale {
-				b.WriteString(" stale")
-			}
-		}
-		b.WriteString("\n")
-	}
-	for _, f := range p.Findings {
-		fmt.Fprintf(&b, "%s %s %s: %s\n", f.Severity, f.Code, f.Subject, f.Found)
-	}
-	return b.String()
+// groupSummary is a [Group] with its loads in whole percent.
+type groupSummary struct {
+	Services []string
+	Count    int
+	Load     []Load
+	Clients  []Client
+	SetAside bool
 }
 
-func loads(list []Load) string {
-	var b strings.Builder
-	for _, l := range list {
-		mark := ""
-		if l.Drilled {
-			mark = "(drilled)"
+func summarizeGroups(p Plan) (groups []groupSummary) {
+	for _, g := range p.Groups {
+		summary := groupSummary{Services: g.Services, Count: g.Count, Load: inPercent(g.Load), SetAside: g.SetAside}
+		for _, c := range g.Clients {
+			summary.Clients = append(summary.Clients, Client{Region: c.Region, Load: inPercent(c.Load), Stale: c.Stale})
 		}
-		fmt.Fprintf(&b, " %s%s %d->%d", l.Place, mark, l.Before/10_000, l.After/10_000)
+		groups = append(groups, summary)
 	}
-	return b.String()
+	return groups
+}
+
+func inPercent(loads []Load) (out []Load) {
+	for _, l := range loads {
+		l.Before /= 10_000
+		l.After /= 10_000
+		out = append(out, l)
+	}
+	return out
+}
+
+// inScope returns the load of the drilled part of a region, before and during the drill.
+func inScope(region string, before, after uint32) Load {
+	return Load{Place: region, Drilled: true, Before: before, After: after}
+}
+
+// outOfScope is like inScope, for endpoints that are not drilled.
+func outOfScope(region string, before, after uint32) Load {
+	return Load{Place: region, Before: before, After: after}
+}
+
+// movedToEurope is the expected group for services whose traffic moves from us-west to eu-central.
+func movedToEurope(services ...string) groupSummary {
+	return groupSummary{
+		Services: services,
+		Count:    len(services),
+		Load:     []Load{inScope("us-west", 66, 0), outOfScope("eu-central", 33, 100)},
+		Clients: []Client{
+			{Region: "asia-east", Load: []Load{inScope("us-west", 100, 0), outOfScope("eu-central", 0, 100)}},
+			{Region: "eu-central", Load: []Load{outOfScope("eu-central", 100, 100)}},
+			{Region: "us-west", Load: []Load{inScope("us-west", 100, 0), outOfScope("eu-central", 0, 100)}},
+		},
+	}
+}
+
+// keptInWest is the expected group for services that only us-west can serve, and that therefore ignore the drill.
+func keptInWest(services ...string) groupSummary {
+	return groupSummary{
+		Services: services,
+		Count:    len(services),
+		Load:     []Load{inScope("us-west", 100, 100)},
+		Clients: []Client{
+			{Region: "asia-east", Load: []Load{inScope("us-west", 100, 100)}},
+			{Region: "eu-central", Load: []Load{inScope("us-west", 100, 100)}},
+			{Region: "us-west", Load: []Load{inScope("us-west", 100, 100)}},
+		},
+		SetAside: true,
+	}
+}
+
+// movedWithinWest is the expected group for services whose traffic moves to the other half of us-west.
+func movedWithinWest(services ...string) groupSummary {
+	return groupSummary{
+		Services: services,
+		Count:    len(services),
+		Load:     []Load{inScope("us-west", 50, 0), outOfScope("us-west", 50, 100)},
+		Clients: []Client{
+			{Region: "asia-east", Load: []Load{inScope("us-west", 50, 0), outOfScope("us-west", 50, 100)}},
+			{Region: "eu-central", Load: []Load{inScope("us-west", 50, 0), outOfScope("us-west", 50, 100)}},
+			{Region: "us-west", Load: []Load{inScope("us-west", 50, 0), outOfScope("us-west", 50, 100)}},
+		},
+	}
+}
+
+// keptInBoth is the expected group for services in us-west and eu-central that ignore the drill because of a safety rule.
+func keptInBoth(services ...string) groupSummary {
+	return groupSummary{
+		Services: services,
+		Count:    len(services),
+		Load:     []Load{inScope("us-west", 66, 66), outOfScope("eu-central", 33, 33)},
+		Clients: []Client{
+			{Region: "asia-east", Load: []Load{inScope("us-west", 100, 100)}},
+			{Region: "eu-central", Load: []Load{outOfScope("eu-central", 100, 100)}},
+			{Region: "us-west", Load: []Load{inScope("us-west", 100, 100)}},
+		},
+		SetAside: true,
+	}
 }
 
 func TestMakePlan(t *testing.T) {
-	both := func(name string) *catalog.Service { return served(name, "us-west", "eu-central") }
+	both := func(name string) *catalog.Service { return serviceIn(name, "us-west", "eu-central") }
 	isolate := evacuation("us-west")
 	isolate.Kind = catalog.DrillIsolate
 	cluster := evacuation("us-west")
@@ -64,131 +125,236 @@ func TestMakePlan(t *testing.T) {
 	gated.Gates["till"] = catalog.Gate{Operators: []string{"bo", "cy"}, OpenUntil: noon}
 	busy := newWorld(both("a"))
 	busy.Drills = []catalog.DrillView{{Drill: catalog.Drill{ID: "d0", State: catalog.DrillRunning, Scope: catalog.Scope{Region: "eu-central"}}, Phase: catalog.PhaseHold}}
+	europeTriples := Finding{
+		Severity: Warns, Code: Loads, Subject: "region eu-central",
+		Found: "it would get 3.0 times its current load of the affected services",
+	}
 	for _, tt := range []struct {
-		name string
-		w    World
-		d    catalog.Drill
-		want string
+		name         string
+		world        World
+		drill        catalog.Drill
+		wantGroups   []groupSummary
+		wantFindings []Finding
 	}{
-		{"a region of which another has all", newWorld(both("a"), both("b")), evacuation("us-west"), `shop/a+shop/b x2: us-west(drilled) 66->0 eu-central 33->100
-  from asia-east: us-west(drilled) 100->0 eu-central 0->100
-  from eu-central: eu-central 100->100
-  from us-west: us-west(drilled) 100->0 eu-central 0->100
-warns load region eu-central: it would get 3.0 times its current load of the affected services
-`},
-		{"a service that is only there", newWorld(served("a", "us-west"), served("c", "us-west")), evacuation("us-west"), `shop/a+shop/c x2: us-west(drilled) 100->100 set aside
-  from asia-east: us-west(drilled) 100->100
-  from eu-central: us-west(drilled) 100->100
-  from us-west: us-west(drilled) 100->100
-blocks nowhere-else 2 services (shop/a, shop/c): it has no endpoints outside the scope, so the drill would skip it
-`},
-		{"a service that is only there, beside others", newWorld(both("a"), served("c", "us-west")), evacuation("us-west"), `shop/a x1: us-west(drilled) 66->0 eu-central 33->100
-  from asia-east: us-west(drilled) 100->0 eu-central 0->100
-  from eu-central: eu-central 100->100
-  from us-west: us-west(drilled) 100->0 eu-central 0->100
-shop/c x1: us-west(drilled) 100->100 set aside
-  from asia-east: us-west(drilled) 100->100
-  from eu-central: us-west(drilled) 100->100
-  from us-west: us-west(drilled) 100->100
-warns nowhere-else service shop/c: it has no endpoints outside the scope, so the drill would skip it
-warns load region eu-central: it would get 3.0 times its current load of the affected services
-`},
-		{"a service whose rest is dead", newWorld(served("a", "us-west", "eu-central!4")), evacuation("us-west"), `shop/a x1: us-west(drilled) 100->100 set aside
-  from asia-east: us-west(drilled) 100->100
-  from eu-central: us-west(drilled) 100->100
-  from us-west: us-west(drilled) 100->100
-blocks nothing-left service shop/a: it would leave nothing that may serve, so the drill would skip it
-`},
-		{"a zone", newWorld(served("a", "us-west/a", "us-west/b")), evacuation("us-west/a"), `shop/a x1: us-west(drilled) 50->0 us-west 50->100
-  from asia-east: us-west(drilled) 50->0 us-west 50->100
-  from eu-central: us-west(drilled) 50->0 us-west 50->100
-  from us-west: us-west(drilled) 50->0 us-west 50->100
-warns load region us-west: the rest of it would get 2.0 times its current load of the affected services
-`},
-		{"a cluster", newWorld(served("a", "us-west/a/us-west-1", "us-west/a/us-west-2")), cluster, `shop/a x1: us-west(drilled) 50->0 us-west 50->100
-  from asia-east: us-west(drilled) 50->0 us-west 50->100
-  from eu-central: us-west(drilled) 50->0 us-west 50->100
-  from us-west: us-west(drilled) 50->0 us-west 50->100
-warns load region us-west: the rest of it would get 2.0 times its current load of the affected services
-`},
-		{"too few regions left", newWorld(both("a")).safety("default", catalog.Safety{MinRegions: 2}), evacuation("us-west"), `shop/a x1: us-west(drilled) 66->66 eu-central 33->33 set aside
-  from asia-east: us-west(drilled) 100->100
-  from eu-central: eu-central 100->100
-  from us-west: us-west(drilled) 100->100
-blocks under-min-regions service shop/a: it would leave 1 region serving, the policy asks for 2
-`},
-		{"too few regions left, forced", newWorld(both("a")).safety("default", catalog.Safety{MinRegions: 2}), forced, `shop/a x1: us-west(drilled) 66->0 eu-central 33->100
-  from asia-east: us-west(drilled) 100->0 eu-central 0->100
-  from eu-central: eu-central 100->100
-  from us-west: us-west(drilled) 100->0 eu-central 0->100
-blocks under-min-regions service shop/a: it would leave 1 region serving, the policy asks for 2
-warns load region eu-central: it would get 3.0 times its current load of the affected services
-`},
-		{"too few endpoints left", newWorld(both("a")).safety("shop/a", catalog.Safety{MinEndpointsPercent: 60}), evacuation("us-west"), `shop/a x1: us-west(drilled) 66->66 eu-central 33->33 set aside
-  from asia-east: us-west(drilled) 100->100
-  from eu-central: eu-central 100->100
-  from us-west: us-west(drilled) 100->100
-blocks under-min-endpoints service shop/a: it would leave 4 of 8 endpoints serving, the policy asks for 60 %
-`},
-		{"one service of two", newWorld(served("a", "us-west"), served("b", "us-west", "eu-central")), one, `shop/b x1: us-west(drilled) 66->0 eu-central 33->100
-  from asia-east: us-west(drilled) 100->0 eu-central 0->100
-  from eu-central: eu-central 100->100
-  from us-west: us-west(drilled) 100->0 eu-central 0->100
-warns load region eu-central: it would get 3.0 times its current load of the affected services
-`},
-		{"an isolated region", newWorld(served("a", "us-west"), served("b", "eu-central")), isolate, `shop/a x1: us-west(drilled) 100->100
-  from asia-east: us-west(drilled) 100->100 stale
-  from eu-central: us-west(drilled) 100->100 stale
-  from us-west: us-west(drilled) 100->100
-shop/b x1: eu-central 100->100
-  from asia-east: eu-central 100->100
-  from eu-central: eu-central 100->100
-  from us-west: eu-central 100->100 stale
-warns unconfirmed service shop/b: it has no endpoints in the region, so clients there would get the last known endpoints of other regions
-`},
-		{"a silent region elsewhere", silent, evacuation("us-west"), `shop/a x1: us-west(drilled) 66->0 eu-central 33->100
-  from asia-east: us-west(drilled) 100->0 eu-central 0->100
-  from eu-central: eu-central 100->100
-  from us-west: us-west(drilled) 100->0 eu-central 0->100
-blocks region-unreachable region asia-east: it is silent, seen from us-west
-warns load region eu-central: it would get 3.0 times its current load of the affected services
-`},
-		{"an evacuated region elsewhere", evacuated, evacuation("us-west"), `shop/a x1: us-west(drilled) 100->100 set aside
-  from asia-east: us-west(drilled) 100->100
-  from eu-central: us-west(drilled) 100->100
-  from us-west: us-west(drilled) 100->100
-blocks nothing-left service shop/a: it would leave nothing that may serve, so the drill would skip it
-warns evacuated region eu-central: it is evacuated, so it cannot take over any traffic
-`},
-		{"gates", gated, evacuation("eu-central"), `shop/a x1: eu-central(drilled) 33->0 us-west 66->100
-  from asia-east: us-west 100->100
-  from eu-central: eu-central(drilled) 100->0 us-west 0->100
-  from us-west: us-west 100->100
-blocks gate-closed gate till: it is closed; it must be open for 1 service
-blocks gate-closed gate vault: it does not exist, so it is closed; it must be open for 1 service
-`},
-		{"another drill", busy, evacuation("us-west"), `shop/a x1: us-west(drilled) 66->0 eu-central 33->100
-  from asia-east: us-west(drilled) 100->0 eu-central 0->100
-  from eu-central: eu-central 100->100
-  from us-west: us-west(drilled) 100->0 eu-central 0->100
-blocks other-drill drill d0: it is running, and its scope eu-central overlaps with this drill
-warns load region eu-central: it would get 3.0 times its current load of the affected services
-`},
-		{"no such region", newWorld(both("a")), evacuation("mars"), "blocks no-such-scope mars: there is no such region\n"},
-		{"no such zone", newWorld(both("a")), evacuation("us-west/z"), "blocks no-such-scope us-west/z: it has no endpoints, so the drill would have no effect\n"},
-		{"no such service", newWorld(served("a", "us-west")), one, "blocks no-such-scope us-west, service shop/b: there is no such service\n"},
+		{
+			name:         "a region of which another has all",
+			world:        newWorld(both("a"), both("b")),
+			drill:        evacuation("us-west"),
+			wantGroups:   []groupSummary{movedToEurope("shop/a", "shop/b")},
+			wantFindings: []Finding{europeTriples},
+		},
+		{
+			name:       "a service that is only there",
+			world:      newWorld(serviceIn("a", "us-west"), serviceIn("c", "us-west")),
+			drill:      evacuation("us-west"),
+			wantGroups: []groupSummary{keptInWest("shop/a", "shop/c")},
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: NowhereElse, Subject: "2 services (shop/a, shop/c)",
+				Found: "it has no endpoints outside the scope, so the drill would skip it",
+			}},
+		},
+		{
+			name:       "a service that is only there, beside others",
+			world:      newWorld(both("a"), serviceIn("c", "us-west")),
+			drill:      evacuation("us-west"),
+			wantGroups: []groupSummary{movedToEurope("shop/a"), keptInWest("shop/c")},
+			wantFindings: []Finding{{
+				Severity: Warns, Code: NowhereElse, Subject: "service shop/c",
+				Found: "it has no endpoints outside the scope, so the drill would skip it",
+			}, europeTriples},
+		},
+		{
+			name:       "a service whose rest is dead",
+			world:      newWorld(serviceIn("a", "us-west", "eu-central!4")),
+			drill:      evacuation("us-west"),
+			wantGroups: []groupSummary{keptInWest("shop/a")},
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: NothingLeft, Subject: "service shop/a",
+				Found: "it would leave nothing that may serve, so the drill would skip it",
+			}},
+		},
+		{
+			name:       "a zone",
+			world:      newWorld(serviceIn("a", "us-west/a", "us-west/b")),
+			drill:      evacuation("us-west/a"),
+			wantGroups: []groupSummary{movedWithinWest("shop/a")},
+			wantFindings: []Finding{{
+				Severity: Warns, Code: Loads, Subject: "region us-west",
+				Found: "the rest of it would get 2.0 times its current load of the affected services",
+			}},
+		},
+		{
+			name:       "a cluster",
+			world:      newWorld(serviceIn("a", "us-west/a/us-west-1", "us-west/a/us-west-2")),
+			drill:      cluster,
+			wantGroups: []groupSummary{movedWithinWest("shop/a")},
+			wantFindings: []Finding{{
+				Severity: Warns, Code: Loads, Subject: "region us-west",
+				Found: "the rest of it would get 2.0 times its current load of the affected services",
+			}},
+		},
+		{
+			name:       "too few regions left",
+			world:      newWorld(both("a")).safety("default", catalog.Safety{MinRegions: 2}),
+			drill:      evacuation("us-west"),
+			wantGroups: []groupSummary{keptInBoth("shop/a")},
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: UnderMinRegions, Subject: "service shop/a",
+				Found: "it would leave 1 region serving, the policy asks for 2",
+			}},
+		},
+		{
+			name:       "too few regions left, forced",
+			world:      newWorld(both("a")).safety("default", catalog.Safety{MinRegions: 2}),
+			drill:      forced,
+			wantGroups: []groupSummary{movedToEurope("shop/a")},
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: UnderMinRegions, Subject: "service shop/a",
+				Found: "it would leave 1 region serving, the policy asks for 2",
+			}, europeTriples},
+		},
+		{
+			name:       "too few endpoints left",
+			world:      newWorld(both("a")).safety("shop/a", catalog.Safety{MinEndpointsPercent: 60}),
+			drill:      evacuation("us-west"),
+			wantGroups: []groupSummary{keptInBoth("shop/a")},
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: UnderMinEndpoints, Subject: "service shop/a",
+				Found: "it would leave 4 of 8 endpoints serving, the policy asks for 60 %",
+			}},
+		},
+		{
+			name:         "one service of two",
+			world:        newWorld(serviceIn("a", "us-west"), serviceIn("b", "us-west", "eu-central")),
+			drill:        one,
+			wantGroups:   []groupSummary{movedToEurope("shop/b")},
+			wantFindings: []Finding{europeTriples},
+		},
+		{
+			name:  "an isolated region",
+			world: newWorld(serviceIn("a", "us-west"), serviceIn("b", "eu-central")),
+			drill: isolate,
+			wantGroups: []groupSummary{{
+				Services: []string{"shop/a"},
+				Count:    1,
+				Load:     []Load{inScope("us-west", 100, 100)},
+				Clients: []Client{
+					{Region: "asia-east", Load: []Load{inScope("us-west", 100, 100)}, Stale: true},
+					{Region: "eu-central", Load: []Load{inScope("us-west", 100, 100)}, Stale: true},
+					{Region: "us-west", Load: []Load{inScope("us-west", 100, 100)}},
+				},
+			}, {
+				Services: []string{"shop/b"},
+				Count:    1,
+				Load:     []Load{outOfScope("eu-central", 100, 100)},
+				Clients: []Client{
+					{Region: "asia-east", Load: []Load{outOfScope("eu-central", 100, 100)}},
+					{Region: "eu-central", Load: []Load{outOfScope("eu-central", 100, 100)}},
+					{Region: "us-west", Load: []Load{outOfScope("eu-central", 100, 100)}, Stale: true},
+				},
+			}},
+			wantFindings: []Finding{{
+				Severity: Warns, Code: Unconfirmed, Subject: "service shop/b",
+				Found: "it has no endpoints in the region, so clients there would get the last known endpoints of other regions",
+			}},
+		},
+		{
+			name:       "a silent region elsewhere",
+			world:      silent,
+			drill:      evacuation("us-west"),
+			wantGroups: []groupSummary{movedToEurope("shop/a")},
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: RegionUnreachable, Subject: "region asia-east",
+				Found: "it is silent, seen from us-west",
+			}, europeTriples},
+		},
+		{
+			name:       "an evacuated region elsewhere",
+			world:      evacuated,
+			drill:      evacuation("us-west"),
+			wantGroups: []groupSummary{keptInWest("shop/a")},
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: NothingLeft, Subject: "service shop/a",
+				Found: "it would leave nothing that may serve, so the drill would skip it",
+			}, {
+				Severity: Warns, Code: RegionEvacuated, Subject: "region eu-central",
+				Found: "it is evacuated, so it cannot take over any traffic",
+			}},
+		},
+		{
+			name:  "gates",
+			world: gated,
+			drill: evacuation("eu-central"),
+			wantGroups: []groupSummary{{
+				Services: []string{"shop/a"},
+				Count:    1,
+				Load:     []Load{inScope("eu-central", 33, 0), outOfScope("us-west", 66, 100)},
+				Clients: []Client{
+					{Region: "asia-east", Load: []Load{outOfScope("us-west", 100, 100)}},
+					{Region: "eu-central", Load: []Load{inScope("eu-central", 100, 0), outOfScope("us-west", 0, 100)}},
+					{Region: "us-west", Load: []Load{outOfScope("us-west", 100, 100)}},
+				},
+			}},
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: GateClosed, Subject: "gate till",
+				Found: "it is closed; it must be open for 1 service",
+			}, {
+				Severity: Blocks, Code: GateClosed, Subject: "gate vault",
+				Found: "it does not exist, so it is closed; it must be open for 1 service",
+			}},
+		},
+		{
+			name:       "another drill",
+			world:      busy,
+			drill:      evacuation("us-west"),
+			wantGroups: []groupSummary{movedToEurope("shop/a")},
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: OtherDrill, Subject: "drill d0",
+				Found: "it is running, and its scope eu-central overlaps with this drill",
+			}, europeTriples},
+		},
+		{
+			name:  "no such region",
+			world: newWorld(both("a")),
+			drill: evacuation("mars"),
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: NoSuchScope, Subject: "mars",
+				Found: "there is no such region",
+			}},
+		},
+		{
+			name:  "no such zone",
+			world: newWorld(both("a")),
+			drill: evacuation("us-west/z"),
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: NoSuchScope, Subject: "us-west/z",
+				Found: "it has no endpoints, so the drill would have no effect",
+			}},
+		},
+		{
+			name:  "no such service",
+			world: newWorld(serviceIn("a", "us-west")),
+			drill: one,
+			wantFindings: []Finding{{
+				Severity: Blocks, Code: NoSuchScope, Subject: "us-west, service shop/b",
+				Found: "there is no such service",
+			}},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			p := MakePlan(tt.w, tt.d)
-			if diff := cmp.Diff(tt.want, told(p)); diff != "" {
-				t.Errorf("-want +got:\n%s", diff)
+			p := MakePlan(tt.world, tt.drill)
+			if diff := cmp.Diff(tt.wantGroups, summarizeGroups(p)); diff != "" {
+				t.Errorf("groups (-want +got):\n%s", diff)
+			}
+			if diff := cmp.Diff(tt.wantFindings, p.Findings, cmpopts.IgnoreFields(Finding{}, "Count", "Do")); diff != "" {
+				t.Errorf("findings (-want +got):\n%s", diff)
 			}
 			for _, f := range p.Findings {
 				if f.Do == "" {
-					t.Errorf("%s says not what to do", f.Code)
+					t.Errorf("%s has no advice", f.Code)
 				}
 			}
-			if diff := cmp.Diff(p.Unsafe(), Unsafe(Check(tt.w, tt.d))); diff != "" {
+			if diff := cmp.Diff(p.Unsafe(), Unsafe(Check(tt.world, tt.drill))); diff != "" {
 				t.Errorf("the plan and the check disagree: -plan +check:\n%s", diff)
 			}
 		})
@@ -196,19 +362,19 @@ warns load region eu-central: it would get 3.0 times its current load of the aff
 }
 
 func TestCheckIgnoresTheDrillsOwnEffect(t *testing.T) {
-	w := newWorld(served("a", "us-west", "eu-central"))
+	w := newWorld(serviceIn("a", "us-west", "eu-central"))
 	d := evacuation("us-west")
 	d.Begun, d.State = noon, catalog.DrillRunning
-	before := told(MakePlan(w, d))
+	before := MakePlan(w, d)
 	w.Conditions.Drills = []catalog.DrillInForce{{ID: d.ID, Scope: d.Scope, Share: 1_000_000, Begun: noon}}
 	w.Drills = []catalog.DrillView{{Drill: d, Phase: catalog.PhaseHold}}
-	if diff := cmp.Diff(before, told(MakePlan(w, d))); diff != "" {
+	if diff := cmp.Diff(before, MakePlan(w, d)); diff != "" {
 		t.Errorf("-before +during:\n%s", diff)
 	}
 }
 
 func TestScheduledDrillDoesNotBlockOperator(t *testing.T) {
-	w := newWorld(served("a", "us-west", "eu-central"))
+	w := newWorld(serviceIn("a", "us-west", "eu-central"))
 	practice := evacuation("eu-central")
 	practice.ID, practice.Schedule, practice.State = "p", "weekly", catalog.DrillRunning
 	w.Drills = []catalog.DrillView{{Drill: practice, Phase: catalog.PhaseHold}}
@@ -224,7 +390,7 @@ func TestScheduledDrillDoesNotBlockOperator(t *testing.T) {
 
 func TestAPlanNamesABoundedNumberOfServices(t *testing.T) {
 	for _, unlike := range []bool{false, true} {
-		w := grid(3*MaxListed, 3, unlike)
+		w := largeWorld(3*MaxListed, 3, unlike)
 		start := time.Now()
 		p := MakePlan(w, evacuation("region-0"))
 		named := 0
@@ -239,7 +405,7 @@ func TestAPlanNamesABoundedNumberOfServices(t *testing.T) {
 
 func BenchmarkPlan(b *testing.B) {
 	for name, unlike := range map[string]bool{"alike": false, "unlike": true} {
-		w := grid(10_000, 10, unlike)
+		w := largeWorld(10_000, 10, unlike)
 		b.Run("10000x10-"+name, func(b *testing.B) {
 			for b.Loop() {
 				MakePlan(w, evacuation("region-0"))

@@ -140,11 +140,11 @@ func (r *Report) timeline(a axis) *chart {
 			x := a.x(ack.At)
 			c.Bars = append(c.Bars, box{
 				X: x, Y: y + 6, W: max(1, round(a.x(to)-x)), H: rowHeight - 12, Class: "phase-" + string(ack.Phase),
-				Words: fmt.Sprintf("%s: %s, %s", g.Region, ack.Phase, offset(brief.About(ack.At.Sub(a.zero)))),
+				Words: fmt.Sprintf("%s: %s, %s", g.Region, ack.Phase, formatOffset(brief.About(ack.At.Sub(a.zero)))),
 			})
 		}
 	}
-	c.moments(r, a)
+	c.markTimes(r, a)
 	return c
 }
 
@@ -153,7 +153,7 @@ func (r *Report) answers(g *RegionReport, a axis, classes map[string]string) *ch
 	c := newChart("answers-"+g.Region, "Lookups in "+g.Region, "Shares of the answers in "+g.Region+", by the region that they pointed to", 110, a)
 	xs, shares := r.shares(g.Samples, a)
 	s := scale{c.Top, c.Bottom, 100}
-	c.YTicks = s.ticks(func(v float64) string { return number(v) + " %" })
+	c.YTicks = s.ticks(func(v float64) string { return formatNumber(v) + " %" })
 	names := slices.Sorted(maps.Keys(shares))
 	slices.SortStableFunc(names, func(x, y string) int { // the drilled region is at the bottom of the stack
 		return cmp.Compare(bit(y == r.Region), bit(x == r.Region))
@@ -168,7 +168,7 @@ func (r *Report) answers(g *RegionReport, a axis, classes map[string]string) *ch
 		below = above
 	}
 	c.hits(g.Samples, a, func(from, to int) (string, bool) { return nameCounts(g.Samples, from, to, names) })
-	c.moments(r, a)
+	c.markTimes(r, a)
 	return c
 }
 
@@ -209,7 +209,7 @@ func middle(s *catalog.DrillSamples, i int) time.Time {
 const maxHits = 80
 
 // hits adds transparent boxes with tooltips, and marks the buckets with failed lookups.
-func (c *chart) hits(s *catalog.DrillSamples, a axis, words func(from, to int) (string, bool)) {
+func (c *chart) hits(s *catalog.DrillSamples, a axis, tooltip func(from, to int) (string, bool)) {
 	n := len(s.Buckets)
 	each := max(1, (n+maxHits-1)/maxHits)
 	for from := 0; from < n; from += each {
@@ -217,8 +217,8 @@ func (c *chart) hits(s *catalog.DrillSamples, a axis, words func(from, to int) (
 		start := s.Start.Add(time.Duration(s.Step) * time.Duration(from))
 		x := a.x(start)
 		w := round(a.x(start.Add(time.Duration(s.Step)*time.Duration(to-from))) - x)
-		text, failed := words(from, to)
-		text = offset(brief.About(start.Sub(a.zero))) + ": " + text
+		text, failed := tooltip(from, to)
+		text = formatOffset(brief.About(start.Sub(a.zero))) + ": " + text
 		c.Hits = append(c.Hits, box{X: x, Y: c.Top, W: w, H: c.Bottom - c.Top, Class: "hit", Words: text})
 		if failed {
 			c.Bars = append(c.Bars, box{X: x, Y: c.Top, W: max(2, w), H: 6, Class: "failure", Words: text})
@@ -256,7 +256,7 @@ func (r *Report) metric(c *chart, a axis, classes map[string]string, label func(
 	}
 	scale := scaleTo(most, c.Top, c.Bottom)
 	c.YTicks = scale.ticks(label)
-	c.held(r, a)
+	c.shadeHold(r, a)
 	for _, v := range values {
 		for i := range r.Regions {
 			g := &r.Regions[i]
@@ -271,7 +271,7 @@ func (r *Report) metric(c *chart, a axis, classes map[string]string, label func(
 			c.line(classes[g.Region]+v.class, g.Region+v.name, xs, ys)
 		}
 	}
-	c.moments(r, a)
+	c.markTimes(r, a)
 	return c
 }
 
@@ -284,7 +284,7 @@ type metricOf struct {
 // named draws the answers that named the scope.
 func (r *Report) named(a axis, classes map[string]string) *chart {
 	c := newChart("named", "Answers that pointed to "+r.Scope, "Answers per second that pointed to the drill's scope, by the region that served the lookup", 110, a)
-	return r.metric(c, a, classes, number, metricOf{"", "", func(b *catalog.SampleBucket, step time.Duration) float64 {
+	return r.metric(c, a, classes, formatNumber, metricOf{"", "", func(b *catalog.SampleBucket, step time.Duration) float64 {
 		return float64(b.Scope) / step.Seconds()
 	}})
 }
@@ -293,7 +293,7 @@ func (r *Report) named(a axis, classes map[string]string) *chart {
 func (r *Report) latencies(a axis, classes map[string]string) *chart {
 	c := newChart("latency", "Time to answer, inside the replica", "The 50th and 99th percentile of the time to answer, by the region that served the lookup", 110, a)
 	in := func(d catalog.Duration) float64 { return float64(d) / float64(time.Microsecond) }
-	return r.metric(c, a, classes, micros,
+	return r.metric(c, a, classes, formatMicros,
 		metricOf{"", " p99", func(b *catalog.SampleBucket, _ time.Duration) float64 { return in(b.P99) }},
 		metricOf{" dashed", " p50", func(b *catalog.SampleBucket, _ time.Duration) float64 { return in(b.P50) }})
 }

@@ -103,7 +103,7 @@ type RegionReport struct {
 
 // MakeReport reports what happened in a drill.
 func MakeReport(s Story) Report {
-	d, t := &s.Drill, s.when()
+	d, t := &s.Drill, s.phaseTimes()
 	r := Report{
 		ID: d.ID, Kind: d.Kind, Scope: d.Scope.String(), Region: d.Scope.Region, Fault: d.Fault.Describe(), Reason: d.Reason, Actor: d.Actor, Schedule: d.Schedule, Forced: d.Forced,
 		Coordinator: d.Region, Shape: d.Shape, Objective: d.Objective, State: d.State, Phase: d.Phase,

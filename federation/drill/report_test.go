@@ -21,9 +21,9 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 
 const hostile = "<script>alert(1)</script>\"'&\x1b[31m\u202e\npower {{.}} work"
 
-// practised returns a successful drill of us-west with data from three regions. It ramps for 10 s, holds for 30 s and returns for
+// passedDrill returns a successful drill of us-west with data from three regions. It ramps for 10 s, holds for 30 s and returns for
 // 10 s. The samples extend 20 s beyond each end.
-func practised() Story {
+func passedDrill() Story {
 	begun := noon.Add(time.Second)
 	at := func(s float64) time.Time { return begun.Add(time.Duration(s * float64(time.Second))) }
 	d := catalog.Drill{
@@ -39,15 +39,15 @@ func practised() Story {
 			Drill: d.ID, Region: region, Granted: true, Released: true, Scope: d.Scope, Elapsed: catalog.Duration(d.Shape.Length()),
 			Acks: []catalog.PhaseAck{{Phase: catalog.PhaseRamp, At: at(late)}, {Phase: catalog.PhaseHold, At: at(10 + late)}, {Phase: catalog.PhaseReturn, At: at(40 + late)}, {Phase: catalog.PhaseOver, At: at(50 + late)}},
 		})
-		s.Samples = append(s.Samples, lived(d, region, i))
+		s.Samples = append(s.Samples, regionSamples(d, region, i))
 	}
 	return s
 }
 
 func seconds(n int) catalog.Duration { return catalog.Duration(time.Duration(n) * time.Second) }
 
-// lived returns a region's samples, in which the share of us-west follows the shape of the drill.
-func lived(d catalog.Drill, region string, i int) catalog.DrillSamples {
+// regionSamples returns a region's samples, in which the share of us-west follows the shape of the drill.
+func regionSamples(d catalog.Drill, region string, i int) catalog.DrillSamples {
 	out := catalog.DrillSamples{Drill: d.ID, Region: region, Start: d.Begun.Add(-20 * time.Second), Step: seconds(1)}
 	for s := -20; s < 70; s++ {
 		share := float64(d.Shape.Share(time.Duration(s)*time.Second)) / 1e6
@@ -63,10 +63,10 @@ func lived(d catalog.Drill, region string, i int) catalog.DrillSamples {
 	return out
 }
 
-// spoiled returns the same drill with failures: asia-east kept answering with us-west, lookups failed in us-west, and a real
+// failedDrill returns the same drill with failures: asia-east kept answering with us-west, lookups failed in us-west, and a real
 // failure ended the drill. Its operator has entered malicious text.
-func spoiled() Story {
-	s := practised()
+func failedDrill() Story {
+	s := passedDrill()
 	d := &s.Drill
 	d.Reason, d.Forced = hostile, true
 	d.Ended, d.Outcome, d.Detail = d.Begun.Add(31*time.Second), catalog.OutcomeAborted, "service shop/checkout: it would leave 1 region serving, the policy asks for 2"
@@ -105,7 +105,7 @@ func golden(t *testing.T, name string, got []byte) {
 }
 
 func TestAReportIsWrittenAsTextAndJSON(t *testing.T) {
-	for name, s := range map[string]Story{"passed": practised(), "failed": spoiled()} {
+	for name, s := range map[string]Story{"passed": passedDrill(), "failed": failedDrill()} {
 		r := MakeReport(s)
 		var text bytes.Buffer
 		if err := r.Text(&text); err != nil {
@@ -124,7 +124,7 @@ func TestAReportIsWrittenAsTextAndJSON(t *testing.T) {
 }
 
 func TestReportJSONRoundTrip(t *testing.T) {
-	r := MakeReport(spoiled())
+	r := MakeReport(failedDrill())
 	b, err := json.Marshal(r)
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestReportJSONRoundTrip(t *testing.T) {
 }
 
 func TestReportTextHasNoControlCharacters(t *testing.T) {
-	r := MakeReport(spoiled())
+	r := MakeReport(failedDrill())
 	var text bytes.Buffer
 	if err := r.Text(&text); err != nil {
 		t.Fatal(err)
@@ -190,7 +190,7 @@ func TestReportVerdict(t *testing.T) {
 		}, Passed, "no lookup failed, in 3 regions"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := practised()
+			s := passedDrill()
 			tt.make(&s)
 			r := MakeReport(s)
 			if r.Verdict != tt.want || tt.why != "" && strings.Join(r.Why, "; ") != tt.why {
@@ -204,8 +204,8 @@ func TestReportWithSparseData(t *testing.T) {
 	for name, s := range map[string]Story{
 		"nothing":                {},
 		"pending":                {Drill: catalog.DrillView{Drill: catalog.Drill{ID: "d", Created: noon, State: catalog.DrillPending}}, Now: noon},
-		"samples of no length":   {Drill: practised().Drill, Samples: []catalog.DrillSamples{{Region: "us-west"}}, Now: noon},
-		"samples from elsewhere": {Drill: practised().Drill, Samples: []catalog.DrillSamples{{Region: "mars", Step: 1, Buckets: make([]catalog.SampleBucket, 3)}}, Now: noon},
+		"samples of no length":   {Drill: passedDrill().Drill, Samples: []catalog.DrillSamples{{Region: "us-west"}}, Now: noon},
+		"samples from elsewhere": {Drill: passedDrill().Drill, Samples: []catalog.DrillSamples{{Region: "mars", Step: 1, Buckets: make([]catalog.SampleBucket, 3)}}, Now: noon},
 	} {
 		r := MakeReport(s)
 		var out bytes.Buffer
@@ -225,7 +225,7 @@ func TestReportWithSparseData(t *testing.T) {
 }
 
 func TestTheChartsOfAShortDrillShowTheDrill(t *testing.T) {
-	s := practised() // the drill covers 50 s of the 90 s with samples
+	s := passedDrill() // the drill covers 50 s of the 90 s with samples
 	r := MakeReport(s)
 	a := r.span()
 	drill, shown := r.Ended.Sub(r.Begun), a.to.Sub(a.from)
@@ -244,7 +244,7 @@ func TestTheChartsOfAShortDrillShowTheDrill(t *testing.T) {
 }
 
 func TestReportHTMLSizeIsLimited(t *testing.T) {
-	s := practised()
+	s := passedDrill()
 	s.Regions, s.Samples = nil, nil
 	for i := range 10 {
 		g := catalog.DrillSamples{Region: fmt.Sprintf("region-%d", i), Start: s.Drill.Begun, Step: seconds(1)}

@@ -62,7 +62,7 @@ func (r *Report) describeRequests() string {
 // requestTile is the headline figure for xDS requests.
 func (r *Report) requestTile() tile {
 	t := r.Totals
-	return tile{Value: number(float64(t.Requests.Total)), Label: "xDS requests", Note: number(float64(t.Requests.Errors)) + " errors, " + number(float64(t.LateRequests)) + " late"}
+	return tile{Value: formatNumber(float64(t.Requests.Total)), Label: "xDS requests", Note: formatNumber(float64(t.Requests.Errors)) + " errors, " + formatNumber(float64(t.LateRequests)) + " late"}
 }
 
 // requests draws the requests of each region's xDS clients.
@@ -73,7 +73,7 @@ func (r *Report) requests(a axis, classes map[string]string) *chart {
 			return float64(of(b.Requests)) / step.Seconds()
 		}
 	}
-	return r.metric(c, a, classes, number,
+	return r.metric(c, a, classes, formatNumber,
 		metricOf{"", " all", rate(func(c catalog.RequestCounts) uint64 { return c.Total })},
 		metricOf{" dashed", " to the scope", rate(func(c catalog.RequestCounts) uint64 { return c.Scope })})
 }

@@ -29,8 +29,8 @@ type times struct {
 	begun, shifted, deadline, restored, ended time.Time
 }
 
-// when returns the actual phase boundaries of the drill.
-func (s *Story) when() times {
+// phaseTimes returns the actual phase boundaries of the drill.
+func (s *Story) phaseTimes() times {
 	d := &s.Drill
 	if d.Begun.IsZero() {
 		return times{ended: d.Ended}

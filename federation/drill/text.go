@@ -20,14 +20,14 @@ func (r *Report) Text(to io.Writer) error {
 	line := func(format string, args ...any) {
 		for i, a := range args {
 			if text, ok := a.(string); ok {
-				args[i] = flat(text)
+				args[i] = stripControls(text)
 			}
 		}
 		fmt.Fprintf(w, format+"\n", args...)
 	}
 	line("%s: %s", strings.ToUpper(string(r.Verdict)), strings.Join(r.Why, "; "))
 	line("")
-	line("drill\t%s, %s", r.ID, r.what())
+	line("drill\t%s, %s", r.ID, r.describeAction())
 	line("by\t%s", r.by())
 	if r.Reason != "" {
 		line("reason\t%s", r.Reason)
@@ -36,7 +36,7 @@ func (r *Report) Text(to io.Writer) error {
 	if r.Objective > 0 {
 		line("objective\t%s after the ramp, no answer points to %s", time.Duration(r.Objective), r.Scope)
 	}
-	line("ran\t%s", r.ran())
+	line("ran\t%s", r.describeTimes())
 	line("outcome\t%s", r.outcome())
 	line("answers\t%d lookups, %d failed, %d pointed to %s, %d of them late", r.Totals.Lookups, r.Totals.Failed, r.Totals.Scope, r.Scope, r.Totals.Late)
 	if r.Totals.Requests.Total > 0 {
@@ -59,7 +59,7 @@ func (r *Report) Text(to io.Writer) error {
 	for i := range r.Regions {
 		g := &r.Regions[i]
 		line("%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s", g.Region, g.Vote, cmp.Or(r.shift(g), "-"), g.Tally.Lookups, g.Tally.Failed,
-			g.Tally.Scope, g.Tally.Late, latency(g.P50), latency(g.P99), g.Verdict, strings.Join(append(reasonOf(g), g.Why...), "; "))
+			g.Tally.Scope, g.Tally.Late, formatLatency(g.P50), formatLatency(g.P99), g.Verdict, strings.Join(append(reasonOf(g), g.Why...), "; "))
 	}
 	line("")
 	_ = w.Flush()
@@ -77,9 +77,9 @@ func (r *Report) Text(to io.Writer) error {
 	return w.Flush()
 }
 
-// flat drops control characters, so that a reason can neither move the cursor nor
+// stripControls drops control characters, so that a reason can neither move the cursor nor
 // pass for a line of its own.
-func flat(s string) string {
+func stripControls(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r == '\n' || r == '\t':
@@ -98,8 +98,8 @@ func reasonOf(g *RegionReport) []string {
 	return []string{g.Vote + ": " + g.Reason}
 }
 
-// what describes what the drill did.
-func (r *Report) what() string {
+// describeAction describes what the drill did.
+func (r *Report) describeAction() string {
 	if r.Kind == catalog.DrillIsolate {
 		return "isolation of " + r.Scope
 	}
@@ -124,8 +124,8 @@ func describeShape(s catalog.Shape) string {
 	return fmt.Sprintf("ramp %s, hold %s, return %s", time.Duration(s.Ramp), time.Duration(s.Hold), time.Duration(s.Return))
 }
 
-// ran formats the start and the end of the drill.
-func (r *Report) ran() string {
+// describeTimes formats the start and the end of the drill.
+func (r *Report) describeTimes() string {
 	switch {
 	case r.Begun.IsZero():
 		return "never"
@@ -156,8 +156,8 @@ func (r *Report) shift(g *RegionReport) string {
 
 func clock(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
-// latency writes a short duration, "-" for none.
-func latency(d catalog.Duration) string {
+// formatLatency writes a short duration, "-" for none.
+func formatLatency(d catalog.Duration) string {
 	if d == 0 {
 		return "-"
 	}

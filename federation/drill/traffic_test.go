@@ -22,7 +22,7 @@ func hasFinding(p Plan, code string) bool {
 
 func TestPlanWeightsLoadsByMeasuredTraffic(t *testing.T) {
 	everywhere := []string{"asia-east", "eu-central", "us-west"}
-	w := newWorld(served("cart", everywhere...), served("checkout", everywhere...))
+	w := newWorld(serviceIn("cart", everywhere...), serviceIn("checkout", everywhere...))
 	w = w.policy("default", catalog.Policy{RegionOrder: []string{"eu-central"}})
 	for _, tc := range []struct {
 		name    string
@@ -65,7 +65,7 @@ func asFaultDrill(d *catalog.Drill) {
 func TestFaultDrillNeedsOpenGatesButNoOtherRegion(t *testing.T) {
 	d := evacuation("us-west")
 	asFaultDrill(&d)
-	w := newWorld(served("checkout", "eu-central")).safety("shop/checkout", catalog.Safety{MinRegions: 1, Gates: []string{"shop"}})
+	w := newWorld(serviceIn("checkout", "eu-central")).safety("shop/checkout", catalog.Safety{MinRegions: 1, Gates: []string{"shop"}})
 	if p := MakePlan(w, d); len(p.Unsafe()) > 0 || !hasFinding(p, NoXDSTraffic) || p.Fault != "status 503 for 20% of the requests" {
 		t.Errorf("without traffic, expected only a warning, found %+v", p)
 	}
@@ -85,7 +85,7 @@ func TestFaultDrillNeedsOpenGatesButNoOtherRegion(t *testing.T) {
 
 // withOnlyRequests replaces the lookups of every second by 200 requests, of which some go to the scope.
 func withOnlyRequests(toScope uint64) Story {
-	s := practised()
+	s := passedDrill()
 	for _, samples := range s.Samples {
 		for i := range samples.Buckets {
 			samples.Buckets[i] = catalog.SampleBucket{Requests: catalog.RequestCounts{Total: 200, Errors: 4, Scope: toScope}}
@@ -95,7 +95,7 @@ func withOnlyRequests(toScope uint64) Story {
 }
 
 func TestReportJudgesXDSRequests(t *testing.T) {
-	fault, unusedFault := withOnlyRequests(200), practised()
+	fault, unusedFault := withOnlyRequests(200), passedDrill()
 	asFaultDrill(&fault.Drill.Drill)
 	asFaultDrill(&unusedFault.Drill.Drill)
 	for _, tc := range []struct {
@@ -124,7 +124,7 @@ func TestReportJudgesXDSRequests(t *testing.T) {
 }
 
 func TestAFaultDrillHasNoLateAnswers(t *testing.T) {
-	s := practised()
+	s := passedDrill()
 	asFaultDrill(&s.Drill.Drill)
 	for _, samples := range s.Samples {
 		for i := range samples.Buckets {
@@ -138,7 +138,7 @@ func TestAFaultDrillHasNoLateAnswers(t *testing.T) {
 
 func TestPlanWeightsLoadsByDeclaredDemand(t *testing.T) {
 	capacity := &catalog.Capacity{RequestsPerEndpoint: 1000, UnreportedDemand: map[string]uint32{"us-west": 600, "eu-central": 200}}
-	w := newWorld(served("cart", "asia-east", "eu-central", "us-west")).
+	w := newWorld(serviceIn("cart", "asia-east", "eu-central", "us-west")).
 		policy("shop/cart", catalog.Policy{RegionOrder: []string{"eu-central"}, Capacity: capacity})
 	want := []Load{{"us-west", true, 750_000, 0}, {"eu-central", false, 250_000, 1_000_000}}
 	if got := MakePlan(w, evacuation("us-west")).Load; !slices.Equal(got, want) {

@@ -1,8 +1,10 @@
 package drill
 
 import (
-	"strings"
+	"slices"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -10,7 +12,7 @@ import (
 
 func TestAPlanIncludesTheVersionsOfAService(t *testing.T) {
 	// The parent is only in asia-east. All of its traffic goes to a version with another port.
-	parent, version := served("checkout", "asia-east"), served("v2", "eu-central", "us-west")
+	parent, version := serviceIn("checkout", "asia-east"), serviceIn("v2", "eu-central", "us-west")
 	for number, s := range map[uint16]*catalog.Service{80: parent, 81: version} {
 		s.Ports = []catalog.Port{{Protocol: catalog.TCP, Number: number}}
 		for _, b := range s.Backends {
@@ -21,12 +23,19 @@ func TestAPlanIncludesTheVersionsOfAService(t *testing.T) {
 	parent.Versions = map[traffic.Target]*catalog.Service{backend.Target(): version}
 	parent.Traffic = &traffic.Config{Splits: []traffic.Split{{Port: 80, Backends: []traffic.Backend{backend}}}}
 
-	got := told(MakePlan(newWorld(parent).safety("shop/checkout", catalog.Safety{MinRegions: 1}), evacuation("us-west")))
-	if want := "from us-west: us-west(drilled) 100->0 eu-central 0->100"; !strings.Contains(got, want) || strings.Contains(got, "blocks") {
-		t.Errorf("want %q and no blocking finding in:\n%s", want, got)
+	plan := MakePlan(newWorld(parent).safety("shop/checkout", catalog.Safety{MinRegions: 1}), evacuation("us-west"))
+	if diff := cmp.Diff([]groupSummary{movedToEurope("shop/checkout")}, summarizeGroups(plan)); diff != "" {
+		t.Errorf("groups (-want +got):\n%s", diff)
 	}
-	got = told(MakePlan(newWorld(parent).safety("shop/checkout", catalog.Safety{MinRegions: 2}), evacuation("us-west")))
-	if want := "blocks under-min-regions service shop/checkout"; !strings.Contains(got, want) {
-		t.Errorf("want %q in:\n%s", want, got)
+	if blocking := plan.Unsafe(); len(blocking) > 0 {
+		t.Errorf("want no blocking finding, got %q", blocking)
+	}
+
+	plan = MakePlan(newWorld(parent).safety("shop/checkout", catalog.Safety{MinRegions: 2}), evacuation("us-west"))
+	tooFewRegions := func(f Finding) bool {
+		return f.Severity == Blocks && f.Code == UnderMinRegions && f.Subject == "service shop/checkout"
+	}
+	if !slices.ContainsFunc(plan.Findings, tooFewRegions) {
+		t.Errorf("want the blocking finding %s for shop/checkout, got %v", UnderMinRegions, plan.Findings)
 	}
 }

@@ -71,8 +71,8 @@ func (w *World) GivingWay(d catalog.Drill) []catalog.DrillView {
 	return slices.DeleteFunc(w.overlapping(d), func(o catalog.DrillView) bool { return !o.ByUser() })
 }
 
-// holds reports whether an endpoint is in the scope.
-func holds(s catalog.Scope, region, cluster, zone string) bool {
+// scopeContains reports whether an endpoint is in the scope.
+func scopeContains(s catalog.Scope, region, cluster, zone string) bool {
 	return region == s.Region && (s.Zone == "" || zone == s.Zone) && (s.Cluster == "" || cluster == s.Cluster)
 }
 
@@ -86,7 +86,7 @@ func touched(s catalog.Scope, service *catalog.Service) bool {
 			continue
 		}
 		for j := range b.Set.Endpoints {
-			if holds(s, b.Region, b.Set.Cluster, b.Set.Endpoints[j].Zone) {
+			if scopeContains(s, b.Region, b.Set.Cluster, b.Set.Endpoints[j].Zone) {
 				return true
 			}
 		}

@@ -27,9 +27,9 @@ func newWorld(services ...*catalog.Service) World {
 	return w
 }
 
-// served returns a service with endpoints in each location, which is REGION or REGION/ZONE/CLUSTER. The suffix !N makes N of a
+// serviceIn returns a service with endpoints in each location, which is REGION or REGION/ZONE/CLUSTER. The suffix !N makes N of a
 // location's endpoints unhealthy.
-func served(name string, at ...string) *catalog.Service {
+func serviceIn(name string, at ...string) *catalog.Service {
 	s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: name}}
 	slices.Sort(at)
 	for i, place := range at {
@@ -75,9 +75,9 @@ func (w World) safety(name string, s catalog.Safety) World {
 	return w.policy(name, catalog.Policy{Safety: &s})
 }
 
-// grid returns a world with the given numbers of services and regions. If unlike is true, the services differ slightly from each
+// largeWorld returns a world with the given numbers of services and regions. If unlike is true, the services differ slightly from each
 // other.
-func grid(services, regions int, unlike bool) World {
+func largeWorld(services, regions int, unlike bool) World {
 	w := newWorld()
 	for r := range regions {
 		name := fmt.Sprintf("region-%d", r)

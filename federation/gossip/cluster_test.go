@@ -24,8 +24,8 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 	w.noDigests.Store(true)
 
 	w.sub("a flip reaches everybody at once", func(t *testing.T) {
-		us.emit(flip("e1", 1))
-		t.Logf("took %v", w.everywhere("e1"))
+		us.emit(healthDelta("e1", 1))
+		t.Logf("took %v", w.awaitEverywhere("e1"))
 	})
 	w.sub("round-trip times and clock skew are measured", func(*testing.T) {
 		w.until("rtt of eu and asia", func() bool { return us.RTT("eu") > 0 && us.RTT("asia") > 0 })
@@ -56,10 +56,10 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 			t.Errorf("eu/r1 was found at %s, where eu/r0 is", at)
 		}
 	})
-	w.sub("keys rotate while gossip goes on", func(t *testing.T) { rotate(t, w) })
-	w.sub("flips reach asia through eu while us and asia are cut", func(t *testing.T) { detour(t, w) })
-	w.sub("flips reach everybody at 20 % loss", func(t *testing.T) { lossy(t, w) })
-	w.sub("too many flips become a resync", func(t *testing.T) { flood(t, w) })
+	w.sub("keys rotate while gossip goes on", func(t *testing.T) { testKeyRotation(t, w) })
+	w.sub("flips reach asia through eu while us and asia are cut", func(t *testing.T) { testDetour(t, w) })
+	w.sub("flips reach everybody at 20 % loss", func(t *testing.T) { testPacketLoss(t, w) })
+	w.sub("too many flips become a resync", func(t *testing.T) { testFlood(t, w) })
 	w.sub("a region that is killed is silent for all others, and nobody else", func(t *testing.T) {
 		for i := range 2 {
 			w.get("asia", i).kill()
@@ -82,27 +82,27 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 	})
 }
 
-// flipTen emits ten health changes, and waits for the given number of deliveries. Gossip can miss a replica by chance, which then
+// emitTen emits ten health changes, and waits for the given number of deliveries. Gossip can miss a replica by chance, which then
 // catches up when digests are compared.
-func flipTen(w *world, name string, first uint64, pairs int) {
+func emitTen(w *world, name string, first uint64, pairs int) {
 	w.t.Helper()
 	var names []string
 	for i := range uint64(10) {
 		names = append(names, fmt.Sprint(name, i))
-		w.get("us", 0).emit(flip(names[i], first+i))
+		w.get("us", 0).emit(healthDelta(names[i], first+i))
 	}
-	took := w.until("nearly all flips by gossip", func() bool { return w.holding(names...) >= pairs })
+	took := w.until("nearly all flips by gossip", func() bool { return w.deliveries(names...) >= pairs })
 	w.t.Logf("took %v", took)
 	w.noDigests.Store(false)
 	defer w.noDigests.Store(true)
-	w.until("all flips everywhere", func() bool { return w.holding(names...) == len(names)*len(w.all()) })
+	w.until("all flips everywhere", func() bool { return w.deliveries(names...) == len(names)*len(w.all()) })
 }
 
-// detour cuts one of the two paths between regions.
-func detour(t *testing.T, w *world) {
+// testDetour cuts one of the two paths between regions.
+func testDetour(t *testing.T, w *world) {
 	us := w.get("us", 0)
 	w.setCut("us", "asia", true)
-	flipTen(w, "detour", 50, 50) // the replicas of us and eu account for only 40 deliveries
+	emitTen(w, "detour", 50, 50) // the replicas of us and eu account for only 40 deliveries
 	took := w.until("asia silent for us only", func() bool {
 		us, _ := w.get("us", 0).Reach()
 		eu, _ := w.get("eu", 0).Reach()
@@ -113,14 +113,14 @@ func detour(t *testing.T, w *world) {
 	w.until("asia back", func() bool { s, _ := us.Reach(); return !s["asia"] })
 }
 
-func lossy(_ *testing.T, w *world) {
+func testPacketLoss(_ *testing.T, w *world) {
 	w.loss.Store(20)
 	defer w.loss.Store(0)
-	flipTen(w, "lossy", 70, 55)
+	emitTen(w, "lossy", 70, 55)
 }
 
-// rotate changes the gossip key while health changes are being sent.
-func rotate(t *testing.T, w *world) {
+// testKeyRotation changes the gossip key while health changes are being sent.
+func testKeyRotation(t *testing.T, w *world) {
 	next := []byte("another key of thirty-two bytes.")
 	for _, n := range w.all() {
 		if _, err := n.Keyring().Install(next); err != nil {
@@ -131,8 +131,8 @@ func rotate(t *testing.T, w *world) {
 	step := func(n *node) {
 		seq++
 		name := fmt.Sprintf("k%d", seq)
-		n.emit(flip(name, seq))
-		w.everywhere(name)
+		n.emit(healthDelta(name, seq))
+		w.awaitEverywhere(name)
 	}
 	for _, n := range w.all() {
 		if err := n.Keyring().Use(KeyID(next)); err != nil {
@@ -151,12 +151,12 @@ func rotate(t *testing.T, w *world) {
 	}
 }
 
-// flood changes the health of more endpoints than gossip carries.
-func flood(t *testing.T, w *world) {
+// testFlood changes the health of more endpoints than gossip carries.
+func testFlood(t *testing.T, w *world) {
 	w.noDigests.Store(false) // digests make up for a resync that fails
 	d := catalog.HealthDelta{Cluster: testCluster}
 	for i := range uint64(2000) {
-		d.Changes = append(d.Changes, flip(fmt.Sprintf("f%d", i), 100+i).Changes...)
+		d.Changes = append(d.Changes, healthDelta(fmt.Sprintf("f%d", i), 100+i).Changes...)
 	}
 	us := w.get("us", 1)
 	us.emit(d)
@@ -168,7 +168,7 @@ func flood(t *testing.T, w *world) {
 func TestDigestsCatchUpLateReplica(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 1)
-	w.get("us", 0).emit(flip("before", 1))
+	w.get("us", 0).emit(healthDelta("before", 1))
 	w.until("all see all", w.converged)
 	late := w.add(NodeName{"asia", "r0"})
 	late.start()
@@ -180,7 +180,7 @@ func TestLeaveRemovesMemberImmediately(t *testing.T) {
 	w := newWorld(t, "us eu", 1)
 	w.until("all see all", w.converged)
 	us, eu := w.get("us", 0), w.get("eu", 0)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if err := eu.Leave(ctx); err != nil {
 		t.Fatal(err)
@@ -199,7 +199,7 @@ func TestRejoinAtNewAddressAfterLeave(t *testing.T) {
 	w := newWorld(t, "us eu", 2)
 	w.until("all see all", w.converged)
 	before := w.get("eu", 0)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if err := before.Leave(ctx); err != nil {
 		t.Fatal(err)
@@ -222,14 +222,14 @@ func TestRejoinAtNewAddressAfterLeave(t *testing.T) {
 // other addresses later.
 func TestGossipPrefersHostNameToAnnouncedAddress(t *testing.T) {
 	t.Parallel()
-	deaf, err := net.ListenPacket("udp", "127.0.0.1:0") // never read
+	unread, err := net.ListenPacket("udp", "127.0.0.1:0") // never read
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer deaf.Close()
+	defer unread.Close()
 	w := newWorld(t, "us eu", 1)
 	asia := w.addAs(NodeName{"asia", "r0"}, func(c *Config, record *catalog.Replica) {
-		c.Advertise = deaf.LocalAddr().(*net.UDPAddr).AddrPort()
+		c.Advertise = unread.LocalAddr().(*net.UDPAddr).AddrPort()
 		record.GossipAddress = fmt.Sprintf("balancer.test:%d", c.Conn.LocalAddr().(*net.UDPAddr).Port)
 	})
 	asia.start()
@@ -238,7 +238,7 @@ func TestGossipPrefersHostNameToAnnouncedAddress(t *testing.T) {
 	for _, ask := range []struct {
 		who, whom *node
 		at        net.Addr
-	}{{us, asia, deaf.LocalAddr()}, {asia, us, us.cfg.Conn.LocalAddr()}} {
+	}{{us, asia, unread.LocalAddr()}, {asia, us, us.cfg.Conn.LocalAddr()}} {
 		w.until(fmt.Sprintf("memberlist's probe of %s by %s is answered", ask.whom.name, ask.who.name), func() bool {
 			_, err := ask.who.list.Load().Ping(ask.whom.name.String(), ask.at)
 			return err == nil

@@ -15,7 +15,7 @@ import (
 func TestDeltasConvergeDespiteReorderingLossAndDuplicates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		views := make([]overlay, rapid.IntRange(2, 6).Draw(t, "replicas"))
-		flips := rapid.SliceOfN(rapid.Custom(drawFlip), 1, 40).Draw(t, "flips")
+		flips := rapid.SliceOfN(rapid.Custom(drawHealthDelta), 1, 40).Draw(t, "flips")
 		for seq, d := range flips {
 			d.Changes[0].Version.Seq = uint64(seq + 1) // the owner never reuses a sequence number
 		}
@@ -38,8 +38,8 @@ func TestDeltasConvergeDespiteReorderingLossAndDuplicates(t *testing.T) {
 	})
 }
 
-func drawFlip(t *rapid.T) catalog.HealthDelta {
-	d := flip(rapid.SampledFrom([]string{"e1", "e2", "e3", "e4"}).Draw(t, "endpoint"), 0)
+func drawHealthDelta(t *rapid.T) catalog.HealthDelta {
+	d := healthDelta(rapid.SampledFrom([]string{"e1", "e2", "e3", "e4"}).Draw(t, "endpoint"), 0)
 	d.Changes[0].Health = catalog.Health(rapid.IntRange(0, int(catalog.Draining)).Draw(t, "health"))
 	return d
 }

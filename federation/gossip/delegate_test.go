@@ -120,7 +120,7 @@ func TestAResyncIsAnnouncedOncePerVersion(t *testing.T) {
 func TestOutboxReplacesOlderChange(t *testing.T) {
 	o := newOutbox(func() int { return 3 })
 	for seq := range uint64(10) {
-		o.change(testCluster, flip("e1", seq).Changes[0])
+		o.change(testCluster, healthDelta("e1", seq).Changes[0])
 	}
 	messages := o.queue.GetBroadcasts(2, 10000)
 	if len(messages) != 1 || o.pending() != 1 || o.full(testCluster, maxQueued-1) {

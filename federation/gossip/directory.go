@@ -114,10 +114,10 @@ func (d *directory) member(n NodeName) bool {
 	return ok
 }
 
-// sibling reports whether the address may belong to a replica of the local region. That
+// isLocalReplica reports whether the address may belong to a replica of the local region. That
 // includes any address on such a replica's machine that is not known to belong to another
 // replica.
-func (d *directory) sibling(a netip.AddrPort) bool {
+func (d *directory) isLocalReplica(a netip.AddrPort) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	near := false

@@ -27,7 +27,7 @@ var (
 )
 
 func TestMessageRoundTrip(t *testing.T) {
-	d := flip("e1", 3)
+	d := healthDelta("e1", 3)
 	wire, refused := encodeDelta(d, maxPacketMessage)
 	if got, err := decodeDelta(wire[0]); refused != 0 || err != nil || !reflect.DeepEqual(got, d) {
 		t.Errorf("delta: %v, %v", got, err)
@@ -54,9 +54,9 @@ func TestMessageRoundTrip(t *testing.T) {
 func TestEncodeDeltaSplitsAndCountsRefusedChanges(t *testing.T) {
 	d := catalog.HealthDelta{Cluster: testCluster}
 	for i := range uint64(100) {
-		d.Changes = append(d.Changes, flip("an-endpoint-with-a-long-name", i).Changes...)
+		d.Changes = append(d.Changes, healthDelta("an-endpoint-with-a-long-name", i).Changes...)
 	}
-	d.Changes = append(d.Changes, flip("", 1).Changes[0], flip("a\nb", 1).Changes[0])
+	d.Changes = append(d.Changes, healthDelta("", 1).Changes[0], healthDelta("a\nb", 1).Changes[0])
 	messages, refused := encodeDelta(d, maxPacketMessage)
 	n := 0
 	for _, m := range messages {
@@ -72,7 +72,7 @@ func TestEncodeDeltaSplitsAndCountsRefusedChanges(t *testing.T) {
 }
 
 func FuzzUserMessagesNeverPanicAndReadBackAsWritten(f *testing.F) {
-	wire, _ := encodeDelta(flip("e1", 3), maxPacketMessage)
+	wire, _ := encodeDelta(healthDelta("e1", 3), maxPacketMessage)
 	f.Add(wire[0])
 	f.Add(encodeResync(resync{Cluster: "eu-1", Version: someVersion, Origin: someNode}))
 	f.Add(encodeDigests(someNode, someDigests))
@@ -123,7 +123,7 @@ func FuzzEchoesNeverPanicAndAreNeverAmplified(f *testing.F) {
 		if r, err := decodeReply(b); err == nil {
 			o.reply(now, int64(now), r)
 		}
-		o.judge(now, func(string) (time.Duration, bool) { return verdict.Never, true })
+		o.detectFailures(now, func(string) (time.Duration, bool) { return verdict.Never, true })
 	})
 }
 
@@ -133,11 +133,11 @@ func FuzzPacketsNeverPanic(f *testing.F) {
 	tr := &transport{
 		passes:  func(netip.AddrPort) bool { return true },
 		keyring: ring, domain: []byte("acme.example"), metrics: m,
-		packets: make(chan *memberlist.Packet, 1),
-		echo:    func(b []byte, _ netip.AddrPort, _ *tunnel) { decodeRequest(b); decodeReply(b) },
+		packets:        make(chan *memberlist.Packet, 1),
+		countHeartbeat: func(b []byte, _ netip.AddrPort, _ *tunnel) { decodeRequest(b); decodeReply(b) },
 	}
-	f.Add([]byte{kindEcho, sealVersion})
-	f.Add(ring.seal([]byte{kindEcho}, encodeRequest(someRequest), tr.additional(kindEcho)))
+	f.Add([]byte{kindHeartbeat, sealVersion})
+	f.Add(ring.seal([]byte{kindHeartbeat}, encodeRequest(someRequest), tr.additional(kindHeartbeat)))
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		tr.packet(b, netip.MustParseAddrPort("127.0.0.1:1"), nil)
 		_ = checkPacket(b)

@@ -66,7 +66,7 @@ func New(cfg Config) (*Gossip, error) {
 		conn: cfg.Conn, listener: cfg.Listener, dial: g.dialStream, resolve: g.directory.dial,
 		where: g.directory.where, passes: g.passes, tunnelPasses: g.tunnelPasses,
 		advertise: cfg.Advertise, keyring: cfg.Keyring, domain: []byte(cfg.TrustDomain),
-		tunnels: &g.tunnels, echo: g.handleHeartbeat, reliable: g.answer, tunnelled: g.acceptTunnel,
+		tunnels: &g.tunnels, countHeartbeat: g.handleHeartbeat, reliable: g.answer, tunnelled: g.acceptTunnel,
 		log: g.log, metrics: g.metrics,
 	}
 	return g, nil
@@ -141,7 +141,7 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 }
 
 // passes reports whether packets from or to the address may pass now.
-func (g *Gossip) passes(a netip.AddrPort) bool { return !g.cfg.Shut() || g.directory.sibling(a) }
+func (g *Gossip) passes(a netip.AddrPort) bool { return !g.cfg.Shut() || g.directory.isLocalReplica(a) }
 
 // since converts a time to the observer's monotonic clock.
 func (g *Gossip) since(t time.Time) time.Duration { return t.Sub(g.began) }

@@ -86,7 +86,7 @@ func readMessage(from io.Reader) ([]byte, error) {
 	case memberlistPushPull:
 		err = m.pushPull()
 	case memberlistError:
-		_, err = m.record(map[string]field{"Error": {aText, maxText}})
+		_, err = m.record(map[string]field{"Error": {valueText, maxText}})
 	default:
 		err = unsafeMessagef("type %d", kind)
 	}
@@ -98,14 +98,14 @@ func readMessage(from io.Reader) ([]byte, error) {
 
 func (m *messageReader) pushPull() error {
 	header, err := m.record(map[string]field{
-		"Nodes": {aNumber, maxNodes}, "UserStateLen": {aNumber, maxStreamBytes}, "Join": {aFlag, 1},
+		"Nodes": {valueNumber, maxNodes}, "UserStateLen": {valueNumber, maxStreamBytes}, "Join": {valueFlag, 1},
 	})
 	if err != nil {
 		return fmt.Errorf("header: %w", err)
 	}
 	node := map[string]field{
-		"Name": {aText, 2*maxString + 1}, "Addr": {aText, net.IPv6len}, "Port": {aNumber, 1<<16 - 1}, "Meta": {aText, maxText},
-		"Incarnation": {aNumber, 1<<32 - 1}, "State": {aNumber, 3}, "Vsn": {aText, versionBytes},
+		"Name": {valueText, 2*maxString + 1}, "Addr": {valueText, net.IPv6len}, "Port": {valueNumber, 1<<16 - 1}, "Meta": {valueText, maxText},
+		"Incarnation": {valueNumber, 1<<32 - 1}, "State": {valueNumber, 3}, "Vsn": {valueText, versionBytes},
 	}
 	for i := range header["Nodes"] {
 		found, err := m.record(node)

@@ -62,7 +62,7 @@ func TestReadMessageValidatesStream(t *testing.T) {
 	tests := []struct {
 		name    string
 		message []byte
-		words   string // a part of the error, or "" if the message is valid
+		wantErr string // a part of the error, or "" if the message is valid
 	}{
 		{"two nodes and a state", pushPull("state", good, good), ""},
 		{"nothing", pushPull(""), ""},
@@ -99,10 +99,10 @@ func TestReadMessageValidatesStream(t *testing.T) {
 	for _, tt := range tests {
 		got, err := readMessage(bytes.NewReader(tt.message))
 		switch {
-		case tt.words == "" && (err != nil || !bytes.Equal(got, tt.message)):
+		case tt.wantErr == "" && (err != nil || !bytes.Equal(got, tt.message)):
 			t.Errorf("%s: expected it to pass unchanged, found %q, %v", tt.name, got, err)
-		case tt.words != "" && (err == nil || !strings.Contains(err.Error(), tt.words) || got != nil):
-			t.Errorf("%s: expected a refusal with %q, found %v", tt.name, tt.words, err)
+		case tt.wantErr != "" && (err == nil || !strings.Contains(err.Error(), tt.wantErr) || got != nil):
+			t.Errorf("%s: expected a refusal with %q, found %v", tt.name, tt.wantErr, err)
 		}
 	}
 }
@@ -233,26 +233,26 @@ func TestGuardValidatesResponses(t *testing.T) {
 	}
 }
 
-// deaf is a transport that only receives streams.
-type deaf struct {
+// streamOnlyTransport is a transport that only receives streams.
+type streamOnlyTransport struct {
 	streams chan net.Conn
 	packets chan *memberlist.Packet
 }
 
-func (d *deaf) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+func (d *streamOnlyTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return net.IPv4(127, 0, 0, 1), 7946, nil
 }
-func (d *deaf) WriteTo([]byte, string) (time.Time, error) { return time.Now(), nil }
-func (d *deaf) PacketCh() <-chan *memberlist.Packet       { return d.packets }
-func (d *deaf) StreamCh() <-chan net.Conn                 { return d.streams }
-func (d *deaf) Shutdown() error                           { return nil }
-func (d *deaf) DialTimeout(string, time.Duration) (net.Conn, error) {
+func (d *streamOnlyTransport) WriteTo([]byte, string) (time.Time, error) { return time.Now(), nil }
+func (d *streamOnlyTransport) PacketCh() <-chan *memberlist.Packet       { return d.packets }
+func (d *streamOnlyTransport) StreamCh() <-chan net.Conn                 { return d.streams }
+func (d *streamOnlyTransport) Shutdown() error                           { return nil }
+func (d *streamOnlyTransport) DialTimeout(string, time.Duration) (net.Conn, error) {
 	return nil, errShutdown
 }
 
 // A message that passes the validation must not crash a real memberlist.
 func FuzzWhatPassesTheGuardDoesMemberlistNoHarm(f *testing.F) {
-	tr := &deaf{streams: make(chan net.Conn), packets: make(chan *memberlist.Packet)}
+	tr := &streamOnlyTransport{streams: make(chan net.Conn), packets: make(chan *memberlist.Packet)}
 	c := memberlist.DefaultWANConfig()
 	c.Name, c.Transport, c.Logger = "us/r0", tr, log.New(io.Discard, "", 0)
 	c.ProbeInterval, c.PushPullInterval, c.GossipInterval = 0, 0, 0

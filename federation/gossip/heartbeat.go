@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// judgePeriod is how often failure detection runs.
-	judgePeriod = 120 * time.Millisecond
+	// detectionPeriod is how often failure detection runs.
+	detectionPeriod = 120 * time.Millisecond
 	// maxSources limits the senders that are answered per second, and maxPerSource the replies
 	// to each.
 	maxSources   = 4096
@@ -29,9 +29,9 @@ func (g *Gossip) observe(ctx context.Context) {
 	for wait.Poll(ctx, g.observer.nextTick()) {
 		now, clock := g.moment()
 		g.sendHeartbeats(now, clock)
-		if now-judged >= judgePeriod {
+		if now-judged >= detectionPeriod {
 			judged = now
-			g.judge(now)
+			g.detectFailures(now)
 			g.dialSuspects(ctx, now, &dials)
 		}
 	}
@@ -43,19 +43,19 @@ func (g *Gossip) sendHeartbeats(now time.Duration, clock int64) {
 		g.metrics.pauses.Inc()
 	}
 	for _, d := range due {
-		g.metrics.echo(d.to.Region, "sent")
+		g.metrics.countHeartbeat(d.to.Region, "sent")
 		if d.lost {
-			g.metrics.echo(d.to.Region, "lost")
+			g.metrics.countHeartbeat(d.to.Region, "lost")
 		}
-		if err := g.transport.send(kindEcho, encodeRequest(d.request), d.to.NodeName, d.to.UDP); err != nil {
+		if err := g.transport.send(kindHeartbeat, encodeRequest(d.request), d.to.NodeName, d.to.UDP); err != nil {
 			g.log.Debug("echo not sent", "peer", d.to.NodeName.String(), "error", err)
 		}
 	}
 }
 
-// judge runs failure detection and reports changes to the callbacks.
-func (g *Gossip) judge(now time.Duration) {
-	reach, changed := g.observer.judge(now, g.streamEvidence)
+// detectFailures runs failure detection and reports changes to the callbacks.
+func (g *Gossip) detectFailures(now time.Duration) {
+	reach, changed := g.observer.detectFailures(now, g.streamEvidence)
 	if changed {
 		g.metrics.reach(reach)
 		g.cfg.OnReach(reach)
@@ -103,7 +103,7 @@ func (g *Gossip) handleHeartbeat(plain []byte, from netip.AddrPort, by *tunnel) 
 			}
 			return
 		}
-		g.metrics.echo(r.From.Region, "answered")
+		g.metrics.countHeartbeat(r.From.Region, "answered")
 	default:
 		g.metrics.drop(dropUndecodable)
 	}
@@ -124,13 +124,13 @@ func (g *Gossip) answerHeartbeat(now time.Duration, clock int64, plain []byte, f
 	}
 	reply := g.observer.request(now, clock, q)
 	reply.Answered = g.cfg.WallClock().UnixNano()
-	ways := []*tunnel{by}
+	paths := []*tunnel{by}
 	if t := g.tunnels.to(q.From); by == nil && t != nil {
 		t.hear(now)
-		ways = append(ways, t)
+		paths = append(paths, t)
 	}
-	for _, way := range ways {
-		if err := g.transport.sendBy(way, kindEcho, encodeReply(reply, len(plain)), from); err != nil {
+	for _, path := range paths {
+		if err := g.transport.sendBy(path, kindHeartbeat, encodeReply(reply, len(plain)), from); err != nil {
 			g.log.Debug("echo not answered", "peer", q.From.String(), "error", err)
 		}
 	}

@@ -114,8 +114,8 @@ func TestHeartbeatsAreNotSharedForUnreportedRegions(t *testing.T) {
 	o.regions[reported].state.Silent, o.regions[unreported].state.Silent = true, true
 	sent := map[string]int{}
 	for now := tickPeriod; now <= 2*time.Second; now += tickPeriod {
-		o.siblings["r1"].heard = now
-		o.siblings["r1"].summarise(now, []summary{{Region: reported}}, o.summariesFit())
+		o.localReplicas["r1"].heard = now
+		o.localReplicas["r1"].summarise(now, []summary{{Region: reported}}, o.summariesFit())
 		due, _ := o.due(now, 0)
 		for _, d := range due {
 			sent[d.to.Region]++

@@ -123,11 +123,11 @@ func (o *observer) members(now time.Duration) []observed {
 }
 
 func (o *observer) peersLocked() []*peer {
-	list := make([]*peer, 0, len(o.regions)+len(o.siblings))
+	list := make([]*peer, 0, len(o.regions)+len(o.localReplicas))
 	for _, r := range o.regions {
 		list = append(list, r.peers...)
 	}
-	for _, s := range o.siblings {
+	for _, s := range o.localReplicas {
 		list = append(list, s.peer)
 	}
 	return list
@@ -153,14 +153,14 @@ func (o *observer) answers(n NodeName, now time.Duration) bool {
 	if r := o.regions[n.Region]; r != nil {
 		return slices.ContainsFunc(r.peers, answered)
 	}
-	s := o.siblings[n.Name]
+	s := o.localReplicas[n.Name]
 	return s != nil && answered(s.peer)
 }
 
 func (o *observer) alive(name string, now time.Duration) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	s := o.siblings[name]
+	s := o.localReplicas[name]
 	return s != nil && now-s.heard < localDeadAfter
 }
 

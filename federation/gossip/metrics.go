@@ -19,20 +19,20 @@ const (
 )
 
 type metrics struct {
-	echoes   *prometheus.CounterVec
-	messages *prometheus.CounterVec
-	dropped  *prometheus.CounterVec
-	rtt      *prometheus.GaugeVec
-	skew     *prometheus.GaugeVec
-	silent   *prometheus.GaugeVec
-	isolated prometheus.Gauge
-	pauses   prometheus.Counter
+	heartbeats *prometheus.CounterVec
+	messages   *prometheus.CounterVec
+	dropped    *prometheus.CounterVec
+	rtt        *prometheus.GaugeVec
+	skew       *prometheus.GaugeVec
+	silent     *prometheus.GaugeVec
+	isolated   prometheus.Gauge
+	pauses     prometheus.Counter
 
-	mu           sync.Mutex
-	echoCounters map[echoLabels]prometheus.Counter // caches the heartbeat counters, which are slow to look up
+	mu                sync.Mutex
+	heartbeatCounters map[heartbeatLabels]prometheus.Counter // caches the heartbeat counters, which are slow to look up
 }
 
-type echoLabels struct{ region, result string }
+type heartbeatLabels struct{ region, result string }
 
 func newMetrics(reg prometheus.Registerer, queued func() float64) (*metrics, error) {
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
@@ -42,10 +42,10 @@ func newMetrics(reg prometheus.Registerer, queued func() float64) (*metrics, err
 		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "federator_gossip_" + name, Help: help}, labels)
 	}
 	m := &metrics{
-		echoCounters: map[echoLabels]prometheus.Counter{},
+		heartbeatCounters: map[heartbeatLabels]prometheus.Counter{},
 
-		echoes:   counter("echoes_total", "Heartbeats to each region, by result: sent, answered, lost.", "region", "result"),
-		messages: counter("messages_total", "Gossip messages, by direction (in, out) and kind.", "direction", "kind"),
+		heartbeats: counter("echoes_total", "Heartbeats to each region, by result: sent, answered, lost.", "region", "result"),
+		messages:   counter("messages_total", "Gossip messages, by direction (in, out) and kind.", "direction", "kind"),
 		dropped: counter("dropped_total",
 			"Dropped packets, messages and streams, by reason: oversize, undecodable, undecryptable, overflow, rate, "+
 				"unknown, or cut-off (by an isolation drill).", "reason"),
@@ -62,7 +62,7 @@ func newMetrics(reg prometheus.Registerer, queued func() float64) (*metrics, err
 	if reg == nil {
 		return m, nil
 	}
-	for _, c := range []prometheus.Collector{m.echoes, m.messages, m.dropped, m.rtt, m.skew, m.silent, m.isolated, m.pauses, pending} {
+	for _, c := range []prometheus.Collector{m.heartbeats, m.messages, m.dropped, m.rtt, m.skew, m.silent, m.isolated, m.pauses, pending} {
 		if err := reg.Register(c); err != nil {
 			return nil, err
 		}
@@ -72,14 +72,14 @@ func newMetrics(reg prometheus.Registerer, queued func() float64) (*metrics, err
 
 func (m *metrics) drop(reason string) { m.dropped.WithLabelValues(reason).Inc() }
 
-func (m *metrics) echo(region, result string) {
+func (m *metrics) countHeartbeat(region, result string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	labels := echoLabels{region, result}
-	counter := m.echoCounters[labels]
+	labels := heartbeatLabels{region, result}
+	counter := m.heartbeatCounters[labels]
 	if counter == nil {
-		counter = m.echoes.WithLabelValues(region, result)
-		m.echoCounters[labels] = counter
+		counter = m.heartbeats.WithLabelValues(region, result)
+		m.heartbeatCounters[labels] = counter
 	}
 	counter.Inc()
 }

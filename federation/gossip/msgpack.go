@@ -19,10 +19,10 @@ type messageReader struct {
 type kind byte
 
 const (
-	aNumber kind = iota // a non-negative integer
-	aText               // a string or a byte array
-	aFlag
-	nothing
+	valueNumber kind = iota // a non-negative integer
+	valueText               // a string or a byte array
+	valueFlag
+	valueNil
 )
 
 // field describes an expected value: its kind, and its maximum value or length.
@@ -137,7 +137,7 @@ func (m *messageReader) key() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if is != aText || n > maxKey {
+	if is != valueText || n > maxKey {
 		return "", unsafeMessagef("expected the name of a field")
 	}
 	name, err := m.take(n)
@@ -156,11 +156,11 @@ func (m *messageReader) value(want field, known bool) (uint64, error) {
 		limit = maxText
 	}
 	switch {
-	case known && is != nothing && is != want.kind:
+	case known && is != valueNil && is != want.kind:
 		return 0, unsafeMessagef("a value of the wrong kind")
-	case (known || is == aText) && n > limit:
+	case (known || is == valueText) && n > limit:
 		return 0, unsafeMessagef("expected at most %d, found %d", limit, n)
-	case is == aText:
+	case is == valueText:
 		_, err = m.take(n)
 	}
 	return n, err
@@ -175,24 +175,24 @@ func (m *messageReader) head() (kind, uint64, error) {
 	var n uint64
 	switch {
 	case head <= packNumberEnd:
-		return aNumber, uint64(head), nil
+		return valueNumber, uint64(head), nil
 	case head >= packFixText && head <= packFixTextEnd:
-		return aText, uint64(head - packFixText), nil
+		return valueText, uint64(head - packFixText), nil
 	case head == packNil:
-		return nothing, 0, nil
+		return valueNil, 0, nil
 	case head == packFalse || head == packTrue:
-		return aFlag, uint64(head - packFalse), nil
+		return valueFlag, uint64(head - packFalse), nil
 	case head >= packUint8 && head <= packUint64:
 		n, err = m.uint(1 << (head - packUint8))
-		return aNumber, n, err
+		return valueNumber, n, err
 	case head >= packInt8 && head <= packInt64:
 		return m.signed(1 << (head - packInt8))
 	case head >= packBytes8 && head <= packBytes32:
 		n, err = m.uint(1 << (head - packBytes8))
-		return aText, n, err
+		return valueText, n, err
 	case head >= packText8 && head <= packText32:
 		n, err = m.uint(1 << (head - packText8))
-		return aText, n, err
+		return valueText, n, err
 	}
 	return 0, 0, unsafeMessagef("expected a number, a text or a flag, found 0x%02x", head)
 }
@@ -203,5 +203,5 @@ func (m *messageReader) signed(size uint64) (kind, uint64, error) {
 	if err == nil && n>>(8*size-1) != 0 {
 		err = unsafeMessagef("a number below zero")
 	}
-	return aNumber, n, err
+	return valueNumber, n, err
 }

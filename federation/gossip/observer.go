@@ -50,15 +50,15 @@ type observer struct {
 	rules verdict.Rules
 	nonce func() uint64
 
-	mu       sync.Mutex
-	regions  map[string]*region  // the other regions, by name
-	names    []string            // the sorted keys of regions
-	siblings map[string]*sibling // the other replicas of the local region, by name
-	tick     time.Duration       // the time of the last tick
-	period   time.Duration       // the interval until the next tick
-	paused   time.Duration       // when the last pause ended
-	pauses   [verdict.MaxPauses]verdict.Pause
-	reach    Reach
+	mu            sync.Mutex
+	regions       map[string]*region       // the other regions, by name
+	names         []string                 // the sorted keys of regions
+	localReplicas map[string]*localReplica // the other replicas of the local region, by name
+	tick          time.Duration            // the time of the last tick
+	period        time.Duration            // the interval until the next tick
+	paused        time.Duration            // when the last pause ended
+	pauses        [verdict.MaxPauses]verdict.Pause
+	reach         Reach
 }
 
 type region struct {
@@ -68,7 +68,7 @@ type region struct {
 	credit       float64 // the number of heartbeats that are due
 	window       verdict.Window
 	known        time.Duration // when this replica learned of the region
-	echoed       time.Duration // the last reply to one of our heartbeats
+	replied      time.Duration // the last reply to one of our heartbeats
 	streamed     time.Duration // the last data on our stream; reset in a one-way partition
 	dialed       time.Duration // when its replicas were last dialed because of a silence
 	refused      time.Duration // when the last dial began that all its replicas refused
@@ -80,13 +80,13 @@ type region struct {
 }
 
 // evidence is when this replica itself last heard from the region.
-func (r *region) evidence() time.Duration { return max(r.echoed, r.streamed) }
+func (r *region) evidence() time.Duration { return max(r.replied, r.streamed) }
 
-type sibling struct {
+type localReplica struct {
 	*peer
 	heard  time.Duration // when the last reply or request arrived from the replica
 	credit float64
-	// nextSummary is the index of the first region in the next reply; see [sibling.nextRegions].
+	// nextSummary is the index of the first region in the next reply; see [localReplica.nextRegions].
 	nextSummary int
 }
 
@@ -105,13 +105,13 @@ type rttChange struct {
 
 func newObserver(self NodeName, rules verdict.Rules, nonce func() uint64) *observer {
 	return &observer{
-		self:     self,
-		rules:    rules,
-		nonce:    nonce,
-		period:   tickPeriod,
-		regions:  map[string]*region{},
-		siblings: map[string]*sibling{},
-		reach:    Reach{Silent: map[string]bool{}},
+		self:          self,
+		rules:         rules,
+		nonce:         nonce,
+		period:        tickPeriod,
+		regions:       map[string]*region{},
+		localReplicas: map[string]*localReplica{},
+		reach:         Reach{Silent: map[string]bool{}},
 	}
 }
 
@@ -144,7 +144,7 @@ func (o *observer) takePeers() map[NodeName]*peer {
 		}
 		r.peers = nil
 	}
-	for _, s := range o.siblings {
+	for _, s := range o.localReplicas {
 		known[s.NodeName] = s.peer
 		s.peer = nil
 	}
@@ -153,17 +153,17 @@ func (o *observer) takePeers() map[NodeName]*peer {
 
 func (o *observer) place(now time.Duration, p *peer) {
 	if p.Region == o.self.Region {
-		s := o.siblings[p.Name]
+		s := o.localReplicas[p.Name]
 		if s == nil {
-			s = &sibling{heard: verdict.Never}
-			o.siblings[p.Name] = s
+			s = &localReplica{heard: verdict.Never}
+			o.localReplicas[p.Name] = s
 		}
 		s.peer = p
 		return
 	}
 	r := o.regions[p.Region]
 	if r == nil {
-		r = &region{name: p.Region, known: now, echoed: verdict.Never, streamed: verdict.Never}
+		r = &region{name: p.Region, known: now, replied: verdict.Never, streamed: verdict.Never}
 		o.regions[p.Region] = r
 	}
 	r.peers = append(r.peers, p)
@@ -171,7 +171,7 @@ func (o *observer) place(now time.Duration, p *peer) {
 
 // prune drops the regions and local replicas that have no peer, and sorts the rest.
 func (o *observer) prune() {
-	maps.DeleteFunc(o.siblings, func(_ string, s *sibling) bool { return s.peer == nil })
+	maps.DeleteFunc(o.localReplicas, func(_ string, s *localReplica) bool { return s.peer == nil })
 	maps.DeleteFunc(o.regions, func(_ string, r *region) bool { return len(r.peers) == 0 })
 	o.names = slices.Sorted(maps.Keys(o.regions))
 	for _, r := range o.regions {
@@ -190,7 +190,7 @@ func (o *observer) due(now time.Duration, clock int64) (list []dispatch, paused 
 	}
 	o.tick = now
 	o.period = o.periodAt(now)
-	others, fit := o.liveLocalReplicas(now), len(o.siblings) == 0 || o.summariesFit()
+	others, fit := o.liveLocalReplicas(now), len(o.localReplicas) == 0 || o.summariesFit()
 	for _, r := range o.regions {
 		if !fit {
 			others = o.reportingReplicas(now, r.name)
@@ -203,7 +203,7 @@ func (o *observer) due(now time.Duration, clock int64) (list []dispatch, paused 
 		}
 	}
 	room := o.summariesSize()
-	for _, s := range o.siblings {
+	for _, s := range o.localReplicas {
 		s.credit = min(s.credit+localHeartbeatRate*passed.Seconds(), maxBurst)
 		for ; s.credit >= 1; s.credit-- {
 			list = append(list, o.dispatch(now, clock, s.peer, room))
@@ -233,7 +233,7 @@ func (o *observer) dispatch(now time.Duration, clock int64, p *peer, room int) d
 // heartbeats.
 func (o *observer) liveLocalReplicas(now time.Duration) int {
 	n := 0
-	for _, s := range o.siblings {
+	for _, s := range o.localReplicas {
 		if now-s.heard < localDeadAfter {
 			n++
 		}
@@ -249,7 +249,7 @@ func (o *observer) request(now time.Duration, clock int64, q heartbeatRequest) h
 	if q.From.Region != o.self.Region {
 		return r
 	}
-	s := o.siblings[q.From.Name]
+	s := o.localReplicas[q.From.Name]
 	if s != nil && q.Sent > s.seen {
 		s.seen = q.Sent // a replayed request has an older clock
 		s.heard = now
@@ -275,7 +275,7 @@ func (o *observer) reply(now time.Duration, clock int64, r heartbeatReply) (rtt 
 		return 0, false
 	}
 	if rtt, ok = g.peers[i].answer(now, clock, r); ok {
-		g.echoed = now
+		g.replied = now
 		g.window.Answer(now)
 		if rtt < staleRTT {
 			g.rtt.add(rtt)
@@ -285,7 +285,7 @@ func (o *observer) reply(now time.Duration, clock int64, r heartbeatReply) (rtt 
 }
 
 func (o *observer) handleLocalReply(now time.Duration, clock int64, r heartbeatReply) (rtt time.Duration, ok bool) {
-	s := o.siblings[r.From.Name]
+	s := o.localReplicas[r.From.Name]
 	if s == nil {
 		return 0, false
 	}
@@ -296,10 +296,10 @@ func (o *observer) handleLocalReply(now time.Duration, clock int64, r heartbeatR
 	return rtt, ok
 }
 
-// judge applies the failure detection rules. stream returns when a region's replication stream
+// detectFailures applies the failure detection rules. stream returns when a region's replication stream
 // last delivered bytes, and whether it has caught up. changed reports whether the result
 // differs from the last one.
-func (o *observer) judge(now time.Duration, stream func(region string) (last time.Duration, synced bool)) (reach Reach, changed bool) {
+func (o *observer) detectFailures(now time.Duration, stream func(region string) (last time.Duration, synced bool)) (reach Reach, changed bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	names := o.names
@@ -326,7 +326,7 @@ func (o *observer) judge(now time.Duration, stream func(region string) (last tim
 
 func (o *observer) view(now time.Duration) verdict.Observer {
 	v := verdict.Observer{Now: now, Paused: o.paused, Pauses: o.pauses, Sibling: verdict.Never}
-	for _, s := range o.siblings {
+	for _, s := range o.localReplicas {
 		v.Sibling = max(v.Sibling, s.heard)
 	}
 	return v
@@ -336,7 +336,7 @@ func (o *observer) view(now time.Duration) verdict.Observer {
 // ever did, it returns when this replica learned of the region.
 func (o *observer) evidence(r *region) time.Duration {
 	last := r.evidence()
-	for _, s := range o.siblings {
+	for _, s := range o.localReplicas {
 		if seen, ok := s.summaries[r.name]; ok {
 			last = max(last, seen.evidence)
 		}
@@ -354,7 +354,7 @@ func (o *observer) link(now time.Duration, r *region) verdict.Link {
 	l.Refuses = r.refused > l.Evidence
 	l.Sent = o.rules.SentSince(&r.window, now, l.Evidence)
 	l.BackSent, l.BackAnswered = r.window.Sum(now, o.rules.Back)
-	for _, s := range o.siblings {
+	for _, s := range o.localReplicas {
 		if seen, ok := s.summaries[r.name]; ok && seen.fresh(now) {
 			l.Sent += o.rules.ShareSince(seen.backSent, now, l.Evidence)
 			l.BackSent += seen.backSent

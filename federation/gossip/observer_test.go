@@ -99,7 +99,7 @@ func (f *fabric) tick(n NodeName) {
 	for _, d := range due {
 		f.send(n, d.to.NodeName, encodeRequest(d.request))
 	}
-	if reach, changed := o.judge(f.now, func(region string) (time.Duration, bool) { return f.stream(n, region), true }); changed {
+	if reach, changed := o.detectFailures(f.now, func(region string) (time.Duration, bool) { return f.stream(n, region), true }); changed {
 		for r, silent := range reach.Silent {
 			if silent {
 				f.verdicts = append(f.verdicts, fmt.Sprintf("%s finds %s silent", n, r))
@@ -182,16 +182,16 @@ func TestObserverLearnsFromLocalReplicasAfterRestart(t *testing.T) {
 	f.run(t, 10*time.Second)
 	f.down[NodeName{"eu", "r0"}], f.down[NodeName{"eu", "r1"}] = true, true
 	f.run(t, 10*time.Second)
-	anew := NodeName{"us", "r1"}
+	recreated := NodeName{"us", "r1"}
 	var targets []target
 	for n := range f.observers {
 		targets = append(targets, target{NodeName: n})
 	}
-	o := newObserver(anew, verdict.Standard(), f.rng.Uint64)
+	o := newObserver(recreated, verdict.Standard(), f.rng.Uint64)
 	o.setPeers(f.now, targets)
 	o.tick, o.paused = f.now, f.now // a real observer's clock would start at zero, but the fabric's keeps running
 	o.pauses[0] = verdict.Pause{From: f.now, To: f.now}
-	f.observers[anew], f.verdicts = o, nil
+	f.observers[recreated], f.verdicts = o, nil
 	f.run(t, time.Second)
 	if len(f.verdicts) != 1 || f.verdicts[0] != "us/r1 finds eu silent" {
 		t.Errorf("expected the new one to find eu silent within a second, and no other verdict, found %v", f.verdicts)
@@ -311,7 +311,7 @@ func TestObserverForgetsRemovedRegion(t *testing.T) {
 	o := newObserver(NodeName{"us", "r0"}, verdict.Standard(), func() uint64 { return 1 })
 	o.setPeers(0, []target{{NodeName: NodeName{"eu", "r0"}}, {NodeName: NodeName{"us", "r1"}}})
 	o.setPeers(0, nil)
-	if reach, _ := o.judge(time.Second, func(string) (time.Duration, bool) { return 0, true }); len(reach.Silent) != 0 || reach.Isolated {
+	if reach, _ := o.detectFailures(time.Second, func(string) (time.Duration, bool) { return 0, true }); len(reach.Silent) != 0 || reach.Isolated {
 		t.Errorf("reach is %+v", reach)
 	}
 }

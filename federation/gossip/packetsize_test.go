@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// carriedAnywhere is the largest UDP payload that fits the minimum MTU of IPv6.
-const carriedAnywhere = 1280 - 40 - 8
+// maxSafePayload is the largest UDP payload that fits the minimum MTU of IPv6.
+const maxSafePayload = 1280 - 40 - 8
 
 // Where ICMP is filtered, packets that exceed the path MTU are dropped without notice.
 func TestPacketsFitMinimumMTU(t *testing.T) {
@@ -33,7 +33,7 @@ func TestPacketsFitMinimumMTU(t *testing.T) {
 	var names []string
 	for i := range uint64(400) { // below the threshold for a resync
 		names = append(names, fmt.Sprintf("%s%d", strings.Repeat("e", int(i%200)), i))
-		w.get("us", 0).emit(flip(names[i], i+1))
+		w.get("us", 0).emit(healthDelta(names[i], i+1))
 	}
 	largest := func(kind byte) int {
 		w.mu.Lock()
@@ -41,12 +41,12 @@ func TestPacketsFitMinimumMTU(t *testing.T) {
 		return w.largest[kind]
 	}
 	w.until("packets that are full", func() bool {
-		return largest(kindEcho) > carriedAnywhere-50 && largest(kindMemberlist) > carriedAnywhere-50
+		return largest(kindHeartbeat) > maxSafePayload-50 && largest(kindMemberlist) > maxSafePayload-50
 	})
-	w.until("nearly all flips by gossip", func() bool { return w.holding(names...) > len(names)*3 })
-	for _, kind := range []byte{kindEcho, kindMemberlist} {
-		if size := largest(kind); size > carriedAnywhere {
-			t.Errorf("expected packets of at most %d bytes, found one of %d that begins with %d", carriedAnywhere, size, kind)
+	w.until("nearly all flips by gossip", func() bool { return w.deliveries(names...) > len(names)*3 })
+	for _, kind := range []byte{kindHeartbeat, kindMemberlist} {
+		if size := largest(kind); size > maxSafePayload {
+			t.Errorf("expected packets of at most %d bytes, found one of %d that begins with %d", maxSafePayload, size, kind)
 		}
 	}
 	for _, n := range w.all() {
@@ -73,7 +73,7 @@ func TestLargePacketsOfOlderReleasesAreAccepted(t *testing.T) {
 	if err != nil || q.From != someNode {
 		t.Errorf("expected a request of 1300 bytes to be read, found %v, %v", q, err)
 	}
-	if reply := encodeReply(someReply, len(old)); len(reply)+1+sealOverhead > carriedAnywhere {
+	if reply := encodeReply(someReply, len(old)); len(reply)+1+sealOverhead > maxSafePayload {
 		t.Errorf("it is answered with %d bytes", len(reply))
 	}
 }

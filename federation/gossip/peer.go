@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// outstanding is how many unanswered heartbeats to one peer are remembered; an
+	// maxOutstanding is how many unanswered heartbeats to one peer are remembered; an
 	// answer to an older one is too late to count.
-	outstanding = 64
+	maxOutstanding = 64
 	// A reply that takes longer than staleRTT is not used as a sample, because it waited in a
 	// buffer while a process was paused.
 	staleRTT = 3 * time.Second
-	// answering is how recently a peer must have replied to stay in the round-robin selection.
-	answering = 3 * time.Second
+	// answeringWindow is how recently a peer must have replied to stay in the round-robin selection.
+	answeringWindow = 3 * time.Second
 	// In a region of more than crowdedRegion replicas, one round can take longer than that. A peer then
 	// counts as answering until it misses a heartbeat.
 	crowdedRegion = 5
@@ -40,7 +40,7 @@ type peer struct {
 	skew     skewFilter
 	clock    peerClock
 	seq      uint32
-	sent     [outstanding]sentHeartbeat
+	sent     [maxOutstanding]sentHeartbeat
 	seen     int64 // the latest clock in a request of this peer
 	// missed counts the heartbeats sent since the last reply. The first of them was sent at
 	// missedAt.
@@ -69,7 +69,7 @@ func (p *peer) send(now time.Duration, clock int64, nonce uint64) (q heartbeatRe
 	}
 	p.missed++
 	p.seq++
-	slot := &p.sent[p.seq%outstanding]
+	slot := &p.sent[p.seq%maxOutstanding]
 	lost = slot.waiting
 	*slot = sentHeartbeat{seq: p.seq, nonce: nonce, at: now, clock: clock, waiting: true}
 	return heartbeatRequest{Seq: p.seq, Nonce: nonce, Sent: clock}, lost
@@ -78,7 +78,7 @@ func (p *peer) send(now time.Duration, clock int64, nonce uint64) (q heartbeatRe
 // answer matches a reply to its request and returns the round-trip time. It returns false for
 // an unexpected reply.
 func (p *peer) answer(now time.Duration, clock int64, r heartbeatReply) (rtt time.Duration, ok bool) {
-	slot := &p.sent[r.Seq%outstanding]
+	slot := &p.sent[r.Seq%maxOutstanding]
 	if !slot.waiting || slot.seq != r.Seq || slot.nonce != r.Nonce || slot.clock != r.Sent {
 		return 0, false
 	}
@@ -138,7 +138,7 @@ type peerSelector struct {
 
 func (r *peerSelector) pick(now time.Duration, peers []*peer, doubt bool) *peer {
 	crowded := len(peers) > crowdedRegion
-	answers := func(p *peer) bool { return now-p.evidence < answering || crowded && p.missed == 0 }
+	answers := func(p *peer) bool { return now-p.evidence < answeringWindow || crowded && p.missed == 0 }
 	some := false
 	for _, p := range peers {
 		some = some || !doubt && answers(p)

@@ -24,7 +24,7 @@ func TestRefusedConnectionsSpeedUpDetection(t *testing.T) {
 	} {
 		o := newObserver(NodeName{Region: "west", Name: "w"}, verdict.Standard(), randomNonce)
 		o.setPeers(0, []target{{NodeName: NodeName{Region: "east", Name: "a"}, TCP: "a"}, {NodeName: NodeName{Region: "east", Name: "b"}, TCP: "b"}})
-		o.regions["east"].echoed = c.heard
+		o.regions["east"].replied = c.heard
 		g := &Gossip{observer: o, cfg: Config{
 			Shut:    func() bool { return false },
 			Refuses: func(_ context.Context, address string) bool { return slices.Contains(c.refusing, address) },
@@ -36,13 +36,13 @@ func TestRefusedConnectionsSpeedUpDetection(t *testing.T) {
 			t.Errorf("%s: the same silence is examined again", name)
 		}
 		noStream := func(string) (time.Duration, bool) { return verdict.Never, true }
-		if early, _ := o.judge(1900*ms, noStream); early.Silent["east"] {
+		if early, _ := o.detectFailures(1900*ms, noStream); early.Silent["east"] {
 			t.Errorf("%s: the region is silent within a second", name)
 		}
-		if reach, _ := o.judge(2000*ms, noStream); reach.Silent["east"] != c.silent {
+		if reach, _ := o.detectFailures(2000*ms, noStream); reach.Silent["east"] != c.silent {
 			t.Errorf("%s: expected silent %t after a second", name, c.silent)
 		}
-		o.regions["east"].echoed = 2100 * ms
+		o.regions["east"].replied = 2100 * ms
 		if o.link(3500*ms, o.regions["east"]).Refuses {
 			t.Errorf("%s: a refusal counts for a later silence", name)
 		}

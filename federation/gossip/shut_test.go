@@ -23,7 +23,7 @@ func TestIsolationDrillPassesOnlyLocalReplicas(t *testing.T) {
 		"10.2.0.5:7946": false,
 		"10.9.9.9:7946": false, // an unknown address
 	} {
-		if got := d.sibling(at(address)); got != want {
+		if got := d.isLocalReplica(at(address)); got != want {
 			t.Errorf("%s: expected %v, found %v", address, want, got)
 		}
 	}

@@ -39,7 +39,7 @@ func (o *observer) summariesFit() bool {
 
 // summaries returns this replica's own observations for a reply to another local replica, which is nil
 // if it is not known yet.
-func (o *observer) summaries(now time.Duration, to *sibling) []summary {
+func (o *observer) summaries(now time.Duration, to *localReplica) []summary {
 	names := o.names
 	if to != nil && !o.summariesFit() {
 		names = to.nextRegions(names)
@@ -54,7 +54,7 @@ func (o *observer) summaries(now time.Duration, to *sibling) []summary {
 }
 
 // nextRegions returns as many names as fit into a reply, starting after those of the previous reply.
-func (s *sibling) nextRegions(names []string) (next []string) {
+func (s *localReplica) nextRegions(names []string) (next []string) {
 	for room := maxSummariesSize; len(next) < maxSummaries; s.nextSummary++ {
 		s.nextSummary %= len(names)
 		name := names[s.nextSummary]
@@ -87,7 +87,7 @@ func (p *peer) summarise(now time.Duration, list []summary, complete bool) {
 // remaining regions with it would leave too few for any decision.
 func (o *observer) reportingReplicas(now time.Duration, region string) int {
 	n := 0
-	for _, s := range o.siblings {
+	for _, s := range o.localReplicas {
 		if seen, ok := s.summaries[region]; ok && seen.fresh(now) {
 			n++
 		}

@@ -45,16 +45,16 @@ func TestTCPOnlyReplicasGossipWithoutUDP(t *testing.T) {
 		n.start()
 	}
 	w.until("all see all", w.converged)
-	w.get("eu", 0).emit(flip("from", 1))
-	w.everywhere("from")
-	w.get("us", 0).emit(flip("to", 2))
-	w.everywhere("to")
+	w.get("eu", 0).emit(healthDelta("from", 1))
+	w.awaitEverywhere("from")
+	w.get("us", 0).emit(healthDelta("to", 2))
+	w.awaitEverywhere("to")
 
 	for _, n := range w.all() {
 		for _, other := range n.Members() {
 			name := NodeName{other.Region, other.Name}
 			if tunnel := n.tunnels.to(name); tunnel != nil {
-				tunnel.excuse(-2 * udpLost) // as if the tunnel had been without UDP for long
+				tunnel.resetUDPWait(-2 * udpLost) // as if the tunnel had been without UDP for long
 			}
 			if m := n.member(name); m.LostThere || m.LostHere {
 				t.Errorf("%s reports that UDP to %s is blocked", n.name, name)

@@ -24,7 +24,7 @@ func (o *observer) periodAt(now time.Duration) time.Duration {
 			return tickPeriod
 		}
 	}
-	for _, s := range o.siblings {
+	for _, s := range o.localReplicas {
 		if now-s.heard >= alertAfter {
 			return tickPeriod
 		}

@@ -45,7 +45,7 @@ func TestHeartbeatRateWithUnevenTicks(t *testing.T) {
 	sent := 0
 	for i := range 100 {
 		now := time.Duration(i+1)*idleTickPeriod + time.Duration(i%3)*time.Millisecond
-		o.regions["east"].echoed = now
+		o.regions["east"].replied = now
 		due, _ := o.due(now, 0)
 		sent += len(due)
 	}

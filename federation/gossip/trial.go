@@ -25,7 +25,7 @@ func (g *Gossip) Try(ctx context.Context, who NodeName, at netip.AddrPort) error
 	for seq := uint32(1); ; seq++ {
 		_, clock := g.moment()
 		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: g.self, Sent: clock})
-		if err := g.transport.sendBy(nil, kindEcho, request, at); err != nil {
+		if err := g.transport.sendBy(nil, kindHeartbeat, request, at); err != nil {
 			return fmt.Errorf("UDP to %s: %w", at, err)
 		}
 		select {
@@ -48,7 +48,7 @@ func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain st
 	nonce, answered := randomNonce(), false
 	t := &transport{
 		conn: conn, keyring: ring, domain: []byte(trustDomain), metrics: m, passes: func(netip.AddrPort) bool { return true },
-		echo: func(plain []byte, _ netip.AddrPort, _ *tunnel) {
+		countHeartbeat: func(plain []byte, _ netip.AddrPort, _ *tunnel) {
 			r, err := decodeReply(plain)
 			answered = answered || err == nil && r.Nonce == nonce && r.From == who
 		},
@@ -56,7 +56,7 @@ func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain st
 	b := make([]byte, maxReceived)
 	for seq := uint32(1); ctx.Err() == nil; seq++ {
 		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: self, Sent: time.Now().UnixNano()})
-		if err := t.sendBy(nil, kindEcho, request, at); err != nil {
+		if err := t.sendBy(nil, kindHeartbeat, request, at); err != nil {
 			return fmt.Errorf("UDP to %s: %w", at, err)
 		}
 		for end := time.Now().Add(tryEvery); time.Now().Before(end); {

@@ -123,8 +123,8 @@ func (t *tunnel) hear(now time.Duration) {
 	t.here = now
 }
 
-// excuse restarts the wait for UDP packets, while none are expected.
-func (t *tunnel) excuse(now time.Duration) {
+// resetUDPWait restarts the wait for UDP packets, while none are expected.
+func (t *tunnel) resetUDPWait(now time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.there, t.here = now, now
@@ -253,7 +253,7 @@ func (g *Gossip) openTunnel(ctx context.Context, to target) error {
 		return errors.Join(err, fmt.Errorf("expected %s to answer, found %.64q", to.NodeName, name))
 	}
 	now, _ := g.moment()
-	g.carry(newTunnel(to, g.self, conn, now))
+	g.readTunnel(newTunnel(to, g.self, conn, now))
 	return nil
 }
 
@@ -273,7 +273,7 @@ func (g *Gossip) acceptTunnel(conn net.Conn) {
 		return
 	}
 	now, _ := g.moment()
-	g.carry(newTunnel(peer, name, conn, now))
+	g.readTunnel(newTunnel(peer, name, conn, now))
 }
 
 // isFrom reports whether the given replica is at the other end of a stream, as far as that can
@@ -286,15 +286,15 @@ func (g *Gossip) isFrom(conn net.Conn, who NodeName) bool {
 	return !ok || who == NodeName{Region: region, Name: name}
 }
 
-// carry reads and dispatches the packets of a tunnel until it ends.
-func (g *Gossip) carry(t *tunnel) {
+// readTunnel reads and dispatches the packets of a tunnel until it ends.
+func (g *Gossip) readTunnel(t *tunnel) {
 	t.permanent = g.transport.tcpOnly(t.peer.UDP)
 	if !g.tunnels.add(t) {
 		return
 	}
 	defer g.tunnels.drop(t)
 	var feeding sync.WaitGroup
-	feeding.Go(func() { g.feed(t) })
+	feeding.Go(func() { g.writeTunnel(t) })
 	defer feeding.Wait()
 	defer t.close()
 	in := bufio.NewReader(t.conn)
@@ -311,13 +311,13 @@ func (g *Gossip) carry(t *tunnel) {
 	}
 }
 
-// feed writes packets to a tunnel and tests UDP, until the tunnel fails or UDP works again.
-func (g *Gossip) feed(t *tunnel) {
+// writeTunnel writes packets to a tunnel and tests UDP, until the tunnel fails or UDP works again.
+func (g *Gossip) writeTunnel(t *tunnel) {
 	defer t.close()
 	tick := time.NewTicker(tryUDPEvery)
 	defer tick.Stop()
 	g.tryUDP(t)
-	told := false
+	logged := false
 	for {
 		var frame []byte // an empty frame is a keepalive
 		select {
@@ -330,8 +330,8 @@ func (g *Gossip) feed(t *tunnel) {
 				return
 			}
 			now, _ := g.moment()
-			if there, here := t.lost(now); !told && (there || here) {
-				told = true
+			if there, here := t.lost(now); !logged && (there || here) {
+				logged = true
 				g.log.Warn("UDP is blocked, so gossip is tunnelled over TCP; open the gossip port in the firewalls, both ways",
 					"peer", t.peer.String(), "address", t.peer.UDP.String(), "lost_there", there, "lost_here", here)
 			}
@@ -346,7 +346,7 @@ func (g *Gossip) feed(t *tunnel) {
 func (g *Gossip) tryUDP(t *tunnel) bool {
 	if g.tcpOnly(t.peer.NodeName) {
 		now, _ := g.moment()
-		t.excuse(now)
+		t.resetUDPWait(now)
 		return false
 	}
 	nonce := g.observer.nonce()
@@ -358,7 +358,7 @@ func (g *Gossip) tryUDP(t *tunnel) bool {
 		at = now.UDP // the host name of a load balancer may have a new address
 	}
 	_, clock := g.moment()
-	if err := g.transport.sendBy(nil, kindEcho, encodeRequest(heartbeatRequest{Nonce: nonce, From: g.self, Sent: clock}), at); err != nil {
+	if err := g.transport.sendBy(nil, kindHeartbeat, encodeRequest(heartbeatRequest{Nonce: nonce, From: g.self, Sent: clock}), at); err != nil {
 		g.log.Debug("UDP not tried", "peer", t.peer.String(), "error", err)
 	}
 	return false

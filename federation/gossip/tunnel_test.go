@@ -24,7 +24,7 @@ func (n *node) member(other NodeName) Member {
 // A firewall allows one replica's TCP traffic, but blocks its UDP.
 func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 	suite.Long.Require(t)
-	for name, way := range map[string]struct{ out, in bool }{ // directions as seen from the replica behind the firewall
+	for name, blocked := range map[string]struct{ out, in bool }{ // directions as seen from the replica behind the firewall
 		"both ways":          {true, true},
 		"only what it sends": {out: true},
 		"only what it gets":  {in: true},
@@ -37,8 +37,8 @@ func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 			behind := w.get("us", 0)
 			set := func(drop bool) {
 				for _, n := range w.all() {
-					w.filter(behind.name, n.name, drop && way.out)
-					w.filter(n.name, behind.name, drop && way.in)
+					w.filter(behind.name, n.name, drop && blocked.out)
+					w.filter(n.name, behind.name, drop && blocked.in)
 				}
 			}
 			set(true)
@@ -48,7 +48,7 @@ func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 						continue
 					}
 					there, here := behind.member(n.name), n.member(behind.name)
-					if there.LostThere != way.out || there.LostHere != way.in || here.LostThere != way.in || here.LostHere != way.out {
+					if there.LostThere != blocked.out || there.LostHere != blocked.in || here.LostThere != blocked.in || here.LostHere != blocked.out {
 						return false
 					}
 				}
@@ -63,10 +63,10 @@ func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 			if !w.get("us", 1).Alive("r0") || !behind.Alive("r1") {
 				t.Error("siblings that TCP reaches take each other for dead")
 			}
-			behind.emit(flip("from", 1))
-			w.everywhere("from")
-			w.get("eu", 1).emit(flip("to", 2))
-			w.everywhere("to")
+			behind.emit(healthDelta("from", 1))
+			w.awaitEverywhere("from")
+			w.get("eu", 1).emit(healthDelta("to", 2))
+			w.awaitEverywhere("to")
 
 			set(false)
 			w.until("UDP to be used again", func() bool {
@@ -77,8 +77,8 @@ func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 				}
 				return true
 			})
-			behind.emit(flip("again", 3))
-			w.everywhere("again")
+			behind.emit(healthDelta("again", 3))
+			w.awaitEverywhere("again")
 		})
 	}
 }

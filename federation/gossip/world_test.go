@@ -102,7 +102,7 @@ func (o *overlay) health(endpoint string) (catalog.Health, bool) {
 	return c.Health, ok
 }
 
-func flip(endpoint string, seq uint64) catalog.HealthDelta {
+func healthDelta(endpoint string, seq uint64) catalog.HealthDelta {
 	return catalog.HealthDelta{Cluster: testCluster, Changes: []catalog.HealthChange{{
 		Service:  catalog.ServiceName{Namespace: "shop", Name: "checkout"},
 		Endpoint: endpoint, Health: catalog.Unhealthy,
@@ -330,24 +330,24 @@ func (w *world) sub(name string, step func(t *testing.T)) {
 	})
 }
 
-// patience is generous, because a loaded machine can pause the test.
-const patience = time.Minute
+// waitTimeout is generous, because a loaded machine can pause the test.
+const waitTimeout = time.Minute
 
 // until waits for a condition, and returns how long that took.
 func (w *world) until(what string, ok func() bool) time.Duration {
 	w.t.Helper()
 	begin := time.Now()
 	for !ok() {
-		if time.Since(begin) > patience {
-			w.t.Fatalf("not within %v: %s", patience, what)
+		if time.Since(begin) > waitTimeout {
+			w.t.Fatalf("not within %v: %s", waitTimeout, what)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
 	return time.Since(begin)
 }
 
-// holding counts the pairs of a replica and an endpoint whose health change it has received.
-func (w *world) holding(endpoints ...string) (pairs int) {
+// deliveries counts the pairs of a replica and an endpoint whose health change it has received.
+func (w *world) deliveries(endpoints ...string) (pairs int) {
 	for _, n := range w.all() {
 		for _, e := range endpoints {
 			if _, ok := n.view.health(e); ok {
@@ -358,10 +358,10 @@ func (w *world) holding(endpoints ...string) (pairs int) {
 	return pairs
 }
 
-// everywhere waits until every replica has the endpoint's health change.
-func (w *world) everywhere(endpoint string) time.Duration {
+// awaitEverywhere waits until every replica has the endpoint's health change.
+func (w *world) awaitEverywhere(endpoint string) time.Duration {
 	w.t.Helper()
-	return w.until(endpoint+" everywhere", func() bool { return w.holding(endpoint) == len(w.all()) })
+	return w.until(endpoint+" everywhere", func() bool { return w.deliveries(endpoint) == len(w.all()) })
 }
 
 // converged reports whether every replica sees every other one, both through memberlist and through heartbeats.

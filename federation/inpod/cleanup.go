@@ -27,10 +27,10 @@ func (r *runner) retryCleanup(ctx context.Context) {
 	if r.cleanupErr == nil {
 		return
 	}
-	said := r.cleanupErr.Error()
-	err := again(ctx, func() error { return r.clear(ctx) }, func(err error, _ time.Duration) {
-		if err.Error() != said && ctx.Err() == nil {
-			said = err.Error()
+	lastError := r.cleanupErr.Error()
+	err := retryWithBackoff(ctx, func() error { return r.clear(ctx) }, func(err error, _ time.Duration) {
+		if err.Error() != lastError && ctx.Err() == nil {
+			lastError = err.Error()
 			r.Log.Warn(cleanupFailed, "error", err)
 		}
 	})

@@ -18,8 +18,8 @@ import (
 
 // refusals makes the API server reject one verb on one resource.
 type refusals struct {
-	over atomic.Bool
-	said atomic.Int64
+	over  atomic.Bool
+	count atomic.Int64
 }
 
 // refuse makes the API server answer with an error until the test lifts the refusal.
@@ -29,7 +29,7 @@ func (c *cluster) refuse(verb, resource string, err error) *refusals {
 		if r.over.Load() {
 			return false, nil, nil
 		}
-		r.said.Add(1)
+		r.count.Add(1)
 		return true, nil, err
 	})
 	return r
@@ -47,16 +47,16 @@ func TestCleanupIsRetriedWithoutRestart(t *testing.T) {
 	}
 	c := newCluster(t, 2)
 	refused := c.refuse("delete", "configmaps", forbidden("configmaps"))
-	c.found()
-	pods := []*running{c.start(0, "disk-0"), c.start(1, "disk-1")}
+	c.allowCreation()
+	pods := []*runningPod{c.start(0, "disk-0"), c.start(1, "disk-1")}
 	for _, p := range pods {
 		p.ready()
 	}
-	if refused.said.Load() == 0 {
+	if refused.count.Load() == 0 {
 		t.Fatal("expected the ConfigMap of the second pod to be left over")
 	}
 	refused.over.Store(true)
-	c.tidy()
+	c.awaitCleanup()
 }
 
 // A pod may be killed after it has created the trust domain, but before it has recorded that. Without the record, it would create
@@ -67,7 +67,7 @@ func TestCleanupRecordsTrustDomainWithoutRestart(t *testing.T) {
 		t.Skip("runs real replicas; run without -short")
 	}
 	c := newCluster(t, 1)
-	c.found()
+	c.allowCreation()
 	first := c.start(0, "disk-0")
 	first.ready()
 	first.end()
@@ -82,7 +82,7 @@ func TestCleanupRecordsTrustDomainWithoutRestart(t *testing.T) {
 	}
 	refused := c.refuse("update", "configmaps", forbidden("configmaps"))
 	c.start(0, "disk-0").ready() // the pod becomes ready even though it cannot write the record
-	if refused.said.Load() == 0 {
+	if refused.count.Load() == 0 {
 		t.Fatal("expected the pod to try to note it")
 	}
 	refused.over.Store(true)

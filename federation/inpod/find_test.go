@@ -22,7 +22,7 @@ import (
 )
 
 // waitsFor waits until the pod reports that it is not ready for the given reason.
-func (r *running) waitsFor(what string) {
+func (r *runningPod) waitsFor(what string) {
 	r.Helper()
 	await.Until(r, 60*time.Second, r.name+" to say that it waits for "+what, func() error {
 		status, waiting, err := r.probe("/readyz")
@@ -37,13 +37,13 @@ func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.found()
+	c.allowCreation()
 	first, second := c.start(0, "disk-0"), c.start(1, "disk-1")
-	first.sees(first, second)
+	first.awaitMembers(first, second)
 	second.ready()
 	c.scale(1)
 	second.end()
-	first.sees(first)
+	first.awaitMembers(first)
 
 	c.scale(2)
 	service := c.balancer("federator-1", corev1.ProtocolTCP)
@@ -62,13 +62,13 @@ func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
 		return nil
 	})
 	second.waitsFor("the load balancer of Service federator-1")
-	c.reach(service, balancer)
+	c.assignAddress(service, balancer)
 	second.waitsFor("the load balancer of Service federator-1-gossip")
-	c.reach(gossip, another)
+	c.assignAddress(gossip, another)
 	second.ready()
 	reached := *second
 	reached.ip = balancer
-	first.sees(first, &reached)
+	first.awaitMembers(first, &reached)
 }
 
 // balancer creates a load balancer's Service for a protocol, without an address.
@@ -83,8 +83,8 @@ func (c *cluster) balancer(name string, protocol corev1.Protocol) *corev1.Servic
 	return s
 }
 
-// reach gives the load balancer of a Service an address.
-func (c *cluster) reach(s *corev1.Service, address string) {
+// assignAddress gives the load balancer of a Service an address.
+func (c *cluster) assignAddress(s *corev1.Service, address string) {
 	c.Helper()
 	s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: address}}
 	if _, err := c.core.CoreV1().Services(space).UpdateStatus(c.Context(), s, metav1.UpdateOptions{}); err != nil {
@@ -97,13 +97,13 @@ func TestMemberFollowsLoadBalancerAddresses(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.found()
+	c.allowCreation()
 	first := c.start(0, "disk-0")
 	first.ready()
 	first.end()
 
 	peer, gossip := c.balancer("federator-0", corev1.ProtocolTCP), c.balancer("federator-0-gossip", corev1.ProtocolUDP)
-	c.reach(peer, c.block+"200")
+	c.assignAddress(peer, c.block+"200")
 	again := c.start(0, "disk-0", func(o *inpod.Options) { o.Expose = pod.ByLoadBalancer })
 	again.ready() // a member does not wait for its load balancer
 	at := func(address string) {
@@ -119,10 +119,10 @@ func TestMemberFollowsLoadBalancerAddresses(t *testing.T) {
 		})
 	}
 	at(first.ip)
-	c.reach(gossip, c.block+"201")
+	c.assignAddress(gossip, c.block+"201")
 	at(c.block + "201")
 	again.ready()
-	c.reach(gossip, c.block+"202") // the load balancer was recreated
+	c.assignAddress(gossip, c.block+"202") // the load balancer was recreated
 	at(c.block + "202")
 }
 
@@ -132,13 +132,13 @@ func TestANewPodDoesNotJoinBeforeItsZoneIsKnown(t *testing.T) {
 		t.Skip("runs real replicas; run without -short")
 	}
 	c := newCluster(t, 1)
-	c.found()
+	c.allowCreation()
 	away := c.refuse("get", "nodes", apierrors.NewTimeoutError("the API server is slow", 1))
 	first := c.start(0, "disk-0")
 	first.waitsFor("the zone of node node-1")
 	away.over.Store(true)
 	first.ready()
-	first.sees(first) // also checks the zone
+	first.awaitMembers(first) // also checks the zone
 }
 
 func TestANewPodThatMayNotReadItsNodeJoinsWithoutAZone(t *testing.T) {
@@ -147,11 +147,11 @@ func TestANewPodThatMayNotReadItsNodeJoinsWithoutAZone(t *testing.T) {
 		t.Skip("runs real replicas; run without -short")
 	}
 	c := newCluster(t, 1)
-	c.found()
+	c.allowCreation()
 	refused := c.refuse("get", "nodes", forbidden("nodes"))
 	first := c.start(0, "disk-0")
 	first.ready()
-	if refused.said.Load() == 0 {
+	if refused.count.Load() == 0 {
 		t.Error("expected the pod to look at its node")
 	}
 }

@@ -16,7 +16,7 @@ func (r *runner) follow(ctx context.Context, moved chan<- federation.Advertise) 
 	at := r.Config.Advertise // an address is "" while it is unknown
 	var seen federation.Advertise
 	for wait.For(ctx, 10*r.pollInterval()) {
-		now := r.look(ctx, at)
+		now := r.changedAddresses(ctx, at)
 		if last := seen; now == (federation.Advertise{}) || now != last { // act only on a change that two consecutive polls have seen
 			seen = now
 			continue
@@ -33,8 +33,8 @@ func (r *runner) follow(ctx context.Context, moved chan<- federation.Advertise) 
 	return nil
 }
 
-// look returns those addresses of the pod's load balancers that differ from at.
-func (r *runner) look(ctx context.Context, at federation.Advertise) (changed federation.Advertise) {
+// changedAddresses returns those addresses of the pod's load balancers that differ from at.
+func (r *runner) changedAddresses(ctx context.Context, at federation.Advertise) (changed federation.Advertise) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if r.Expose == pod.BySharedLoadBalancer {

@@ -20,7 +20,7 @@ const gatewayTrustEvery = 30 * time.Second
 // certificate, until ctx ends. It does nothing in an installation without any kind of gateway.
 func (r *runner) keepGatewayTrust(ctx context.Context, agent *agent) error {
 	for r.Network != "" || r.Config.Kubernetes.Ingress.Enabled || r.EgressGateway {
-		_ = again(ctx, func() error { return r.publishGatewayTrust(ctx, agent) }, func(err error, pause time.Duration) {
+		_ = retryWithBackoff(ctx, func() error { return r.publishGatewayTrust(ctx, agent) }, func(err error, pause time.Duration) {
 			r.Log.Warn("could not publish the root pins, which new gateways need; trying again", "error", err, "in", pause.Round(time.Millisecond))
 		}) // it fails only when ctx ends
 		if !wait.For(ctx, gatewayTrustEvery) {

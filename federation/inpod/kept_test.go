@@ -19,7 +19,7 @@ func TestKeptVolumeIsRejectedForNewTrustDomain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.found()
+	c.allowCreation()
 	first := c.start(0, "kept")
 	first.waitsFor("this volume holds a replica of old.example")
 	if err := c.core.CoreV1().ConfigMaps(space).Delete(t.Context(), pod.InitName, metav1.DeleteOptions{}); err != nil {

@@ -168,20 +168,20 @@ func (r *runner) find(ctx context.Context) error {
 // zone returns the zone of the pod's node, or "" if it is unknown. A pod that is not a member yet waits for
 // the API server, because it would otherwise join without a zone.
 func (r *runner) zone(ctx context.Context, member bool) (zone string) {
-	look := func() (err error) {
+	lookUp := func() (err error) {
 		short, cancel := context.WithTimeout(ctx, memberTimeout)
 		defer cancel()
 		zone, err = r.Pod.Zone(short)
 		return err
 	}
 	if member {
-		if err := look(); err != nil {
+		if err := lookUp(); err != nil {
 			r.Log.Warn("could not determine the zone of this pod; the replica keeps its previous zone", "error", err)
 		}
 		return zone
 	}
 	err := r.retry(ctx, "determine the zone of this pod", func() error {
-		err := look()
+		err := lookUp()
 		if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
 			return backoff.Permanent(err)
 		}
@@ -262,13 +262,13 @@ func (r *runner) createOrJoin(ctx context.Context) error {
 		return err
 	}
 	if a.Founding != nil {
-		return r.found(ctx, *a.Founding)
+		return r.createTrustDomain(ctx, *a.Founding)
 	}
 	return r.join(ctx, a)
 }
 
-// found creates the trust domain.
-func (r *runner) found(ctx context.Context, f pod.Founding) error {
+// createTrustDomain creates the trust domain.
+func (r *runner) createTrustDomain(ctx context.Context, f pod.Founding) error {
 	result, err := federation.Init(federation.InitOptions{Place: r.place(), TrustDomain: f.TrustDomain, RecoveryRecipient: f.RecoveryRecipient})
 	if err != nil {
 		return fmt.Errorf("create the trust domain of ConfigMap %s: %w", pod.InitName, err)
@@ -313,14 +313,14 @@ func (r *runner) discard(ctx context.Context, a pod.Admission, refusal error) er
 
 // retry tries until it succeeds or ctx ends, and reports what the pod waits for.
 func (r *runner) retry(ctx context.Context, what string, try func() error) error {
-	return again(ctx, try, func(err error, pause time.Duration) {
+	return retryWithBackoff(ctx, try, func(err error, pause time.Duration) {
 		r.wait(fmt.Sprintf("another attempt to %s: %v", what, err))
 		r.Log.Warn("could not "+what+"; trying again", "error", err, "in", pause.Round(time.Millisecond))
 	})
 }
 
-// again tries with backoff until it succeeds or ctx ends. It calls failed after each failure.
-func again(ctx context.Context, try func() error, failed func(error, time.Duration)) error {
+// retryWithBackoff tries with backoff until it succeeds or ctx ends. It calls failed after each failure.
+func retryWithBackoff(ctx context.Context, try func() error, failed func(error, time.Duration)) error {
 	pauses := backoff.NewExponentialBackOff()
 	pauses.InitialInterval, pauses.MaxInterval = firstRetry, lastRetry
 	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, try() },

@@ -96,8 +96,8 @@ func (c *cluster) scale(replicas int32) {
 	}
 }
 
-// running is a pod that the test has started.
-type running struct {
+// runningPod is a pod that the test has started.
+type runningPod struct {
 	*cluster
 	name, ip, disk string
 	stop           context.CancelFunc
@@ -105,11 +105,11 @@ type running struct {
 }
 
 // start starts the pod with the given ordinal on a volume, at a new address. The functions in with change its options.
-func (c *cluster) start(ordinal int, disk string, with ...func(*inpod.Options)) *running {
+func (c *cluster) start(ordinal int, disk string, with ...func(*inpod.Options)) *runningPod {
 	c.Helper()
 	c.taken++
 	name := fmt.Sprintf("federator-%d", ordinal)
-	r := &running{cluster: c, name: name, ip: fmt.Sprint(c.block, c.taken), disk: filepath.Join(c.dir, disk), done: make(chan error, 1)}
+	r := &runningPod{cluster: c, name: name, ip: fmt.Sprint(c.block, c.taken), disk: filepath.Join(c.dir, disk), done: make(chan error, 1)}
 	config := federation.Config{DataDir: r.disk, Listen: federation.Listen{
 		Peer: r.ip + ":7443", Gossip: r.ip + ":7946", DNS: []string{r.ip + ":8053"}, HTTP: r.ip + ":7480", Socket: filepath.Join(c.dir, name+".sock"),
 	}}.WithDefaults()
@@ -133,7 +133,7 @@ func (c *cluster) start(ordinal int, disk string, with ...func(*inpod.Options)) 
 }
 
 // end stops the pod as the kubelet does, and waits for it to exit.
-func (r *running) end() {
+func (r *runningPod) end() {
 	r.Helper()
 	r.stop()
 	select {
@@ -148,7 +148,7 @@ func (r *running) end() {
 }
 
 // probe sends an HTTP probe, as the kubelet does.
-func (r *running) probe(path string) (status int, waitingFor []string, err error) {
+func (r *runningPod) probe(path string) (status int, waitingFor []string, err error) {
 	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	answer, err := client.Get("http://" + r.ip + ":7480" + path)
 	if err != nil {
@@ -162,7 +162,7 @@ func (r *running) probe(path string) (status int, waitingFor []string, err error
 	return answer.StatusCode, body.WaitingFor, err
 }
 
-func (r *running) ready() {
+func (r *runningPod) ready() {
 	r.Helper()
 	await.Until(r, 60*time.Second, r.name+" to be ready", func() error {
 		status, waiting, err := r.probe("/readyz")
@@ -174,7 +174,7 @@ func (r *running) ready() {
 }
 
 // ask calls the replica over its Unix socket.
-func (r *running) ask(question func(context.Context, pb.OperatorClient) error) error {
+func (r *runningPod) ask(question func(context.Context, pb.OperatorClient) error) error {
 	conn, err := grpc.NewClient("unix:"+filepath.Join(r.dir, r.name+".sock"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (r *running) ask(question func(context.Context, pb.OperatorClient) error) e
 }
 
 // remedy is what check says to do about a problem.
-func (r *running) remedy(code string) (do string) {
+func (r *runningPod) remedy(code string) (do string) {
 	r.Helper()
 	await.Until(r, 20*time.Second, "check to find "+code, func() error {
 		return r.ask(func(ctx context.Context, client pb.OperatorClient) error {
@@ -206,7 +206,7 @@ func (r *running) remedy(code string) (do string) {
 }
 
 // members are the replicas of the region as this one sees them, with their addresses.
-func (r *running) members() (map[string]string, error) {
+func (r *runningPod) members() (map[string]string, error) {
 	var answer *pb.MembersResponse
 	err := r.ask(func(ctx context.Context, client pb.OperatorClient) (err error) {
 		answer, err = client.Members(ctx, &pb.MembersRequest{})
@@ -222,8 +222,8 @@ func (r *running) members() (map[string]string, error) {
 	return out, err
 }
 
-// sees waits until a pod sees exactly these members, at their addresses.
-func (r *running) sees(pods ...*running) {
+// awaitMembers waits until a pod sees exactly these members, at their addresses.
+func (r *runningPod) awaitMembers(pods ...*runningPod) {
 	r.Helper()
 	await.Until(r, 90*time.Second, r.name+" to see them", func() error {
 		found, err := r.members()
@@ -241,7 +241,7 @@ func (r *running) sees(pods ...*running) {
 
 // allVote waits until every member votes. A region grows from one voter to three by way of
 // two, and cannot lose either of those.
-func (r *running) allVote() {
+func (r *runningPod) allVote() {
 	r.Helper()
 	await.Until(r, 90*time.Second, r.name+" to see all members vote", func() error {
 		return r.ask(func(ctx context.Context, client pb.OperatorClient) error {
@@ -256,8 +256,8 @@ func (r *running) allVote() {
 	})
 }
 
-// tidy waits until all join credentials have been deleted.
-func (c *cluster) tidy() {
+// awaitCleanup waits until all join credentials have been deleted.
+func (c *cluster) awaitCleanup() {
 	c.Helper()
 	await.Until(c, 60*time.Second, "nothing to be left of the joins", func() error {
 		secrets, err := c.core.CoreV1().Secrets(space).List(c.Context(), metav1.ListOptions{})
@@ -272,8 +272,8 @@ func (c *cluster) tidy() {
 	})
 }
 
-// found allows the first pod to create the trust domain.
-func (c *cluster) found() {
+// allowCreation allows the first pod to create the trust domain.
+func (c *cluster) allowCreation() {
 	c.Helper()
 	_, recipient, err := federation.NewRecoveryKey()
 	if err != nil {
@@ -292,7 +292,7 @@ func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	c := newCluster(t, 3)
-	pods := []*running{c.start(0, "disk-0"), c.start(1, "disk-1"), c.start(2, "disk-2")}
+	pods := []*runningPod{c.start(0, "disk-0"), c.start(1, "disk-1"), c.start(2, "disk-2")}
 	for _, p := range pods {
 		await.Until(c, 10*time.Second, p.name+" to say what it waits for", func() error {
 			status, waiting, err := p.probe("/readyz")
@@ -305,19 +305,19 @@ func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 			t.Errorf("%s: a pod that waits must not be killed for it: %d, %v", p.name, status, err)
 		}
 	}
-	c.found()
+	c.allowCreation()
 	for _, p := range pods {
 		p.ready()
 	}
-	pods[0].sees(pods...)
-	c.tidy()
+	pods[0].awaitMembers(pods...)
+	c.awaitCleanup()
 
 	for i := range pods { // restart each pod at a new address
 		pods[i].end()
 		pods[i] = c.start(i, fmt.Sprintf("disk-%d", i))
 		pods[i].ready()
 		for _, p := range pods {
-			p.sees(pods...)
+			p.awaitMembers(pods...)
 		}
 	}
 
@@ -327,21 +327,21 @@ func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 	pods[1].end() // the pod loses its volume, and rejoins the trust domain under the same name
 	pods[1] = c.start(1, "disk-1-new")
 	pods[1].ready()
-	pods[1].sees(pods...)
-	c.tidy()
+	pods[1].awaitMembers(pods...)
+	c.awaitCleanup()
 
 	c.scale(1) // two pods leave at once
 	pods[1].stop()
 	pods[2].stop()
 	pods[1].end()
 	pods[2].end()
-	pods[0].sees(pods[0])
+	pods[0].awaitMembers(pods[0])
 
 	c.scale(2) // the pod reuses the volume of a replica that has left
 	pods[1] = c.start(1, "disk-1-new")
 	pods[1].ready()
-	pods[0].sees(pods[0], pods[1])
-	c.tidy()
+	pods[0].awaitMembers(pods[0], pods[1])
+	c.awaitCleanup()
 }
 
 func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
@@ -350,7 +350,7 @@ func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
 		t.Skip("runs real replicas; run without -short")
 	}
 	c := newCluster(t, 1)
-	c.found()
+	c.allowCreation()
 	first := c.start(0, "disk-0")
 	first.ready()
 	if remedy := first.remedy("few-replicas"); !strings.Contains(remedy, "kubectl -n "+space+" scale statefulset federator --replicas=3") {
@@ -379,7 +379,7 @@ func TestAPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
 		t.Skip("runs real replicas; run without -short")
 	}
 	c := newCluster(t, 1)
-	c.found()
+	c.allowCreation()
 	answer := make(chan struct{})
 	c.core.PrependReactor("get", "nodes", func(k8stesting.Action) (bool, runtime.Object, error) {
 		<-answer

@@ -74,7 +74,7 @@ func (r *runner) keepEndpoint(ctx context.Context) error {
 		return r.Pod.PublishEndpoint(short, int32(port))
 	}
 	for {
-		_ = again(ctx, publish, func(err error, _ time.Duration) { // it fails only when ctx ends
+		_ = retryWithBackoff(ctx, publish, func(err error, _ time.Duration) { // it fails only when ctx ends
 			r.Log.Warn("could not update the load balancer's endpoint, so other clusters may not reach this replica; trying again", "error", err)
 		})
 		if !wait.For(ctx, 10*r.pollInterval()) {

@@ -23,12 +23,12 @@ func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3)
-			c.found()
+			c.allowCreation()
 			spent := c.tokens("federator-1")
 			first, second := c.start(0, "disk-0"), c.start(1, "disk-1")
 			first.ready()
 			second.ready()
-			c.tidy()
+			c.awaitCleanup()
 			secrets := c.core.CoreV1().Secrets(space)
 			_, err := secrets.Create(t.Context(), &corev1.Secret{
 				ObjectMeta: metav1.ObjectMeta{Name: pod.JoinSecret("federator-2"), Namespace: space, UID: "uid-spent", Annotations: annotations},
@@ -48,7 +48,7 @@ func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
 				}
 			}
 			third.ready()
-			c.tidy()
+			c.awaitCleanup()
 		})
 	}
 }

@@ -35,7 +35,7 @@ func asNobody(t *testing.T, f func()) {
 // Running the agent once as root leaves a log that its usual user cannot open.
 func TestOpenDoesNotReportPermissionErrorAsCorruption(t *testing.T) {
 	r := newTestRegion(t, nil)
-	solo(t, r, 0)
+	startSingleReplica(t, r, 0)
 	r.stop("a")
 	dir := r.dirs["a"]
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755), os.Chmod(filepath.Join(dir, logFile), 0o600)); err != nil {

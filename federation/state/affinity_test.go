@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func affine(seconds uint32) *PutSets {
+func putWithAffinity(seconds uint32) *PutSets {
 	cmd := putSet("west-1", "kube", "checkout", "e1")
 	cmd.Upserts[0].AffinitySeconds = seconds
 	return cmd
@@ -13,7 +13,7 @@ func affine(seconds uint32) *PutSets {
 
 func TestAffinityRequiresProtocol(t *testing.T) {
 	for seconds, want := range map[uint32]int{0: MinProtocol, 10800: AffinityProtocol} {
-		env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, affine(seconds))
+		env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, putWithAffinity(seconds))
 		if err != nil || env.Version != want {
 			t.Errorf("affinity %d: expected protocol %d, found %d, %v", seconds, want, env.Version, err)
 		}
@@ -21,21 +21,21 @@ func TestAffinityRequiresProtocol(t *testing.T) {
 }
 
 func TestAffinityIsRefusedWithOlderReplica(t *testing.T) {
-	r := founded(t)
-	r.refuse(affine(60), ErrProtocol)
-	r.ok(affine(0))
+	r := newFoundedFixture(t)
+	r.refuse(putWithAffinity(60), ErrProtocol)
+	r.accept(putWithAffinity(0))
 	all := replica("a", "west-1")
 	all.MaxProtocol = AffinityProtocol
-	r.ok(&UpdateReplica{all})
-	r.ok(affine(60))
-	if set := r.s.Set(affine(0).Upserts[0].SetKey); set.AffinitySeconds != 60 || r.s.About().Protocol != AffinityProtocol {
+	r.accept(&UpdateReplica{all})
+	r.accept(putWithAffinity(60))
+	if set := r.s.Set(putWithAffinity(0).Upserts[0].SetKey); set.AffinitySeconds != 60 || r.s.About().Protocol != AffinityProtocol {
 		t.Fatalf("affinity %d, protocol %d", set.AffinitySeconds, r.s.About().Protocol)
 	}
-	r.refuse(affine(86401), ErrInvalid)
+	r.refuse(putWithAffinity(86401), ErrInvalid)
 }
 
 func TestEnvelopeRejectsNewFieldWithOldProtocol(t *testing.T) {
-	env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, affine(60))
+	env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, putWithAffinity(60))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 func TestApplyRequiresFoundedRegion(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	r.refuse(&AddCluster{Cluster: "west-1"}, ErrNotFounded)
 	if _, ok := r.s.Export(); ok {
 		t.Fatal("an unfounded region exports")
@@ -21,8 +21,8 @@ func TestApplyRequiresFoundedRegion(t *testing.T) {
 }
 
 func TestFoundingIsIdempotentForTheFounderOnly(t *testing.T) {
-	r := founded(t)
-	if _, delta := r.ok(foundUSWest()); delta != nil {
+	r := newFoundedFixture(t)
+	if _, delta := r.accept(foundUSWest()); delta != nil {
 		t.Fatal("repeating it changed something")
 	}
 	other := foundUSWest()
@@ -31,16 +31,16 @@ func TestFoundingIsIdempotentForTheFounderOnly(t *testing.T) {
 }
 
 func TestApplyProducesOneDeltaPerChange(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	before := r.s.Version()
-	_, delta := r.ok(putSet("west-1", "file", "checkout", "e1", "e2"))
+	_, delta := r.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
 	if delta == nil || delta.Version.Seq != before.Seq+1 || len(delta.Upserts) != 1 {
 		t.Fatalf("delta %+v after %v", delta, before)
 	}
-	if _, delta := r.ok(putSet("west-1", "file", "checkout", "e1", "e2")); delta != nil {
+	if _, delta := r.accept(putSet("west-1", "file", "checkout", "e1", "e2")); delta != nil {
 		t.Fatal("an identical write made a delta")
 	}
-	if _, delta := r.ok(&CreateToken{ID: "t", Hash: sum("s"), Purpose: "replica", Expires: epoch0.Add(time.Hour)}); delta != nil {
+	if _, delta := r.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "replica", Expires: epoch0.Add(time.Hour)}); delta != nil {
 		t.Fatal("a token, which is not exported, made a delta")
 	}
 	if got := r.s.Version().Seq; got != before.Seq+1 {
@@ -49,7 +49,7 @@ func TestApplyProducesOneDeltaPerChange(t *testing.T) {
 }
 
 func TestApplyDeduplicatesCommandIDs(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	first, _, err := r.doID("same", &GrantLease{Cluster: "west-1", Owner: "a"})
 	if err != nil {
 		t.Fatal(err)
@@ -64,9 +64,9 @@ func TestApplyDeduplicatesCommandIDs(t *testing.T) {
 }
 
 func TestDedupeIsBounded(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	for range dedupeLimit + 10 {
-		r.ok(&Audit{Action: "x", Target: "y"})
+		r.accept(&Audit{Action: "x", Target: "y"})
 	}
 	if len(r.s.seen.items) != dedupeLimit || len(r.s.seen.order) != dedupeLimit {
 		t.Fatalf("%d ids remembered", len(r.s.seen.items))
@@ -77,42 +77,42 @@ func TestAdmitsOnlyRegisteredServers(t *testing.T) {
 	if !NewState().Admits("leader.disk") {
 		t.Fatal("a new replica must hear its leader")
 	}
-	s := founded(t).s
+	s := newFoundedFixture(t).s
 	if !s.Admits("a.da") || s.Admits("a.other") || s.Admits("b.db") {
 		t.Fatal("a server that is not registered is admitted")
 	}
 }
 
 func TestReplicaNames(t *testing.T) {
-	r := founded(t)
-	r.ok(&AdmitReplica{replica("b", "west-2")})
+	r := newFoundedFixture(t)
+	r.accept(&AdmitReplica{replica("b", "west-2")})
 	if r.s.Cluster("west-2") == nil {
 		t.Fatal("the replica's cluster is not known")
 	}
-	if _, delta := r.ok(&AdmitReplica{replica("b", "west-2")}); delta != nil {
+	if _, delta := r.accept(&AdmitReplica{replica("b", "west-2")}); delta != nil {
 		t.Fatal("admitting the same key twice changed something")
 	}
-	stranger := replica("b", "west-2")
-	stranger.PublicKey = []byte("another")
-	r.refuse(&AdmitReplica{stranger}, ErrNameTaken)
+	other := replica("b", "west-2")
+	other.PublicKey = []byte("another")
+	r.refuse(&AdmitReplica{other}, ErrNameTaken)
 	foreign := replica("c", "west-2")
 	foreign.Region = "eu-central"
 	r.refuse(&AdmitReplica{foreign}, ErrInvalid)
-	r.ok(&GrantLease{Cluster: "west-2", Owner: "b"})
-	r.ok(&RemoveReplica{Name: "b"})
+	r.accept(&GrantLease{Cluster: "west-2", Owner: "b"})
+	r.accept(&RemoveReplica{Name: "b"})
 	if c := r.s.Cluster("west-2"); c.HealthOwner != "" || c.HealthTerm != 256 {
 		t.Fatalf("the lease of a removed replica stays: %+v", c)
 	}
-	r.ok(&RemoveReplica{Name: "b"})
+	r.accept(&RemoveReplica{Name: "b"})
 	r.refuse(&UpdateReplica{replica("b", "west-2")}, ErrNotFound)
-	r.ok(&AdmitReplica{stranger})
+	r.accept(&AdmitReplica{other})
 }
 
 func TestUpdateReplicaKeepsImmutableFields(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	next := replica("a", "elsewhere")
 	next.PeerAddress, next.PublicKey, next.Recipient = "127.0.0.1:9", nil, ""
-	r.ok(&UpdateReplica{next})
+	r.accept(&UpdateReplica{next})
 	got := r.s.Replica("a")
 	if got.Cluster != "west-1" || got.PeerAddress != "127.0.0.1:9" || string(got.PublicKey) != "key-a" || got.Recipient != "age1a" || !got.JoinedAt.Equal(epoch0) {
 		t.Fatalf("%+v", got)
@@ -120,8 +120,8 @@ func TestUpdateReplicaKeepsImmutableFields(t *testing.T) {
 }
 
 func TestPutSetsEnforcesSourceOwnership(t *testing.T) {
-	r := founded(t)
-	r.ok(putSet("west-1", "file", "checkout", "e1"))
+	r := newFoundedFixture(t)
+	r.accept(putSet("west-1", "file", "checkout", "e1"))
 	r.refuse(putSet("west-1", "api", "checkout", "e9"), ErrSourceTaken)
 	r.refuse(&PutSets{Cluster: "west-1", Source: "api", Deletes: []catalog.ServiceName{service("checkout")}}, ErrSourceTaken)
 	r.refuse(putSet("nowhere", "file", "checkout", "e1"), ErrNotFound)
@@ -129,49 +129,49 @@ func TestPutSetsEnforcesSourceOwnership(t *testing.T) {
 	both := putSet("west-1", "api", "cart", "e1")
 	both.Upserts = append(both.Upserts, set("west-1", "api", "checkout", "e1"))
 	r.refuse(both, ErrSourceTaken)
-	_, delta := r.ok(&PutSets{Cluster: "west-1", Source: "file", Deletes: []catalog.ServiceName{service("checkout"), service("never-there")}})
+	_, delta := r.accept(&PutSets{Cluster: "west-1", Source: "file", Deletes: []catalog.ServiceName{service("checkout"), service("never-there")}})
 	if len(delta.Deletes) != 1 {
 		t.Fatalf("%+v", delta)
 	}
-	r.ok(putSet("west-1", "api", "checkout", "e9"))
+	r.accept(putSet("west-1", "api", "checkout", "e9"))
 }
 
 func TestLeaseFencesOldTerm(t *testing.T) {
-	r := founded(t)
-	r.ok(&GrantLease{Cluster: "west-1", Owner: "a"})
-	r.ok(&GrantLease{Cluster: "west-1", Owner: "a"})
+	r := newFoundedFixture(t)
+	r.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
+	r.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
 	stale := putSet("west-1", "file", "checkout", "e1")
 	stale.Term = 256
 	r.refuse(stale, ErrStale)
 	stale.Term = 512
-	r.ok(stale)
+	r.accept(stale)
 	r.refuse(&SetClusterStatus{Cluster: "west-1", SourceError: "gone", Term: 256}, ErrStale)
 	r.refuse(&GrantLease{Cluster: "west-1", Owner: "stranger"}, ErrNotFound)
 	r.refuse(&GrantLease{Cluster: "west-1", Owner: "a", Expect: ptr(uint64(256))}, ErrConflict)
 }
 
 func TestFoldedHealth(t *testing.T) {
-	r := founded(t)
-	r.ok(putSet("west-1", "file", "checkout", "e1", "e2"))
-	r.ok(&GrantLease{Cluster: "west-1", Owner: "a"})
+	r := newFoundedFixture(t)
+	r.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
+	r.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
 	key := catalog.SetKey{Cluster: "west-1", Service: service("checkout")}
 	fold := func(term, seq uint64, endpoint string) *FoldHealth {
 		v := catalog.HealthVersion{Epoch: 1, Term: term, Seq: seq}
 		return &FoldHealth{Cluster: "west-1", Owner: "a", UpTo: v, Changes: []catalog.HealthChange{
 			{Service: service("checkout"), Endpoint: endpoint, Health: catalog.Unhealthy, Version: v}}}
 	}
-	_, delta := r.ok(fold(256, 1, "e1"))
+	_, delta := r.accept(fold(256, 1, "e1"))
 	if len(delta.Upserts) != 2 || r.s.Health(key).Health["e1"] != catalog.Unhealthy {
 		t.Fatalf("%+v", delta)
 	}
-	r.ok(fold(256, 2, "unknown-endpoint"))
+	r.accept(fold(256, 2, "unknown-endpoint"))
 	if len(r.s.Health(key).Health) != 1 {
 		t.Fatal("an unknown endpoint has health")
 	}
 	r.refuse(fold(256, 1, "e2"), ErrStale) // already committed up to sequence 2
 	r.refuse(fold(255, 9, "e2"), ErrStale) // an earlier lease
 	r.refuse(fold(600, 1, "e2"), ErrInvalid)
-	r.ok(fold(258, 1, "e2")) // a takeover of this lease
+	r.accept(fold(258, 1, "e2")) // a takeover of this lease
 	if c := r.s.Cluster("west-1"); c.HealthTerm != 258 || c.Confirmed.Seq != 1 {
 		t.Fatalf("%+v", c)
 	}
@@ -180,51 +180,51 @@ func TestFoldedHealth(t *testing.T) {
 	other.UpTo.Epoch, other.Changes[0].Version.Epoch = 2, 2
 	r.refuse(other, ErrStale)
 	// The next lease is above every takeover.
-	r.ok(&GrantLease{Cluster: "west-1", Owner: "a"})
+	r.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
 	if got := r.s.Cluster("west-1").HealthTerm; got != 512 {
 		t.Fatalf("term %d", got)
 	}
 	// An endpoint that moves or goes starts over, one that stays keeps its health.
 	moved := putSet("west-1", "file", "checkout", "e2", "e1")
 	moved.Upserts[0].Endpoints = moved.Upserts[0].Endpoints[1:] // e1 alone, at e2's address
-	r.ok(moved)
+	r.accept(moved)
 	if r.s.Health(key) != nil {
 		t.Fatalf("%+v", r.s.Health(key))
 	}
 }
 
 func TestClusterStatusAndRemoval(t *testing.T) {
-	r := founded(t)
-	r.ok(&SetClusterStatus{Cluster: "west-1", SourceError: "API server unreachable"})
+	r := newFoundedFixture(t)
+	r.accept(&SetClusterStatus{Cluster: "west-1", SourceError: "API server unreachable"})
 	r.now = r.now.Add(time.Minute)
-	r.ok(&SetClusterStatus{Cluster: "west-1", SourceError: "still unreachable"})
+	r.accept(&SetClusterStatus{Cluster: "west-1", SourceError: "still unreachable"})
 	if c := r.s.Cluster("west-1"); !c.StaleSince.Equal(epoch0) {
 		t.Fatalf("stale since %v, expected the first loss", c.StaleSince)
 	}
-	r.ok(&SetClusterStatus{Cluster: "west-1"})
+	r.accept(&SetClusterStatus{Cluster: "west-1"})
 	if c := r.s.Cluster("west-1"); !c.StaleSince.IsZero() || c.SourceError != "" {
 		t.Fatalf("%+v", c)
 	}
 	r.refuse(&RemoveCluster{Cluster: "west-1"}, ErrConflict)
-	r.ok(&AddCluster{Cluster: "west-9"})
-	r.ok(putSet("west-9", "api", "checkout", "e1"))
-	_, delta := r.ok(&RemoveCluster{Cluster: "west-9"})
+	r.accept(&AddCluster{Cluster: "west-9"})
+	r.accept(putSet("west-9", "api", "checkout", "e1"))
+	_, delta := r.accept(&RemoveCluster{Cluster: "west-9"})
 	if len(delta.Deletes) != 2 {
 		t.Fatalf("%+v", delta)
 	}
 }
 
 func TestPutSecretsCompareAndSet(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	write := func(expect uint64) *PutSecrets {
 		return &PutSecrets{Secrets: []SecretWrite{{Name: "keyring", Blob: []byte("sealed"), Recipients: []string{"age1a"}, Expect: expect}}}
 	}
-	r.ok(write(0))
+	r.accept(write(0))
 	r.refuse(write(0), ErrConflict)
 	two := write(1)
 	two.Secrets = append(two.Secrets, SecretWrite{Name: "ca", Blob: []byte("x"), Recipients: []string{"y"}, Expect: 7})
 	r.refuse(two, ErrConflict)
-	r.ok(write(1))
+	r.accept(write(1))
 	if s, ok := r.s.Secret("keyring"); !ok || s.Generation != 2 {
 		t.Fatalf("%+v", s)
 	}
@@ -234,19 +234,19 @@ func TestPutSecretsCompareAndSet(t *testing.T) {
 }
 
 func TestTheProtocolNeverRisesAboveTheOldestReplica(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	r.refuse(&RaiseProtocol{Protocol: 2}, ErrProtocol)
 	newer := replica("a", "west-1")
 	newer.MaxProtocol = 2
-	r.ok(&UpdateReplica{newer})
-	r.ok(&RaiseProtocol{Protocol: 2})
+	r.accept(&UpdateReplica{newer})
+	r.accept(&RaiseProtocol{Protocol: 2})
 	r.refuse(&AdmitReplica{replica("b", "west-1")}, ErrProtocol)
 	r.refuse(&UpdateReplica{replica("a", "west-1")}, ErrProtocol)
 	r.refuse(&RaiseProtocol{Protocol: 1}, ErrProtocol)
 }
 
 func TestApplyFailsOnUnknownCommand(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	before := snapshotOf(t, r.s)
 	for name, env := range map[string]Envelope{
 		"newer version": {Type: TypeAudit, Version: Protocol + 1, Meta: Meta{ID: "x"}, Body: []byte(`{}`)},
@@ -263,9 +263,9 @@ func TestApplyFailsOnUnknownCommand(t *testing.T) {
 }
 
 func TestAuditLogIsLimitedAndRecordsActor(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	for i := range AuditLimit + 5 {
-		r.ok(&Audit{Action: "drill", Target: fmt.Sprint(i)})
+		r.accept(&Audit{Action: "drill", Target: fmt.Sprint(i)})
 	}
 	log := r.s.Audit(0)
 	last := log[len(log)-1]
@@ -275,7 +275,7 @@ func TestAuditLogIsLimitedAndRecordsActor(t *testing.T) {
 }
 
 func TestErrorsKeepTheirMeaningWhenForwarded(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	result, _, err := r.do(&RevokeToken{ID: "nope"})
 	if !errors.Is(err, ErrTokenUnknown) || !errors.Is(FromCode(result.Code, result.Message), ErrTokenUnknown) {
 		t.Fatalf("%v", err)
@@ -289,8 +289,8 @@ func TestErrorsKeepTheirMeaningWhenForwarded(t *testing.T) {
 }
 
 func TestSetEpochRestartsSequence(t *testing.T) {
-	r := founded(t)
-	r.ok(putSet("west-1", "file", "checkout", "e1"))
+	r := newFoundedFixture(t)
+	r.accept(putSet("west-1", "file", "checkout", "e1"))
 	if err := r.s.resetForNewEpoch(OfflineOptions{RaftID: "a.da"}); err != nil {
 		t.Fatal(err)
 	}
@@ -302,7 +302,7 @@ func TestSetEpochRestartsSequence(t *testing.T) {
 	}
 	r.refuse(&SetEpoch{Epoch: 1}, ErrStale)
 	old := r.s.Version()
-	r.ok(&SetEpoch{Epoch: 2})
+	r.accept(&SetEpoch{Epoch: 2})
 	snap, ok := r.s.Export()
 	if !ok || snap.Version != (catalog.Version{Epoch: 2}) {
 		t.Fatalf("%v %v", snap.Version, ok)
@@ -310,7 +310,7 @@ func TestSetEpochRestartsSequence(t *testing.T) {
 	if _, ok := r.s.DeltasSince(old); ok {
 		t.Fatal("a stream resumed across epochs")
 	}
-	if _, delta := r.ok(&AddCluster{Cluster: "west-3"}); delta.Version != (catalog.Version{Epoch: 2, Seq: 1}) {
+	if _, delta := r.accept(&AddCluster{Cluster: "west-3"}); delta.Version != (catalog.Version{Epoch: 2, Seq: 1}) {
 		t.Fatalf("%v", delta.Version)
 	}
 }

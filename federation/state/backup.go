@@ -101,7 +101,7 @@ func Restore(dir string, archive io.Reader, opts OfflineOptions) (Manifest, erro
 	if err != nil {
 		return m, err
 	}
-	if err := emptyOfState(dir); err != nil {
+	if err := requireNoState(dir); err != nil {
 		return m, err
 	}
 	if err := s.resetForNewEpoch(opts); err != nil {
@@ -114,8 +114,8 @@ func Restore(dir string, archive io.Reader, opts OfflineOptions) (Manifest, erro
 	return m, nil
 }
 
-// emptyOfState returns an error if the directory already contains Raft state.
-func emptyOfState(dir string) error {
+// requireNoState returns an error if the directory already contains Raft state.
+func requireNoState(dir string) error {
 	for _, name := range []string{logFile, snapshotDir} {
 		path := filepath.Join(dir, name)
 		if _, err := os.Stat(path); err == nil {
@@ -198,5 +198,5 @@ func seed(dir string, s *State, raftID string) (err error) {
 	if err != nil {
 		return err
 	}
-	return (&saved{state: s, done: func(error) {}, stored: func(int64) {}}).Persist(sink)
+	return (&stateSnapshot{state: s, done: func(error) {}, stored: func(int64) {}}).Persist(sink)
 }

@@ -12,19 +12,19 @@ func TestBatchIsAtomic(t *testing.T) {
 	}
 	set := catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "n", Name: "s"}}, Source: "api"}
 	sets := &PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{set}}
-	founded(t).refuse(Batch(put("n/z"), put("n/a")), ErrProtocol)
+	newFoundedFixture(t).refuse(Batch(put("n/z"), put("n/a")), ErrProtocol)
 
-	r := newRig(t)
+	r := newFixture(t)
 	found := foundUSWest()
 	found.Replica.MaxProtocol = Protocol
-	r.ok(found)
+	r.accept(found)
 	r.refuse(Batch(put("n/z"), sets, &PutObject{ObjectKey: put("n/missing").ObjectKey, Deleted: true}), ErrNotFound)
 	r.refuse(Batch(put("n/z"), &RaiseProtocol{Protocol: 2}), ErrInvalid)
 	r.refuse(&batch{Steps: []step{{Object: put("n/z"), Sets: sets}}}, ErrInvalid)
 	r.refuse(Batch(put("n/z"), &PutObject{ObjectKey: put("n/large").ObjectKey, Spec: make([]byte, catalog.MaxSpec+1)}), ErrInvalid)
 
 	entries := len(r.s.Audit(0))
-	if _, delta := r.ok(Batch(put("n/z"), sets, put("n/a"))); len(delta.Upserts) != 3 {
+	if _, delta := r.accept(Batch(put("n/z"), sets, put("n/a"))); len(delta.Upserts) != 3 {
 		t.Errorf("expected one delta with three records, found %+v", delta)
 	}
 	if first, second := r.s.Object(put("n/z").ObjectKey), r.s.Object(put("n/a").ObjectKey); first.Version.HLC >= second.Version.HLC {

@@ -12,8 +12,8 @@ import (
 
 // largeState is 100,000 endpoint sets of ten endpoints.
 func largeState(b *testing.B) *State {
-	r := &rig{t: b, s: NewState(), now: epoch0}
-	r.ok(foundUSWest())
+	r := &fixture{t: b, s: NewState(), now: epoch0}
+	r.accept(foundUSWest())
 	ends := make([]string, 10)
 	for i := range ends {
 		ends[i] = fmt.Sprint("endpoint-", i)
@@ -23,7 +23,7 @@ func largeState(b *testing.B) *State {
 		for j := range 100 {
 			cmd.Upserts = append(cmd.Upserts, set("west-1", "file", fmt.Sprintf("s-%d-%d", i, j), ends...))
 		}
-		r.ok(cmd)
+		r.accept(cmd)
 	}
 	return r.s
 }
@@ -63,8 +63,8 @@ func BenchmarkLargeState(b *testing.B) {
 // BenchmarkWrites measures the latency of sequential and concurrent writes in a region of three replicas.
 func BenchmarkWrites(b *testing.B) {
 	r := newRegion(b, func(o *Options) { o.Timing.Heartbeat = 2 * time.Second }) // avoids elections on a busy machine
-	r.three()
-	_, leader := r.mustLead()
+	r.startThreeVoters()
+	_, leader := r.awaitLeader()
 	var n atomic.Int64
 	write := func(b *testing.B) {
 		i := n.Add(1)

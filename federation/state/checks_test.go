@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// overTLS returns a command with a set whose health check has the given details.
-func overTLS(d catalog.CheckDetail) *PutSets {
+// putWithCheck returns a command with a set whose health check has the given details.
+func putWithCheck(d catalog.CheckDetail) *PutSets {
 	cmd := putSet("west-1", "file", "checkout", "e1")
 	cmd.Upserts[0].Check = &catalog.Check{}
 	cmd.Upserts[0].Check.Ask(catalog.CheckHTTP, d)
@@ -22,7 +22,7 @@ func TestCheckDetailRequiresProtocol(t *testing.T) {
 		detail catalog.CheckDetail
 		want   int
 	}{{catalog.CheckDetail{}, AffinityProtocol}, {catalog.CheckDetail{TLS: true}, ChecksProtocol}} {
-		env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, overTLS(c.detail))
+		env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, putWithCheck(c.detail))
 		if err != nil || env.Version != c.want {
 			t.Errorf("%+v: expected protocol %d, found %d, %v", c.detail, c.want, env.Version, err)
 		}
@@ -33,19 +33,19 @@ func TestCheckDetailRequiresProtocol(t *testing.T) {
 }
 
 func TestCheckDetailIsRefusedWithOlderReplica(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	all := replica("a", "west-1")
 	all.MaxProtocol = PropertiesProtocol
-	r.ok(&UpdateReplica{all})
-	said := catalog.CheckDetail{TLS: true, ServerName: "shop.example", Headers: "A: b\n"}
-	r.refuse(overTLS(said), ErrProtocol)
-	r.ok(overTLS(catalog.CheckDetail{}))
+	r.accept(&UpdateReplica{all})
+	detail := catalog.CheckDetail{TLS: true, ServerName: "shop.example", Headers: "A: b\n"}
+	r.refuse(putWithCheck(detail), ErrProtocol)
+	r.accept(putWithCheck(catalog.CheckDetail{}))
 	all.MaxProtocol = ChecksProtocol
-	r.ok(&UpdateReplica{all})
-	r.ok(overTLS(said))
-	check := r.s.Set(overTLS(said).Upserts[0].SetKey).Check
-	said.Kind = catalog.CheckHTTP
-	if check.Detail != said || check.Kind != catalog.CheckTCP || r.s.About().Protocol != ChecksProtocol {
+	r.accept(&UpdateReplica{all})
+	r.accept(putWithCheck(detail))
+	check := r.s.Set(putWithCheck(detail).Upserts[0].SetKey).Check
+	detail.Kind = catalog.CheckHTTP
+	if check.Detail != detail || check.Kind != catalog.CheckTCP || r.s.About().Protocol != ChecksProtocol {
 		t.Fatalf("check %+v, protocol %d", check, r.s.About().Protocol)
 	}
 	// An older release that reads the check from a snapshot or from another region must get one that it can run.
@@ -53,5 +53,5 @@ func TestCheckDetailIsRefusedWithOlderReplica(t *testing.T) {
 	if err != nil || !strings.Contains(string(b), `"kind":"tcp"`) || strings.Contains(string(b), "detail") {
 		t.Fatalf("found %s, %v", b, err)
 	}
-	r.refuse(overTLS(catalog.CheckDetail{TLS: true, CA: strings.Repeat("x", catalog.MaxCheckCA+1)}), ErrInvalid)
+	r.refuse(putWithCheck(catalog.CheckDetail{TLS: true, CA: strings.Repeat("x", catalog.MaxCheckCA+1)}), ErrInvalid)
 }

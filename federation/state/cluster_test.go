@@ -12,7 +12,7 @@ import (
 
 func TestAcknowledgedWritesSurviveRestarts(t *testing.T) {
 	r := newTestRegion(t, nil)
-	r.three()
+	r.startThreeVoters()
 	written := 0
 	for _, round := range [][]string{{"a"}, {"a", "b"}, {"c", "b"}, {"a", "b", "c"}} {
 		r.write(written)
@@ -30,16 +30,16 @@ func TestAcknowledgedWritesSurviveRestarts(t *testing.T) {
 		r.write(written)
 		written++
 		for _, name := range r.running() {
-			r.holds(r.nodes[name], written)
+			r.awaitServices(r.nodes[name], written)
 		}
 	}
 }
 
 func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.TrailingLogs = 4 })
-	r.three()
+	r.startThreeVoters()
 	lag := "b"
-	if name, _ := r.mustLead(); name == lag {
+	if name, _ := r.awaitLeader(); name == lag {
 		lag = "c"
 	}
 	r.stop(lag)
@@ -51,7 +51,7 @@ func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, l := r.mustLead()
+	_, l := r.awaitLeader()
 	if st := l.Stats(); st.Snapshot == 0 {
 		t.Fatalf("no snapshot: %+v", st)
 	}
@@ -62,18 +62,18 @@ func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	n := r.start(lag, false)
 	changed, cancel := n.Subscribe()
 	defer cancel()
-	if services(n) < 30 { // a change after the subscription must notify the subscriber
+	if countServices(n) < 30 { // a change after the subscription must notify the subscriber
 		select {
 		case <-changed:
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			t.Fatal("never woken")
 		}
 	}
-	r.holds(n, 30)
+	r.awaitServices(n, 30)
 	r.stop(lag)
 	n = r.start(lag, false) // restarts from its own snapshot
 	var index uint64
-	await.True(r.t, patience, "a barrier", func() (ok bool) {
+	await.True(r.t, waitTimeout, "a barrier", func() (ok bool) {
 		if l := r.leader(); l != nil {
 			var err error
 			index, err = l.Barrier(context.Background())
@@ -84,8 +84,8 @@ func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	if err := n.WaitApplied(context.Background(), index); err != nil || index == 0 {
 		t.Fatalf("index %d: %v", index, err)
 	}
-	await.True(r.t, patience, "the same as the leader has", func() bool { // the leader may have changed meanwhile
-		_, l := r.mustLead()
+	await.True(r.t, waitTimeout, "the same as the leader has", func() bool { // the leader may have changed meanwhile
+		_, l := r.awaitLeader()
 		got, want := mirrorOf(n.Own()), mirrorOf(l.Own())
 		return got.version == want.version && len(got.records) == len(want.records)
 	})
@@ -93,25 +93,25 @@ func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 
 func TestLeaderLossIsShortAndLosesNothing(t *testing.T) {
 	r := newTestRegion(t, nil)
-	r.three()
+	r.startThreeVoters()
 	r.write(0)
-	name, _ := r.mustLead()
+	name, _ := r.awaitLeader()
 	began := time.Now()
 	r.stop(name)
 	r.write(1) // times out if no new leader is elected
 	t.Logf("leader stopped, next write confirmed after %v", time.Since(began))
-	_, l := r.mustLead()
-	r.holds(l, 2)
+	_, l := r.awaitLeader()
+	r.awaitServices(l, 2)
 }
 
 func TestAFollowerNamesTheLeader(t *testing.T) {
 	r := newTestRegion(t, nil)
-	r.three()
+	r.startThreeVoters()
 	ctx := context.Background()
 	named := 0
 	for _, name := range r.running() {
 		n := r.nodes[name]
-		await.True(r.t, patience, "the leader is named, by all others", func() bool {
+		await.True(r.t, waitTimeout, "the leader is named, by all others", func() bool {
 			if n.IsLeader() {
 				return true // the follower can become the leader at any time
 			}
@@ -137,7 +137,7 @@ func TestAFollowerNamesTheLeader(t *testing.T) {
 	if named == 0 {
 		t.Fatal("each of the three led when it was asked: this proves nothing")
 	}
-	await.True(r.t, patience, "a barrier on the leader", func() bool {
+	await.True(r.t, waitTimeout, "a barrier on the leader", func() bool {
 		l := r.leader()
 		if l == nil {
 			return false
@@ -154,16 +154,16 @@ func TestAFollowerNamesTheLeader(t *testing.T) {
 
 func TestARemovedReplicaLeavesTheVoters(t *testing.T) {
 	r := newTestRegion(t, nil)
-	r.three()
+	r.startThreeVoters()
 	r.start("d", false)
 	r.do(&AdmitReplica{replica("d", "west-d")})
-	await.True(r.t, patience, "d is a standby", func() bool {
+	await.True(r.t, waitTimeout, "d is a standby", func() bool {
 		l := r.leader()
 		return l != nil && len(l.Servers()) == 4 && r.voters(l) == 3
 	})
-	lead, _ := r.mustLead()
+	lead, _ := r.awaitLeader()
 	r.do(&RemoveReplica{Name: lead}) // the leader must transfer the leadership before it leaves
-	await.True(r.t, patience, "the leader is gone and the standby votes", func() bool {
+	await.True(r.t, waitTimeout, "the leader is gone and the standby votes", func() bool {
 		l := r.leader()
 		return l != nil && l.opts.RaftID != lead+".d"+lead && len(l.Servers()) == 3 && r.voters(l) == 3
 	})
@@ -178,7 +178,7 @@ func TestMaintainVotersRequiresUnsealProof(t *testing.T) {
 		r.start(name, false)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
-	await.True(r.t, patience, "three voters", func() bool { return r.voters(r.nodes["a"]) == 3 })
+	await.True(r.t, waitTimeout, "three voters", func() bool { return r.voters(r.nodes["a"]) == 3 })
 	a := newVoterLoop(r.nodes["a"], VoterHooks{Alive: r.alive, Prove: func(context.Context, catalog.Replica) error { return errors.New("no key") }})
 	if err := a.act(context.Background(), Plan{Action: ActPromote, ID: "b.db"}, replica("b", "west-b"), 0); err == nil {
 		t.Fatal("promoted without proof")
@@ -202,7 +202,7 @@ func TestAnUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.raft.Apply(encoded, patience).Error(); err != nil { // as a newer leader would
+	if err := n.raft.Apply(encoded, waitTimeout).Error(); err != nil { // as a newer leader would
 		t.Fatal(err)
 	}
 	if err := <-halted; !errors.Is(err, ErrHalted) {
@@ -218,12 +218,12 @@ func TestAnUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 	// The same build halts again at the same place; a newer one goes on.
 	r.start("a", false)
 	<-halted
-	r.holds(r.nodes["a"], 1)
+	r.awaitServices(r.nodes["a"], 1)
 	r.stop("a")
 	r.tweak = func(o *Options) { o.protocol = Protocol + 1 }
 	r.start("a", false)
 	r.write(1)
-	r.holds(r.nodes["a"], 2)
+	r.awaitServices(r.nodes["a"], 2)
 }
 
 func TestMaintainVotersSkipsLaggingReplica(t *testing.T) {
@@ -238,11 +238,11 @@ func TestMaintainVotersSkipsLaggingReplica(t *testing.T) {
 	}
 	voter := []Candidate{{ID: "b.db", Voter: true, Alive: true}}
 	behind.note(7)
-	if !behind.holds(voter, known, 7) {
+	if !behind.awaitsVoters(voter, known, 7) {
 		t.Fatal("the next change does not wait for a voter that lags")
 	}
 	behind.since = behind.since.Add(-settleTime)
-	if behind.holds(voter, known, 7) {
+	if behind.awaitsVoters(voter, known, 7) {
 		t.Fatal("it waits for ever")
 	}
 }

@@ -28,17 +28,17 @@ type MarkBallot struct {
 func (*MarkBallot) kind() Type { return TypeMarkBallot }
 
 func (m *MarkBallot) audit() (string, string) {
-	var said []string
+	var details []string
 	if m.Extend > 0 {
-		said = append(said, "extended by "+time.Duration(m.Extend).String())
+		details = append(details, "extended by "+time.Duration(m.Extend).String())
 	}
 	if m.End != nil {
-		said = append(said, fmt.Sprintf("to end, %s: %s", m.End.Outcome, m.End.Reason))
+		details = append(details, fmt.Sprintf("to end, %s: %s", m.End.Outcome, m.End.Reason))
 	}
-	if len(said) == 0 {
+	if len(details) == 0 {
 		return "", ""
 	}
-	return drillKey(m.Drill).String(), strings.Join(said, ", ")
+	return drillKey(m.Drill).String(), strings.Join(details, ", ")
 }
 
 func (m *MarkBallot) validate() error {

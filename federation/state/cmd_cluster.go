@@ -84,7 +84,7 @@ func (a *AnnouncePrefixes) validate() error {
 			return ErrInvalid.withf("cluster %s: %s is no network prefix; expected for example 10.1.0.0/16", a.Cluster, p.Prefix)
 		}
 		if p.Zone != "" {
-			if err := label("zone", p.Zone); err != nil {
+			if err := checkLabel("zone", p.Zone); err != nil {
 				return err
 			}
 		}
@@ -160,7 +160,7 @@ func (g *GrantLease) validate() error {
 	if g.Owner == "" {
 		return clusterName(g.Cluster)
 	}
-	return cmp.Or(clusterName(g.Cluster), label("replica", g.Owner))
+	return cmp.Or(clusterName(g.Cluster), checkLabel("replica", g.Owner))
 }
 
 func (g *GrantLease) apply(c *change) (any, error) {

@@ -76,7 +76,7 @@ func (s *StartDrill) apply(c *change) (any, error) {
 	if err := c.mayVote(); err != nil {
 		return nil, err
 	}
-	if _, tombstoneDropped := c.graves.get(drillKey(d.ID)); tombstoneDropped || c.Object(drillKey(d.ID)) != nil {
+	if _, tombstoneDropped := c.droppedTombstones.get(drillKey(d.ID)); tombstoneDropped || c.Object(drillKey(d.ID)) != nil {
 		return nil, ErrConflict.withf("a drill %s exists already; choose another id", d.ID)
 	}
 	d.Created, d.Begun, d.Ended = c.meta.Time, time.Time{}, time.Time{}
@@ -100,7 +100,7 @@ func (s *StartDrill) apply(c *change) (any, error) {
 // preemptScheduledDrills ends the scheduled drills that overlap an operator's drill. It fails
 // if any other drill overlaps.
 func (c *change) preemptScheduledDrills(d catalog.Drill) error {
-	for _, b := range c.holding(d.Scope, d.ID) {
+	for _, b := range c.overlappingVotes(d.Scope, d.ID) {
 		var other catalog.Drill
 		known := c.readSpec(drillKey(b.Drill), &other)
 		if d.Schedule != "" || !known || other.Schedule == "" {
@@ -222,7 +222,7 @@ func (b *CastBallot) apply(c *change) (any, error) {
 	if c.readSpec(c.ballotKey(b.Drill), &next) && (next.Granted || next.Reason != "" || next.End != nil) {
 		return next, nil // the region has already voted, or has asked to end the drill
 	}
-	if held := c.holding(b.Scope, b.Drill); b.Granted && len(held) > 0 {
+	if held := c.overlappingVotes(b.Scope, b.Drill); b.Granted && len(held) > 0 {
 		return nil, c.heldBy(held[0])
 	}
 	next.Granted, next.Reason, next.Scope = b.Granted, b.Reason, b.Scope
@@ -246,9 +246,9 @@ func (c *change) ballotKey(drill string) catalog.ObjectKey {
 	return catalog.ObjectKey{Kind: catalog.KindBallot, Name: catalog.BallotName(drill, c.about.Region)}
 }
 
-// holding returns the region's unreleased votes for overlapping drills other than id, ordered
+// overlappingVotes returns the region's unreleased votes for overlapping drills other than id, ordered
 // by drill.
-func (c *change) holding(scope catalog.Scope, id string) []catalog.Ballot {
+func (c *change) overlappingVotes(scope catalog.Scope, id string) []catalog.Ballot {
 	var out []catalog.Ballot
 	for _, o := range c.Objects() {
 		var b catalog.Ballot
@@ -276,7 +276,7 @@ func (c *change) writeOwn(key catalog.ObjectKey, spec any) {
 	if old, ok := c.get(objectKey(key)); ok {
 		seen = old.Object.Version
 	}
-	if tombstoneDropped, ok := c.graves.get(key); ok && tombstoneDropped.Compare(seen) > 0 {
+	if tombstoneDropped, ok := c.droppedTombstones.get(key); ok && tombstoneDropped.Compare(seen) > 0 {
 		seen = tombstoneDropped
 	}
 	c.put(catalog.Record{Object: &catalog.Object{

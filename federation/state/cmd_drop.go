@@ -55,6 +55,6 @@ func (s *State) HasTombstone(o catalog.Object) bool {
 	if held := s.Object(o.ObjectKey); held != nil {
 		return o.Deleted && held.Deleted && held.Version == o.Version
 	}
-	grave, ok := s.graves.get(o.ObjectKey)
+	grave, ok := s.droppedTombstones.get(o.ObjectKey)
 	return o.Deleted && ok && grave == o.Version
 }

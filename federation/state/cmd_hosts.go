@@ -33,7 +33,7 @@ func (s *SetHostAddresses) validate() error {
 	if len(s.Addresses) > hostnames.MaxAddresses {
 		return ErrInvalid.withf("host %s: %d addresses exceed the bound of %d", brief.Prefix(s.Host, 64), len(s.Addresses), hostnames.MaxAddresses)
 	}
-	return cmp.Or(clusterName(s.Cluster), label("namespace", s.Service.Namespace))
+	return cmp.Or(clusterName(s.Cluster), checkLabel("namespace", s.Service.Namespace))
 }
 
 func (s *SetHostAddresses) apply(c *change) (any, error) {

@@ -84,7 +84,7 @@ func checkNetworkName(name string) error {
 	case catalog.DefaultNetwork:
 		return ErrInvalid.withf("network %q: expected an empty name, which stands for the default network", name)
 	}
-	return label("network", name)
+	return checkLabel("network", name)
 }
 
 // checkSameNetwork refuses a replica that names another network than that of the region.

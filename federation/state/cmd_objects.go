@@ -78,7 +78,7 @@ func (p *PutObject) apply(c *change) (any, error) {
 	if p.Deleted && (old == nil || old.Deleted) {
 		return nil, ErrNotFound.withf("%s does not exist", p.ObjectKey)
 	}
-	if tombstoneDropped, ok := c.graves.get(p.ObjectKey); ok && tombstoneDropped.Compare(seen) > 0 {
+	if tombstoneDropped, ok := c.droppedTombstones.get(p.ObjectKey); ok && tombstoneDropped.Compare(seen) > 0 {
 		seen = tombstoneDropped
 	}
 	now := c.meta.Time.UnixNano()
@@ -154,7 +154,7 @@ func refusal(o *catalog.Object, now time.Time) *RefusedObject {
 		no.ObjectKey = catalog.ObjectKey{Kind: catalog.ObjectKind(brief.Prefix(string(o.Kind), 63)), Name: brief.Prefix(o.Name, 64)}
 	case len(o.Acks) > maxRegions || len(o.Actor) > maxActorBytes:
 		no.Reason = "acknowledgements or actor out of bounds"
-	case o.Version.Generation == 0 || o.Version.Generation > maxGeneration || o.Version.HLC < 0 || label("region", o.Version.Region) != nil:
+	case o.Version.Generation == 0 || o.Version.Generation > maxGeneration || o.Version.HLC < 0 || checkLabel("region", o.Version.Region) != nil:
 		no.Reason = "impossible version"
 	case skew > MaxClockSkew:
 		no.Skew = catalog.Duration(skew)
@@ -219,7 +219,7 @@ func (c *change) adopt(o catalog.Object, regions []string) bool {
 
 // tombstoneDropped reports whether this version is a tombstone that was dropped here.
 func (s *State) tombstoneDropped(o catalog.Object) bool {
-	v, ok := s.graves.get(o.ObjectKey)
+	v, ok := s.droppedTombstones.get(o.ObjectKey)
 	return ok && v.Compare(o.Version) >= 0
 }
 
@@ -328,8 +328,8 @@ func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
 		c.then(func() {
 			delete(c.acked, key)
 			delete(c.history, key)
-			c.graves.remove(key)
-			c.graves.put(key, o.Version)
+			c.droppedTombstones.remove(key)
+			c.droppedTombstones.put(key, o.Version)
 		})
 	}
 	return dropped

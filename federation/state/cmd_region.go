@@ -41,7 +41,7 @@ func (f *Found) validate() error {
 	case f.Replica.Region != f.Region:
 		return ErrInvalid.withf("replica %s is of region %q, not %q", f.Replica.Name, f.Replica.Region, f.Region)
 	}
-	return cmp.Or(label("region", f.Region), checkReplica(&f.Replica), checkDER(f.Intermediate))
+	return cmp.Or(checkLabel("region", f.Region), checkReplica(&f.Replica), checkDER(f.Intermediate))
 }
 
 func (f *Found) apply(c *change) (any, error) {

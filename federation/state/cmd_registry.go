@@ -62,7 +62,7 @@ func (r *RegisterRegion) validate() error {
 			return err
 		}
 	}
-	return cmp.Or(checkDER(r.Intermediate), label("region", r.Region))
+	return cmp.Or(checkDER(r.Intermediate), checkLabel("region", r.Region))
 }
 
 func (r *RegisterRegion) apply(c *change) (any, error) {
@@ -74,7 +74,7 @@ func (r *RegisterRegion) apply(c *change) (any, error) {
 }
 
 func (r *RegisterRegion) register(c *change) (Issued, error) {
-	if err := c.authority(); err != nil {
+	if err := c.requireAuthority(); err != nil {
 		return Issued{}, err
 	}
 	if r.Epoch > 0 {
@@ -206,10 +206,10 @@ func (*RemoveRegion) kind() Type { return TypeRemoveRegion }
 
 func (r *RemoveRegion) audit() (string, string) { return r.Region, "" }
 
-func (r *RemoveRegion) validate() error { return label("region", r.Region) }
+func (r *RemoveRegion) validate() error { return checkLabel("region", r.Region) }
 
 func (r *RemoveRegion) apply(c *change) (any, error) {
-	if err := c.authority(); err != nil {
+	if err := c.requireAuthority(); err != nil {
 		return nil, err
 	}
 	old := c.Region(r.Region)
@@ -258,7 +258,7 @@ func (n *NextEpoch) validate() error {
 			return err
 		}
 	}
-	return label("region", n.Region)
+	return checkLabel("region", n.Region)
 }
 
 func (n *NextEpoch) apply(c *change) (any, error) {
@@ -285,7 +285,7 @@ func (n *NextEpoch) apply(c *change) (any, error) {
 
 // editRegion writes a changed copy of a registered region.
 func (c *change) editRegion(name string, edit func(*catalog.Region) error) error {
-	if err := c.authority(); err != nil {
+	if err := c.requireAuthority(); err != nil {
 		return err
 	}
 	old := c.Region(name)

@@ -28,14 +28,14 @@ func (a *AdmitReplica) audit() (string, string) {
 func (a *AdmitReplica) validate() error { return checkReplica(&a.Replica) }
 
 func (a *AdmitReplica) apply(c *change) (any, error) {
-	if err := c.admissible(&a.Replica); err != nil {
+	if err := c.checkAdmissible(&a.Replica); err != nil {
 		return nil, err
 	}
 	return c.admit(a.Replica), nil
 }
 
-// admissible returns an error if the replica cannot be admitted.
-func (c *change) admissible(r *catalog.Replica) error {
+// checkAdmissible returns an error if the replica cannot be admitted.
+func (c *change) checkAdmissible(r *catalog.Replica) error {
 	if r.Region != c.about.Region {
 		return ErrInvalid.withf("replica %s asks to join region %q, this is region %q", r.Name, r.Region, c.about.Region)
 	}
@@ -107,7 +107,7 @@ func (*RemoveReplica) kind() Type { return TypeRemoveReplica }
 
 func (r *RemoveReplica) audit() (string, string) { return r.Name, r.Reason }
 
-func (r *RemoveReplica) validate() error { return label("replica", r.Name) }
+func (r *RemoveReplica) validate() error { return checkLabel("replica", r.Name) }
 
 func (r *RemoveReplica) apply(c *change) (any, error) {
 	old := c.Replica(r.Name)
@@ -133,7 +133,7 @@ func checkReplica(r *catalog.Replica) error {
 	if err := catalog.ValidateCluster(r.Cluster); err != nil {
 		return ErrInvalid.withf("replica %s: %v", r.Name, err)
 	}
-	return cmp.Or(label("region", r.Region), checkNetworkName(r.Network), checkDetails(r))
+	return cmp.Or(checkLabel("region", r.Region), checkNetworkName(r.Network), checkDetails(r))
 }
 
 // checkDetails checks the fields that a replica can update later.
@@ -149,7 +149,7 @@ func checkDetails(r *catalog.Replica) error {
 	if r.MinProtocol < 1 || r.MaxProtocol < r.MinProtocol {
 		return ErrInvalid.withf("replica %s: protocols %d to %d are no range of versions from 1 up", r.Name, r.MinProtocol, r.MaxProtocol)
 	}
-	return cmp.Or(label("replica", r.Name), checkDER(r.PublicKey))
+	return cmp.Or(checkLabel("replica", r.Name), checkDER(r.PublicKey))
 }
 
 func checkDER(der []byte) error {
@@ -159,8 +159,8 @@ func checkDER(der []byte) error {
 	return nil
 }
 
-// label checks a DNS label.
-func label(what, name string) error {
+// checkLabel checks a DNS label.
+func checkLabel(what, name string) error {
 	if err := catalog.ValidateLabel(what, name); err != nil {
 		return ErrInvalid.withf("%v", err)
 	}

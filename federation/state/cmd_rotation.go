@@ -34,7 +34,7 @@ func (r *ReplaceKey) validate() error {
 	if len(r.PublicKey) == 0 {
 		return ErrInvalid.withf("replica %.64s: expected a public key", r.Name)
 	}
-	return cmp.Or(label("replica", r.Name), checkDER(r.PublicKey), checkDER(r.Proof))
+	return cmp.Or(checkLabel("replica", r.Name), checkDER(r.PublicKey), checkDER(r.Proof))
 }
 
 func (r *ReplaceKey) apply(c *change) (any, error) {
@@ -81,7 +81,7 @@ func (m *MoveAuthority) validate() error {
 			return err
 		}
 	}
-	return cmp.Or(label("region", m.To), m.Secrets.validate())
+	return cmp.Or(checkLabel("region", m.To), m.Secrets.validate())
 }
 
 func (m *MoveAuthority) apply(c *change) (any, error) {

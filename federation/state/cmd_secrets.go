@@ -130,7 +130,7 @@ func (p *PutTrust) validate() error {
 }
 
 func (p *PutTrust) apply(c *change) (any, error) {
-	if err := c.authority(); err != nil {
+	if err := c.requireAuthority(); err != nil {
 		return nil, err
 	}
 	if p.Expect != nil && *p.Expect != c.trustGen {
@@ -142,8 +142,8 @@ func (p *PutTrust) apply(c *change) (any, error) {
 	return generation, nil
 }
 
-// authority returns an error unless this is the authority region.
-func (c *change) authority() error {
+// requireAuthority returns an error unless this is the authority region.
+func (c *change) requireAuthority() error {
 	if !c.about.Authority {
 		return ErrNotAuthority.withf("region %s is not the authority region; ask that one", c.about.Region)
 	}

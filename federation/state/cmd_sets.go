@@ -82,7 +82,7 @@ func (p *PutSets) validate() error {
 			return ErrInvalid.withf("service %s is both written and deleted", name)
 		}
 	}
-	return cmp.Or(label("source", p.Source), clusterName(p.Cluster))
+	return cmp.Or(checkLabel("source", p.Source), clusterName(p.Cluster))
 }
 
 func (p *PutSets) apply(c *change) (any, error) {
@@ -102,7 +102,7 @@ func (p *PutSets) apply(c *change) (any, error) {
 	}
 	for _, name := range p.Deletes {
 		key := catalog.SetKey{Cluster: p.Cluster, Service: name}
-		if err := c.owned(key, p.Source); err != nil {
+		if err := c.checkOwner(key, p.Source); err != nil {
 			return nil, err
 		}
 		c.drop(setKey(key))
@@ -112,7 +112,7 @@ func (p *PutSets) apply(c *change) (any, error) {
 }
 
 func (c *change) putSet(set *catalog.EndpointSet) error {
-	if err := c.owned(set.SetKey, set.Source); err != nil {
+	if err := c.checkOwner(set.SetKey, set.Source); err != nil {
 		return err
 	}
 	c.replaceSet(set)
@@ -131,8 +131,8 @@ func (c *change) replaceSet(set *catalog.EndpointSet) {
 	}
 }
 
-// owned returns an error if another source owns the set.
-func (c *change) owned(key catalog.SetKey, source string) error {
+// checkOwner returns an error if another source owns the set.
+func (c *change) checkOwner(key catalog.SetKey, source string) error {
 	if old := c.Set(key); old != nil && old.Source != source {
 		return ErrSourceTaken.withf("service %s in cluster %s is owned by source %q; delete it there before source %q may write it", key.Service, key.Cluster, old.Source, source)
 	}
@@ -200,12 +200,12 @@ func (f *FoldHealth) validate() error {
 			return ErrInvalid.withf("cluster %s: the change of %s has version %s, above %s", f.Cluster, ch.Endpoint, ch.Version, f.UpTo)
 		}
 	}
-	return cmp.Or(clusterName(f.Cluster), label("replica", f.Owner))
+	return cmp.Or(clusterName(f.Cluster), checkLabel("replica", f.Owner))
 }
 
 func (f *FoldHealth) apply(c *change) (any, error) {
 	err := c.editCluster(f.Cluster, func(next *catalog.Cluster) error {
-		if err := f.current(c, next); err != nil {
+		if err := f.checkVersion(c, next); err != nil {
 			return err
 		}
 		if f.UpTo.Term > next.HealthTerm {
@@ -227,13 +227,13 @@ func (f *FoldHealth) apply(c *change) (any, error) {
 	return nil, nil
 }
 
-// current rejects health changes that are older than the committed state.
+// checkVersion rejects health changes that are older than the committed state.
 //
 // Only the cluster's latest health owner may commit, and Confirmed must never decrease, because readers drop all gossip up to it.
 // A lower term belongs to an owner that has been replaced. A higher term is valid if it lies before the next multiple of
 // leaseStep: a replica chose it when it took over without a Raft leader. Terms from that multiple on are rejected, because they
 // belong to leases that were never granted.
-func (f *FoldHealth) current(c *change, cluster *catalog.Cluster) error {
+func (f *FoldHealth) checkVersion(c *change, cluster *catalog.Cluster) error {
 	if f.UpTo.Epoch != c.about.Epoch {
 		return ErrStale.withf("cluster %s: health of epoch %d, the region is in epoch %d", f.Cluster, f.UpTo.Epoch, c.about.Epoch)
 	}

@@ -98,7 +98,7 @@ func (t *CreateToken) apply(c *change) (any, error) {
 	if _, ok := c.tokens[t.ID]; ok {
 		return nil, ErrConflict.withf("token %s exists already", t.ID)
 	}
-	old := c.forgettable()
+	old := c.expiredTokens()
 	if len(c.tokens)-len(old) >= tokenLimit {
 		return nil, ErrInvalid.withf("%d tokens exist, which is the bound: revoke some with federator token revoke ID", tokenLimit)
 	}
@@ -111,8 +111,8 @@ func (t *CreateToken) apply(c *change) (any, error) {
 	return nil, nil
 }
 
-// forgettable returns the tokens that expired long ago.
-func (c *change) forgettable() []string {
+// expiredTokens returns the tokens that expired long ago.
+func (c *change) expiredTokens() []string {
 	var out []string
 	for id, t := range c.tokens {
 		if c.meta.Time.Sub(t.Expires) > tokenRetention {
@@ -175,7 +175,7 @@ func (r *RedeemToken) apply(c *change) (any, error) {
 		return nil, ErrTokenUnknown
 	}
 	if token.Redeemed != nil {
-		return r.again(c, token)
+		return r.retry(c, token)
 	}
 	if token.Purpose != r.Purpose {
 		return nil, ErrTokenPurpose.withf("the token was made for %q, not for %q; create another with federator token create", token.Purpose, r.Purpose)
@@ -196,7 +196,7 @@ func (r *RedeemToken) apply(c *change) (any, error) {
 func (r *RedeemToken) redeem(c *change) (*Redemption, error) {
 	out := &Redemption{CSRKey: r.CSRKey, At: c.meta.Time, By: c.meta.Actor, From: c.meta.From, Result: r.Result}
 	if r.Admit != nil {
-		if err := c.admissible(&r.Admit.Replica); err != nil {
+		if err := c.checkAdmissible(&r.Admit.Replica); err != nil {
 			return nil, err
 		}
 		replica := c.admit(r.Admit.Replica)
@@ -212,9 +212,9 @@ func (r *RedeemToken) redeem(c *change) (*Redemption, error) {
 	return out, nil
 }
 
-// again answers a retry with the same key, and rejects any other key. A replica that has been
+// retry answers a retry with the same key, and rejects any other key. A replica that has been
 // removed since needs a new token.
-func (r *RedeemToken) again(c *change, token Token) (any, error) {
+func (r *RedeemToken) retry(c *change, token Token) (any, error) {
 	if subtle.ConstantTimeCompare(token.Redeemed.CSRKey, r.CSRKey) != 1 {
 		return nil, ErrTokenUsed
 	}

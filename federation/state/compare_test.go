@@ -41,8 +41,8 @@ func TestShareSetsOnlyIfEqual(t *testing.T) {
 // Replicas of earlier releases compare the encodings, and must produce the same deltas.
 func TestSameRecordMatchesEncoding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := &rig{t: t, s: NewState(), now: epoch0}
-		r.ok(foundUSWest())
+		r := &fixture{t: t, s: NewState(), now: epoch0}
+		r.accept(foundUSWest())
 		for range 30 {
 			before := r.s.clone()
 			_, _, _ = r.do(drawCommand(t, r.now)) // many are rejected

@@ -185,9 +185,9 @@ func TestSnapshotAfterFewLargeEntries(t *testing.T) {
 			t.Fatal("no snapshot is due")
 		}
 	}
-	await.True(r.t, patience, "a snapshot", func() bool { return n.Stats().Snapshot > 0 })
+	await.True(r.t, waitTimeout, "a snapshot", func() bool { return n.Stats().Snapshot > 0 })
 	r.stop("a")
-	if got := services(r.start("a", false)); got != 500 {
+	if got := countServices(r.start("a", false)); got != 500 {
 		t.Errorf("the snapshot has %d services", got)
 	}
 }

@@ -139,8 +139,8 @@ func FuzzDecoder(f *testing.F) {
 }
 
 func TestUnusualStringsAreDecodedByEncodingJSON(t *testing.T) {
-	r := founded(t)
-	r.ok(putSet("west-1", "file", "checkout", `<é>"`))
+	r := newFoundedFixture(t)
+	r.accept(putSet("west-1", "file", "checkout", `<é>"`))
 	restored, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, r.s)))
 	if err != nil {
 		t.Fatal(err)

@@ -34,8 +34,8 @@ type disk struct {
 	snaps *raft.FileSnapshotStore
 }
 
-// remedy is the advice for a damaged file, with the lossless steps first.
-const remedy = "nothing was deleted. Check the disk for errors (dmesg), and put back a copy of the data directory if you have one. Otherwise, if other replicas of this region are running, run federator status there, move this data directory away, and join again with a new token. Restore a backup (federator restore FILE) only if no other replica is left"
+// corruptionAdvice is the advice for a damaged file, with the lossless steps first.
+const corruptionAdvice = "nothing was deleted. Check the disk for errors (dmesg), and put back a copy of the data directory if you have one. Otherwise, if other replicas of this region are running, run federator status there, move this data directory away, and join again with a new token. Restore a backup (federator restore FILE) only if no other replica is left"
 
 // openDisk opens the log and the snapshots and checks that they can be used and
 // fit together, because Raft itself would panic later.
@@ -135,7 +135,7 @@ func damagedFile(path string, err error) error {
 }
 
 func corruptFile(path string, err error) error {
-	return ErrCorrupt.withf("%s is corrupt: %v; %s", path, err, remedy)
+	return ErrCorrupt.withf("%s is corrupt: %v; %s", path, err, corruptionAdvice)
 }
 
 // check reports whether a snapshot can be read and the log continues it.
@@ -221,7 +221,7 @@ func noSnapshot(dir string, errs []error) error {
 	if errors.Is(all, ErrFormat) {
 		return ErrFormat.withf("no snapshot can be read: %v; nothing was deleted", all)
 	}
-	return ErrCorrupt.withf("no snapshot can be read: %v; %s", all, remedy)
+	return ErrCorrupt.withf("no snapshot can be read: %v; %s", all, corruptionAdvice)
 }
 
 // checkSnapshot checks the whole file's checksum and its format.

@@ -24,29 +24,29 @@ type diskErrors struct {
 	clock func() time.Time
 
 	mu  sync.Mutex
-	now map[string]trouble
+	now map[string]diskFailure
 }
 
-// trouble is the latest failure of one kind of write.
-type trouble struct {
-	err  error
-	at   time.Time
-	past bool // a write has succeeded since the failure
+// diskFailure is the latest failure of one kind of write.
+type diskFailure struct {
+	err       error
+	at        time.Time
+	succeeded bool // a write has succeeded since the failure
 }
 
 func newDiskErrors(clock func() time.Time) *diskErrors {
-	return &diskErrors{clock: clock, now: map[string]trouble{}}
+	return &diskErrors{clock: clock, now: map[string]diskFailure{}}
 }
 
 func (t *diskErrors) note(doing string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err != nil {
-		t.now[doing] = trouble{err: fmt.Errorf("%s: %w", doing, err), at: t.clock()}
+		t.now[doing] = diskFailure{err: fmt.Errorf("%s: %w", doing, err), at: t.clock()}
 		return
 	}
 	if last, ok := t.now[doing]; ok {
-		last.past = true
+		last.succeeded = true
 		t.now[doing] = last
 	}
 }
@@ -58,7 +58,7 @@ func (t *diskErrors) list() []error {
 	var out []error
 	for _, doing := range slices.Sorted(maps.Keys(t.now)) {
 		last := t.now[doing]
-		if last.past && t.clock().Sub(last.at) >= diskErrorRetention {
+		if last.succeeded && t.clock().Sub(last.at) >= diskErrorRetention {
 			delete(t.now, doing)
 			continue
 		}

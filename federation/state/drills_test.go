@@ -7,15 +7,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/federator/federator/federation/catalog"
 )
 
-// drilling returns a rig whose region understands drills.
-func drilling(t *testing.T) *rig {
-	r := newRig(t)
+// newDrillFixture returns a rig whose region understands drills.
+func newDrillFixture(t *testing.T) *fixture {
+	r := newFixture(t)
 	f := foundUSWest()
 	f.Replica.MaxProtocol = Protocol
-	r.ok(f)
+	r.accept(f)
 	return r
 }
 
@@ -30,7 +32,7 @@ func drillOf(id, region string, service ...string) catalog.Drill {
 	return d
 }
 
-func (r *rig) drill(id string) (d catalog.Drill) {
+func (r *fixture) drill(id string) (d catalog.Drill) {
 	r.t.Helper()
 	if !(&change{State: r.s}).readSpec(drillKey(id), &d) {
 		r.t.Fatalf("there is no drill %s", id)
@@ -38,7 +40,7 @@ func (r *rig) drill(id string) (d catalog.Drill) {
 	return d
 }
 
-func (r *rig) voterPlan(id string) (b catalog.Ballot) {
+func (r *fixture) ballot(id string) (b catalog.Ballot) {
 	r.t.Helper()
 	c := &change{State: r.s}
 	if !c.readSpec(c.ballotKey(id), &b) {
@@ -52,14 +54,14 @@ func grant(d catalog.Drill) *CastBallot {
 }
 
 func TestStartDrillCastsLocalVote(t *testing.T) {
-	r := drilling(t)
+	r := newDrillFixture(t)
 	d := drillOf("west", "us-west")
 	d.State, d.Outcome, d.Begun = catalog.DrillRunning, catalog.OutcomeSucceeded, epoch0 // StartDrill must ignore these fields
-	_, delta := r.ok(&StartDrill{Drill: d})
+	_, delta := r.accept(&StartDrill{Drill: d})
 	if len(delta.Upserts) != 2 {
 		t.Fatalf("expected the drill and the vote in one delta, found %d records", len(delta.Upserts))
 	}
-	got, vote := r.drill("west"), r.voterPlan("west")
+	got, vote := r.drill("west"), r.ballot("west")
 	if got.State != catalog.DrillPending || got.Outcome != "" || !got.Begun.IsZero() || !got.Created.Equal(epoch0) {
 		t.Fatalf("%+v", got)
 	}
@@ -75,47 +77,47 @@ func TestStartDrillCastsLocalVote(t *testing.T) {
 }
 
 func TestCastBallotGrantsOneOfOverlappingDrills(t *testing.T) {
-	r := drilling(t)
+	r := newDrillFixture(t)
 	shop, bank, all := drillOf("a", "eu-central", "shop"), drillOf("b", "eu-central", "bank"), drillOf("c", "eu-central")
-	r.ok(grant(shop))
-	r.ok(grant(bank)) // another service
+	r.accept(grant(shop))
+	r.accept(grant(bank)) // another service
 	r.refuse(grant(all), ErrConflict)
-	r.ok(&CastBallot{Drill: "c", Scope: all.Scope, Reason: "a and b are under way"})
-	r.ok(&MarkBallot{Drill: "a", Release: true})
-	r.ok(&MarkBallot{Drill: "b", Release: true})
-	r.ok(grant(all))
-	if r.voterPlan("c").Granted {
+	r.accept(&CastBallot{Drill: "c", Scope: all.Scope, Reason: "a and b are under way"})
+	r.accept(&MarkBallot{Drill: "a", Release: true})
+	r.accept(&MarkBallot{Drill: "b", Release: true})
+	r.accept(grant(all))
+	if r.ballot("c").Granted {
 		t.Fatal("a vote that was cast was changed")
 	}
 	all.ID = "d"
-	r.ok(grant(all))
-	if !r.voterPlan("d").Granted {
+	r.accept(grant(all))
+	if !r.ballot("d").Granted {
 		t.Fatal("released votes still stand in the way")
 	}
 }
 
 func TestStartDrillPreemptsScheduledDrill(t *testing.T) {
-	r := drilling(t)
+	r := newDrillFixture(t)
 	practice := drillOf("practice-1", "us-west")
 	practice.Schedule = "practice"
-	r.ok(&StartDrill{Drill: practice})
+	r.accept(&StartDrill{Drill: practice})
 	again := drillOf("practice-2", "us-west")
 	again.Schedule = "practice"
 	r.refuse(&StartDrill{Drill: again}, ErrConflict)
-	r.ok(&StartDrill{Drill: drillOf("mine", "us-west")})
-	old := r.voterPlan("practice-1")
+	r.accept(&StartDrill{Drill: drillOf("mine", "us-west")})
+	old := r.ballot("practice-1")
 	if !old.Released || old.End == nil || old.End.Outcome != catalog.OutcomeInterrupted || !strings.Contains(old.End.Reason, "mine") {
 		t.Fatalf("%+v", old)
 	}
-	if !r.voterPlan("mine").Granted {
+	if !r.ballot("mine").Granted {
 		t.Fatal("no vote for the operator's drill")
 	}
 }
 
 func TestStartDrillRecordsFailure(t *testing.T) {
-	r := drilling(t)
-	r.ok(&StartDrill{Drill: drillOf("running", "us-west")})
-	r.ok(&StartDrill{Drill: drillOf("nightly", "us-west"), Failed: "shop/checkout would have nothing left"})
+	r := newDrillFixture(t)
+	r.accept(&StartDrill{Drill: drillOf("running", "us-west")})
+	r.accept(&StartDrill{Drill: drillOf("nightly", "us-west"), Failed: "shop/checkout would have nothing left"})
 	d := r.drill("nightly")
 	if d.State != catalog.DrillEnded || d.Outcome != catalog.OutcomeFailed || d.Detail == "" || !d.Ended.Equal(epoch0) {
 		t.Fatalf("%+v", d)
@@ -126,95 +128,95 @@ func TestStartDrillRecordsFailure(t *testing.T) {
 }
 
 func TestAdvanceDrillOnlyMovesForward(t *testing.T) {
-	r := drilling(t)
+	r := newDrillFixture(t)
 	r.refuse(&AdvanceDrill{ID: "d", State: catalog.DrillRunning}, ErrNotFound)
-	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
+	r.accept(&StartDrill{Drill: drillOf("d", "us-west")})
 	r.now = r.now.Add(time.Second)
-	r.ok(&AdvanceDrill{ID: "d", State: catalog.DrillRunning, Begun: r.now})
+	r.accept(&AdvanceDrill{ID: "d", State: catalog.DrillRunning, Begun: r.now})
 	version := r.s.Version()
-	r.ok(&AdvanceDrill{ID: "d", State: catalog.DrillRunning, Begun: r.now.Add(time.Hour)})
+	r.accept(&AdvanceDrill{ID: "d", State: catalog.DrillRunning, Begun: r.now.Add(time.Hour)})
 	if r.s.Version() != version || !r.drill("d").Begun.Equal(r.now) {
 		t.Fatal("what was said before changed something")
 	}
-	r.ok(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeStopped, Detail: "by op", Ended: r.now})
-	r.ok(&AdvanceDrill{ID: "d", State: catalog.DrillRunning, Begun: r.now})
+	r.accept(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeStopped, Detail: "by op", Ended: r.now})
+	r.accept(&AdvanceDrill{ID: "d", State: catalog.DrillRunning, Begun: r.now})
 	if d := r.drill("d"); d.State != catalog.DrillEnded || d.Outcome != catalog.OutcomeStopped || d.Begun.IsZero() {
 		t.Fatalf("%+v", d)
 	}
 }
 
 func TestAdvanceDrillRejectsLateStart(t *testing.T) {
-	r := drilling(t)
-	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
+	r := newDrillFixture(t)
+	r.accept(&StartDrill{Drill: drillOf("d", "us-west")})
 	r.now = r.now.Add(catalog.VoteWindow + startGrace + time.Second)
 	r.refuse(&AdvanceDrill{ID: "d", State: catalog.DrillRunning, Begun: r.now}, ErrConflict)
-	r.ok(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeRefused, Ended: r.now})
+	r.accept(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeRefused, Ended: r.now})
 }
 
 func TestMarkBallotIsMonotonic(t *testing.T) {
-	r := drilling(t)
+	r := newDrillFixture(t)
 	r.refuse(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(time.Second)}, ErrNotFound)
-	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
+	r.accept(&StartDrill{Drill: drillOf("d", "us-west")})
 	ack := &catalog.PhaseAck{Phase: catalog.PhaseHold, At: epoch0}
-	r.ok(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(20 * time.Second), Ack: ack})
-	r.ok(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(10 * time.Second), Ack: &catalog.PhaseAck{Phase: catalog.PhaseHold, At: epoch0.Add(time.Hour)}})
-	r.ok(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)})
-	r.ok(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)})
-	b := r.voterPlan("d")
+	r.accept(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(20 * time.Second), Ack: ack})
+	r.accept(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(10 * time.Second), Ack: &catalog.PhaseAck{Phase: catalog.PhaseHold, At: epoch0.Add(time.Hour)}})
+	r.accept(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)})
+	r.accept(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)})
+	b := r.ballot("d")
 	if time.Duration(b.Elapsed) != 20*time.Second || len(b.Acks) != 1 || !b.Acks[0].At.Equal(epoch0) || time.Duration(b.Extended) != 2*time.Minute {
 		t.Fatalf("%+v", b)
 	}
 	r.refuse(&MarkBallot{Drill: "d", Extend: catalog.Duration(23*time.Hour + 58*time.Minute)}, ErrInvalid)
 	first := &catalog.DrillEnd{Outcome: catalog.OutcomeAborted, Reason: "first", At: epoch0}
-	r.ok(&MarkBallot{Drill: "d", End: first})
-	r.ok(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "second", At: epoch0}})
-	if b = r.voterPlan("d"); b.End == nil || b.End.Reason != "first" {
+	r.accept(&MarkBallot{Drill: "d", End: first})
+	r.accept(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "second", At: epoch0}})
+	if b = r.ballot("d"); b.End == nil || b.End.Reason != "first" {
 		t.Fatalf("%+v", b.End)
 	}
 	r.refuse(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)}, ErrConflict)
 	version := r.s.Version()
-	r.ok(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(time.Second)})
+	r.accept(&MarkBallot{Drill: "d", Elapsed: catalog.Duration(time.Second)})
 	if r.s.Version() != version {
 		t.Fatal("saying the same again was published")
 	}
 }
 
 func TestMarkBallotLimitsExtensionOfIsolation(t *testing.T) {
-	r := drilling(t)
+	r := newDrillFixture(t)
 	d := drillOf("d", "us-west")
 	d.Kind, d.Shape.Hold = catalog.DrillIsolate, catalog.Duration(9*time.Minute)
-	r.ok(&StartDrill{Drill: d})
-	r.ok(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)})
+	r.accept(&StartDrill{Drill: d})
+	r.accept(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute)})
 	r.refuse(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Second)}, ErrInvalid)
 }
 
 func TestMarkBallotEndsDrillWithoutVote(t *testing.T) {
-	r := drilling(t)
-	r.ok(&MarkBallot{Drill: "elsewhere", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", Actor: "op", At: epoch0}})
-	if b := r.voterPlan("elsewhere"); b.Granted || b.End == nil {
+	r := newDrillFixture(t)
+	r.accept(&MarkBallot{Drill: "elsewhere", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", Actor: "op", At: epoch0}})
+	if b := r.ballot("elsewhere"); b.Granted || b.End == nil {
 		t.Fatalf("%+v", b)
 	}
-	r.ok(grant(drillOf("elsewhere", "eu-central")))
-	if r.voterPlan("elsewhere").Granted {
+	r.accept(grant(drillOf("elsewhere", "eu-central")))
+	if r.ballot("elsewhere").Granted {
 		t.Fatal("a region granted what it wants to end")
 	}
-	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
-	r.ok(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeRefused, Ended: epoch0})
+	r.accept(&StartDrill{Drill: drillOf("d", "us-west")})
+	r.accept(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeRefused, Ended: epoch0})
 	r.refuse(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "late", At: epoch0}}, ErrConflict)
 }
 
 func TestARestoredRegionDoesNotVote(t *testing.T) {
-	r := drilling(t)
+	r := newDrillFixture(t)
 	r.s.about.ObjectsSuspect = true
 	r.refuse(&StartDrill{Drill: drillOf("d", "us-west")}, ErrConflict)
 	r.refuse(grant(drillOf("e", "eu-central")), ErrConflict)
-	r.ok(&MarkBallot{Drill: "e", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: epoch0}})
+	r.accept(&MarkBallot{Drill: "e", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: epoch0}})
 }
 
 func TestDrillsAreRefusedWithOlderReplica(t *testing.T) {
-	r := drilling(t)
+	r := newDrillFixture(t)
 	b := replica("b", "west-1")
-	r.ok(&AdmitReplica{b})
+	r.accept(&AdmitReplica{b})
 	for _, cmd := range []Command{&StartDrill{Drill: drillOf("d", "us-west")}, grant(drillOf("e", "eu-central"))} {
 		r.refuse(cmd, ErrProtocol)
 	}
@@ -222,42 +224,42 @@ func TestDrillsAreRefusedWithOlderReplica(t *testing.T) {
 		t.Fatalf("the refusal does not say why: %v", err)
 	}
 	b.MaxProtocol = Protocol
-	r.ok(&UpdateReplica{b})
-	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
+	r.accept(&UpdateReplica{b})
+	r.accept(&StartDrill{Drill: drillOf("d", "us-west")})
 }
 
 func TestDrillEndsDespiteClockSkew(t *testing.T) {
-	r := drilling(t)
-	r.ok(&StartDrill{Drill: drillOf("d", "us-west")})
+	r := newDrillFixture(t)
+	r.accept(&StartDrill{Drill: drillOf("d", "us-west")})
 	before := r.s.Object((&change{State: r.s}).ballotKey("d")).Version
 	r.now = r.now.Add(-time.Hour)
-	r.ok(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: r.now}})
+	r.accept(&MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: r.now}})
 	if after := r.s.Object((&change{State: r.s}).ballotKey("d")).Version; after.Compare(before) <= 0 {
 		t.Fatalf("%v does not follow %v", after, before)
 	}
 }
 
 func TestDrillAuditOmitsProgress(t *testing.T) {
-	r := drilling(t)
+	r := newDrillFixture(t)
 	start := r.s.auditSeq
 	d := drillOf("d", "us-west")
 	d.Forced, d.Reason = true, "practice"
-	r.ok(&StartDrill{Drill: d})
-	r.ok(&MarkBallot{Drill: "d", Elapsed: 1})
-	r.ok(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute), End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: r.now}})
-	r.ok(&MarkBallot{Drill: "d", Release: true})
-	r.ok(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeStopped, Detail: "enough", Ended: r.now})
-	var said []string
+	r.accept(&StartDrill{Drill: d})
+	r.accept(&MarkBallot{Drill: "d", Elapsed: 1})
+	r.accept(&MarkBallot{Drill: "d", Extend: catalog.Duration(time.Minute), End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "enough", At: r.now}})
+	r.accept(&MarkBallot{Drill: "d", Release: true})
+	r.accept(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeStopped, Detail: "enough", Ended: r.now})
+	var got []AuditEntry
 	for _, e := range r.s.Audit(int(r.s.auditSeq - start)) {
-		said = append(said, e.Action+" "+e.Target+" "+e.Detail)
+		got = append(got, AuditEntry{Action: e.Action, Target: e.Target, Detail: e.Detail})
 	}
-	want := []string{
-		"start-drill drill/d evacuate eu-central for 1m0s, forced: practice",
-		"mark-ballot drill/d extended by 1m0s, to end, stopped: enough",
-		"advance-drill drill/d ended: stopped: enough",
+	want := []AuditEntry{
+		{Action: "start-drill", Target: "drill/d", Detail: "evacuate eu-central for 1m0s, forced: practice"},
+		{Action: "mark-ballot", Target: "drill/d", Detail: "extended by 1m0s, to end, stopped: enough"},
+		{Action: "advance-drill", Target: "drill/d", Detail: "ended: stopped: enough"},
 	}
-	if fmt.Sprint(said) != fmt.Sprint(want) {
-		t.Fatalf("expected\n%s\nfound\n%s", strings.Join(want, "\n"), strings.Join(said, "\n"))
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("audit entries (-want +got):\n%s", diff)
 	}
 }
 
@@ -266,8 +268,8 @@ func samples(n int) *PutSamples {
 }
 
 func TestSamplesAreBounded(t *testing.T) {
-	r := drilling(t)
-	r.ok(samples(catalog.MaxSampleBuckets))
+	r := newDrillFixture(t)
+	r.accept(samples(catalog.MaxSampleBuckets))
 	foreign := samples(1)
 	foreign.Samples.Region = "eu-central"
 	r.refuse(foreign, ErrInvalid)

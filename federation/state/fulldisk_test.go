@@ -23,9 +23,9 @@ func TestFullDiskAllowsRestart(t *testing.T) {
 	}
 	t.Cleanup(func() { r.stopAll(); _ = release() })
 	r.dirs["a"] = dir
-	solo(t, r, 1)
+	startSingleReplica(t, r, 1)
 	r.write(7)
-	n := services(r.nodes["a"])
+	n := countServices(r.nodes["a"])
 	r.stop("a")
 	if err := smalldisk.Fill(dir); err != nil {
 		t.Fatal(err)
@@ -34,7 +34,7 @@ func TestFullDiskAllowsRestart(t *testing.T) {
 	if err := smalldisk.Free(dir); err != nil {
 		t.Fatal(err)
 	}
-	r.holds(a, n)
+	r.awaitServices(a, n)
 }
 
 func TestFullDiskAtFirstStartIsRetried(t *testing.T) {
@@ -81,7 +81,7 @@ func TestFollowerCatchesUpAfterRejectingEntries(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) {
 		o.Timing.Heartbeat = time.Second
 		if o.RaftID == "c.dc" {
-			o.Timing.Heartbeat, o.Timing.Lease = slowToNotice, slowToNotice
+			o.Timing.Heartbeat, o.Timing.Lease = pausedLeaderLease, pausedLeaderLease
 			o.Stream = gatedStream{o.Stream, g}
 		}
 	})
@@ -95,13 +95,13 @@ func TestFollowerCatchesUpAfterRejectingEntries(t *testing.T) {
 	}
 	t.Cleanup(func() { g.reopen(); r.stopAll(); _ = release() })
 	r.dirs["c"] = dir
-	r.three()
+	r.startThreeVoters()
 	const before, meanwhile = 3, 8
 	for i := range before {
 		r.write(i)
 	}
 	c := r.nodes["c"]
-	r.holds(c, before)
+	r.awaitServices(c, before)
 	g.holdReads()
 	for i := range meanwhile { // one request for each entry
 		r.write(before + i)
@@ -110,9 +110,9 @@ func TestFollowerCatchesUpAfterRejectingEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.reopen()
-	await.True(r.t, patience, "c to refuse entries", func() bool { return len(c.diskErrors.list()) > 0 })
+	await.True(r.t, waitTimeout, "c to refuse entries", func() bool { return len(c.diskErrors.list()) > 0 })
 	if err := smalldisk.Free(dir); err != nil {
 		t.Fatal(err)
 	}
-	r.holds(c, before+meanwhile)
+	r.awaitServices(c, before+meanwhile)
 }

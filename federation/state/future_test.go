@@ -9,18 +9,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// stuck is a state machine whose Apply blocks until it is released.
-type stuck struct {
+// blockingFSM is a state machine whose Apply blocks until it is released.
+type blockingFSM struct {
 	raft.MockFSM
 	free chan struct{}
 }
 
-func (s *stuck) Apply(*raft.Log) any                           { return <-s.free }
-func (s *stuck) StoreConfiguration(uint64, raft.Configuration) {}
+func (s *blockingFSM) Apply(*raft.Log) any                           { return <-s.free }
+func (s *blockingFSM) StoreConfiguration(uint64, raft.Configuration) {}
 
 func TestAwaitReturnsAfterShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		config, store, machine := raft.DefaultConfig(), raft.NewInmemStore(), &stuck{free: make(chan struct{})}
+		config, store, machine := raft.DefaultConfig(), raft.NewInmemStore(), &blockingFSM{free: make(chan struct{})}
 		config.LocalID, config.LogOutput = "a", io.Discard
 		address, transport := raft.NewInmemTransport("a")
 		r, err := raft.NewRaft(config, machine, store, store, raft.NewInmemSnapshotStore(), transport)

@@ -21,8 +21,8 @@ func TestMain(m *testing.M) {
 
 var epoch0 = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// rig drives a State as Raft would, and counts its command ids.
-type rig struct {
+// fixture drives a State as Raft would, and counts its command ids.
+type fixture struct {
 	t interface {
 		Helper()
 		Fatalf(string, ...any)
@@ -32,12 +32,12 @@ type rig struct {
 	n   int
 }
 
-func newRig(t *testing.T) *rig { return &rig{t: t, s: NewState(), now: epoch0} }
+func newFixture(t *testing.T) *fixture { return &fixture{t: t, s: NewState(), now: epoch0} }
 
-// founded returns a rig whose region is us-west, the authority, with one replica.
-func founded(t *testing.T) *rig {
-	r := newRig(t)
-	r.ok(foundUSWest())
+// newFoundedFixture returns a rig whose region is us-west, the authority, with one replica.
+func newFoundedFixture(t *testing.T) *fixture {
+	r := newFixture(t)
+	r.accept(foundUSWest())
 	return r
 }
 
@@ -52,13 +52,13 @@ func replica(name, cluster string) catalog.Replica {
 	}
 }
 
-func (r *rig) do(cmd Command) (Result, *catalog.Delta, error) {
+func (r *fixture) do(cmd Command) (Result, *catalog.Delta, error) {
 	r.t.Helper()
 	r.n++
 	return r.doID(fmt.Sprint("id-", r.n), cmd)
 }
 
-func (r *rig) doID(id string, cmd Command) (Result, *catalog.Delta, error) {
+func (r *fixture) doID(id string, cmd Command) (Result, *catalog.Delta, error) {
 	r.t.Helper()
 	env, err := NewEnvelope(Meta{ID: id, Time: r.now, Actor: "op", From: "here"}, cmd)
 	if err != nil {
@@ -78,8 +78,8 @@ func (r *rig) doID(id string, cmd Command) (Result, *catalog.Delta, error) {
 	return result, delta, result.Err()
 }
 
-// ok runs a command that must be accepted.
-func (r *rig) ok(cmd Command) (Result, *catalog.Delta) {
+// accept runs a command that must be accepted.
+func (r *fixture) accept(cmd Command) (Result, *catalog.Delta) {
 	r.t.Helper()
 	result, delta, err := r.do(cmd)
 	if err != nil {
@@ -90,7 +90,7 @@ func (r *rig) ok(cmd Command) (Result, *catalog.Delta) {
 
 // refuse runs a command that must be refused with the sentinel's code and change
 // nothing.
-func (r *rig) refuse(cmd Command, want *Error) {
+func (r *fixture) refuse(cmd Command, want *Error) {
 	r.t.Helper()
 	before := fingerprint(r.t, r.s)
 	_, delta, err := r.do(cmd)
@@ -151,7 +151,7 @@ func policy(name string) catalog.ObjectKey {
 
 func spec(v string) json.RawMessage { return json.RawMessage(fmt.Sprintf(`{"v":%q}`, v)) }
 
-func sum(s string) []byte {
+func sha256Of(s string) []byte {
 	h := sha256.Sum256([]byte(s))
 	return h[:]
 }

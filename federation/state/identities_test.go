@@ -10,20 +10,20 @@ import (
 func TestIdentitiesAreRefusedWithOlderReplica(t *testing.T) {
 	// The first set requires an older protocol. The command must require the newest protocol of all its sets.
 	naming := func(ids ...string) *PutSets {
-		cmd := overTLS(catalog.CheckDetail{TLS: true})
+		cmd := putWithCheck(catalog.CheckDetail{TLS: true})
 		cmd.Upserts = append(cmd.Upserts, putSet("west-1", "file", "cart", "e1").Upserts...)
 		cmd.Upserts[1].Identities = ids
 		return cmd
 	}
-	r := founded(t)
+	r := newFoundedFixture(t)
 	only := replica("a", "west-1")
 	only.MaxProtocol = ChecksProtocol
-	r.ok(&UpdateReplica{only})
+	r.accept(&UpdateReplica{only})
 	r.refuse(naming("shop/cart"), ErrProtocol)
-	r.ok(naming())
+	r.accept(naming())
 	only.MaxProtocol = IdentitiesProtocol
-	r.ok(&UpdateReplica{only})
-	r.ok(naming("shop/cart"))
+	r.accept(&UpdateReplica{only})
+	r.accept(naming("shop/cart"))
 	if found := r.s.Set(naming().Upserts[1].SetKey).Identities; !slices.Equal(found, []string{"shop/cart"}) {
 		t.Errorf("expected shop/cart, found %v", found)
 	}

@@ -96,7 +96,7 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.halted != nil {
 		return nil, m.halted
 	}
-	return &saved{state: m.state.clone(), done: m.onSave, stored: m.cost.mark()}, nil
+	return &stateSnapshot{state: m.state.clone(), done: m.onSave, stored: m.cost.mark()}, nil
 }
 
 // Restore replaces the state with a snapshot, or leaves it unchanged on error. It halts if the
@@ -141,15 +141,15 @@ func (m *machine) haltedErr() error {
 	return m.halted
 }
 
-// saved is the immutable copy that becomes a snapshot on disk.
-type saved struct {
+// stateSnapshot is the immutable copy that becomes a snapshot on disk.
+type stateSnapshot struct {
 	state  *State
 	done   func(error)
 	stored func(bytes int64) // called if the snapshot was written
 }
 
 // Persist writes the copy.
-func (s *saved) Persist(sink raft.SnapshotSink) error {
+func (s *stateSnapshot) Persist(sink raft.SnapshotSink) error {
 	counted := &countingSink{SnapshotSink: sink}
 	err := s.state.WriteSnapshot(counted)
 	if err == nil {
@@ -166,7 +166,7 @@ func (s *saved) Persist(sink raft.SnapshotSink) error {
 }
 
 // Release has nothing to free.
-func (*saved) Release() {}
+func (*stateSnapshot) Release() {}
 
 // position returns the last index applied, and a channel that is closed when
 // there is another.

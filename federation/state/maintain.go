@@ -75,7 +75,7 @@ func (n *Node) MaintainVoters(ctx context.Context, hooks VoterHooks) error {
 	defer cancelChanges()
 	for {
 		if n.IsLeader() {
-			l.look(ctx)
+			l.reconcile(ctx)
 		} else {
 			l.forget()
 		}
@@ -118,31 +118,31 @@ func (l *voterLoop) forget() {
 	clear(l.dead)
 	clear(l.unfit)
 	l.held, l.before = 0, 0
-	l.tell(nil)
+	l.reportWarnings(nil)
 }
 
-func (l *voterLoop) tell(warnings []string) {
+func (l *voterLoop) reportWarnings(warnings []string) {
 	if !slices.Equal(warnings, l.warned) {
 		l.warned = warnings
 		l.hooks.Warn(warnings)
 	}
 }
 
-// look changes the Raft configuration one step at a time, until it matches the plan or has to wait.
+// reconcile changes the Raft configuration one step at a time, until it matches the plan or has to wait.
 //
 // Every step changes the quorum, so the region must be able to elect a leader after each one. The loop waits for the live voters
 // to receive the previous change, and promotes a replica only when it has the newest configuration. A lagging voter would raise
 // the quorum without helping to reach it. A leaving voter that is still registered is demoted instead of removed, because it must
 // keep receiving the log to learn that its record was deleted.
-func (l *voterLoop) look(ctx context.Context) {
+func (l *voterLoop) reconcile(ctx context.Context) {
 	for range 2 * maxVoters {
 		candidates, replicas, index, err := l.candidates()
 		if err != nil {
 			return // not the leader any more, or shutting down
 		}
 		plan := Voters(candidates)
-		l.tell(plan.Warnings)
-		if plan.Action == ActNone || ctx.Err() != nil || l.holds(candidates, replicas, index) {
+		l.reportWarnings(plan.Warnings)
+		if plan.Action == ActNone || ctx.Err() != nil || l.awaitsVoters(candidates, replicas, index) {
 			return
 		}
 		if _, registered := replicas[plan.ID]; registered && plan.Action == ActRemove && isVoter(candidates, plan.ID) {
@@ -260,9 +260,9 @@ func (l *voterLoop) follows(r catalog.Replica, index uint64) bool {
 	return l.has(r, index) || l.settling() && (l.before == 0 || l.has(r, l.before))
 }
 
-// holds reports whether the next change should wait because a live voter lacks the last one.
+// awaitsVoters reports whether the next change should wait because a live voter lacks the last one.
 // The wait is limited.
-func (l *voterLoop) holds(candidates []Candidate, replicas map[string]catalog.Replica, index uint64) bool {
+func (l *voterLoop) awaitsVoters(candidates []Candidate, replicas map[string]catalog.Replica, index uint64) bool {
 	lags := func(c Candidate) bool { return c.Voter && c.Alive && !c.Gone && !l.has(replicas[c.ID], index) }
 	return l.settling() && slices.ContainsFunc(candidates, lags)
 }

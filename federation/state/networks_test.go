@@ -14,9 +14,9 @@ func replicaIn(network, name string) catalog.Replica {
 }
 
 func TestARegionKeepsTheNetworkOfItsFirstReplica(t *testing.T) {
-	r, found := newRig(t), foundUSWest()
+	r, found := newFixture(t), foundUSWest()
 	found.Replica = replicaIn("aws", "a")
-	r.ok(found)
+	r.accept(found)
 	if about := r.s.About(); about.Protocol != NetworkProtocol || about.Network != "aws" {
 		t.Fatalf("expected network aws and protocol %d, found %+v", NetworkProtocol, about)
 	}
@@ -24,13 +24,13 @@ func TestARegionKeepsTheNetworkOfItsFirstReplica(t *testing.T) {
 		r.refuse(&AdmitReplica{replicaIn(other, "b")}, ErrInvalid)
 	}
 	r.refuse(&AdmitReplica{replica("b", "west-1")}, ErrProtocol)
-	r.ok(&AdmitReplica{replicaIn("aws", "b")})
-	r.ok(&UpdateReplica{replicaIn("", "b")})
+	r.accept(&AdmitReplica{replicaIn("aws", "b")})
+	r.accept(&UpdateReplica{replicaIn("", "b")})
 	if network := r.s.Replica("b").Network; network != "aws" {
 		t.Errorf("an update changed the network to %q", network)
 	}
-	stranger := replicaIn("", "c")
-	if err := r.s.resetForNewEpoch(OfflineOptions{RaftID: stranger.RaftID(), Replica: &stranger}); CodeOf(err) != ErrInvalid.Code {
+	foreign := replicaIn("", "c")
+	if err := r.s.resetForNewEpoch(OfflineOptions{RaftID: foreign.RaftID(), Replica: &foreign}); CodeOf(err) != ErrInvalid.Code {
 		t.Errorf("expected a restore into another network to fail, found %v", err)
 	}
 }
@@ -51,14 +51,14 @@ func TestCommandsWithANetworkOrASlotNeedTheirProtocol(t *testing.T) {
 }
 
 func TestEnableSlotsCoversExistingAndLaterSets(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	before := putSet("west-1", "api", "checkout", "e1", "e2")
-	r.ok(before)
+	r.accept(before)
 	key := before.Upserts[0].SetKey
 	published := r.s.Set(key)
 	r.refuse(&EnableSlots{}, ErrProtocol)
-	r.ok(&UpdateReplica{replicaIn("", "a")})
-	if _, delta := r.ok(&EnableSlots{}); len(delta.Upserts) != 1 || slotsOf(delta.Upserts[0].Set) != "1 2" {
+	r.accept(&UpdateReplica{replicaIn("", "a")})
+	if _, delta := r.accept(&EnableSlots{}); len(delta.Upserts) != 1 || slotsOf(delta.Upserts[0].Set) != "1 2" {
 		t.Fatalf("expected a delta with slots 1 and 2, found %+v", delta)
 	}
 	if got := slotsOf(published); got != "0 0" {
@@ -72,13 +72,13 @@ func TestEnableSlotsCoversExistingAndLaterSets(t *testing.T) {
 	}
 	r.s = restarted
 	for _, repeated := range []Command{&EnableSlots{}, before} {
-		if _, delta := r.ok(repeated); delta != nil {
+		if _, delta := r.accept(repeated); delta != nil {
 			t.Errorf("repeating %T changed the state", repeated)
 		}
 	}
 	after := putSet("west-1", "api", "checkout", "e3", "e2")
 	after.Upserts[0].Endpoints[0].Slot = 9 // a writer cannot choose
-	r.ok(after)
+	r.accept(after)
 	if got := slotsOf(r.s.Set(key)); got != "3 2" {
 		t.Errorf("found the slots %s, expected 3 2", got)
 	}

@@ -24,9 +24,9 @@ func tombstone(o catalog.Object, acks ...string) catalog.Object {
 
 var three = []string{"asia-east", "eu-central", "us-west"}
 
-func (r *rig) merge(regions []string, objects ...catalog.Object) MergeReport {
+func (r *fixture) merge(regions []string, objects ...catalog.Object) MergeReport {
 	r.t.Helper()
-	result, _ := r.ok(&MergeObjects{Objects: objects, Regions: regions})
+	result, _ := r.accept(&MergeObjects{Objects: objects, Regions: regions})
 	report, err := Value[MergeReport](result)
 	if err != nil {
 		r.t.Fatalf("%v", err)
@@ -35,8 +35,8 @@ func (r *rig) merge(regions []string, objects ...catalog.Object) MergeReport {
 }
 
 func TestMergeObjectsLastWriterWins(t *testing.T) {
-	r := founded(t)
-	r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("mine")})
+	r := newFoundedFixture(t)
+	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("mine")})
 	theirs := object("default", "zz-later", 1, epoch0) // same generation and clock, later name
 	r.merge(three, theirs)
 	if got := r.s.Object(policy("default")); got.Version != theirs.Version {
@@ -52,14 +52,14 @@ func TestMergeObjectsLastWriterWins(t *testing.T) {
 	if got := r.s.Conflicts()[policy("default")]; len(got) != 2 {
 		t.Fatalf("a concurrent write that lost on arrival is kept once; found %d", len(got))
 	}
-	result, _ := r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("next")})
+	result, _ := r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("next")})
 	if v, _ := Value[catalog.ObjectVersion](result); v.Generation != 2 || v.Region != "us-west" {
 		t.Fatalf("%+v", v)
 	}
 }
 
 func TestMergeObjectsRejectsFutureClock(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	late := object("default", "eu-central", 1, epoch0.Add(MaxClockSkew+time.Second))
 	onTime := object("other", "eu-central", 1, epoch0.Add(MaxClockSkew))
 	broken := object("third", "eu-central", maxGeneration+1, epoch0)
@@ -75,19 +75,19 @@ func TestMergeObjectsRejectsFutureClock(t *testing.T) {
 }
 
 func TestPutObjectCompareAndSet(t *testing.T) {
-	r := founded(t)
-	r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("1"), Seen: &catalog.ObjectVersion{}})
+	r := newFoundedFixture(t)
+	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1"), Seen: &catalog.ObjectVersion{}})
 	r.refuse(&PutObject{ObjectKey: policy("default"), Spec: spec("2"), Seen: &catalog.ObjectVersion{}}, ErrConflict)
 	v := r.s.Object(policy("default")).Version
-	r.ok(&PutObject{ObjectKey: policy("default"), Deleted: true, Seen: &v})
+	r.accept(&PutObject{ObjectKey: policy("default"), Deleted: true, Seen: &v})
 	r.refuse(&PutObject{ObjectKey: policy("default"), Deleted: true}, ErrNotFound)
 }
 
 func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
-	r := founded(t)
-	r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
+	r := newFoundedFixture(t)
+	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
 	live := *r.s.Object(policy("default"))
-	r.ok(&PutObject{ObjectKey: policy("default"), Deleted: true})
+	r.accept(&PutObject{ObjectKey: policy("default"), Deleted: true})
 	dead := *r.s.Object(policy("default"))
 	partly := dead
 	partly.Acks = []string{"eu-central"}
@@ -128,10 +128,10 @@ func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
 }
 
 func TestReplaceRefillsASuspectState(t *testing.T) {
-	r := founded(t)
-	r.ok(&PutObject{ObjectKey: policy("old"), Spec: spec("1")})
+	r := newFoundedFixture(t)
+	r.accept(&PutObject{ObjectKey: policy("old"), Spec: spec("1")})
 	r.s.about.ObjectsSuspect = true
-	r.ok(&MergeObjects{Objects: []catalog.Object{object("new", "eu-central", 1, epoch0)}, Replace: true})
+	r.accept(&MergeObjects{Objects: []catalog.Object{object("new", "eu-central", 1, epoch0)}, Replace: true})
 	if r.s.Object(policy("old")) != nil || r.s.Object(policy("new")) == nil || r.s.About().ObjectsSuspect {
 		t.Fatal("not refilled")
 	}
@@ -141,12 +141,12 @@ func TestReplaceRefillsASuspectState(t *testing.T) {
 func TestObjectsConvergeInEveryRegion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := epoch0
-		regions := map[string]*rig{}
+		regions := map[string]*fixture{}
 		for _, name := range three {
-			r := &rig{t: t, s: NewState(), now: now}
+			r := &fixture{t: t, s: NewState(), now: now}
 			f := foundUSWest()
 			f.Region, f.Replica.Region = name, name
-			r.ok(f)
+			r.accept(f)
 			regions[name] = r
 		}
 		exchange := func(from, to string) {
@@ -200,15 +200,15 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 }
 
 func TestDropObjectsAllowsOlderVersion(t *testing.T) {
-	r := founded(t)
-	r.ok(&UpdateReplica{newer("a")})
+	r := newFoundedFixture(t)
+	r.accept(&UpdateReplica{newerReplica("a")})
 	void, good := object("default", "eu-central", 9, epoch0), object("default", "asia-east", 1, epoch0)
 	r.merge(three, void)
-	r.ok(&DropObjects{Objects: []HeldObject{{good.ObjectKey, good.Version}}})
+	r.accept(&DropObjects{Objects: []HeldObject{{good.ObjectKey, good.Version}}})
 	if r.s.Object(void.ObjectKey) == nil || r.s.About().Protocol != TrustProtocol {
 		t.Fatalf("expected another version than the named one to stay, and protocol %d; found %d", TrustProtocol, r.s.About().Protocol)
 	}
-	r.ok(&DropObjects{Objects: []HeldObject{{void.ObjectKey, void.Version}}})
+	r.accept(&DropObjects{Objects: []HeldObject{{void.ObjectKey, void.Version}}})
 	if r.merge(three, good); r.s.Object(good.ObjectKey).Version != good.Version {
 		t.Errorf("expected the older version, found %+v", r.s.Object(good.ObjectKey))
 	}

@@ -17,12 +17,12 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-// solo starts a founded region of one replica with some state and a snapshot.
-func solo(t *testing.T, r *testRegion, snapshots int) {
+// startSingleReplica starts a founded region of one replica with some state and a snapshot.
+func startSingleReplica(t *testing.T, r *testRegion, snapshots int) {
 	t.Helper()
 	n := r.start("a", true)
 	r.do(foundUSWest())
-	r.do(&CreateToken{ID: "t", Hash: sum("s"), Purpose: "join", Expires: time.Now().Add(time.Hour)})
+	r.do(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "join", Expires: time.Now().Add(time.Hour)})
 	r.do(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
 	for i := range snapshots {
 		r.write(i)
@@ -34,12 +34,12 @@ func solo(t *testing.T, r *testRegion, snapshots int) {
 
 func TestRecoverAfterQuorumLoss(t *testing.T) {
 	r := newTestRegion(t, nil)
-	r.three()
+	r.startThreeVoters()
 	for i := range 5 {
 		r.write(i)
 	}
-	r.do(&CreateToken{ID: "t", Hash: sum("s"), Purpose: "join", Expires: time.Now().Add(time.Hour)})
-	r.holds(r.nodes["b"], 5)
+	r.do(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "join", Expires: time.Now().Add(time.Hour)})
+	r.awaitServices(r.nodes["b"], 5)
 	for _, name := range []string{"a", "b", "c"} {
 		r.stop(name)
 	}
@@ -48,7 +48,7 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 		t.Fatalf("%+v %v", about, err)
 	}
 	b := r.start("b", false)
-	await.True(r.t, patience, "b leads alone", b.IsLeader)
+	await.True(r.t, waitTimeout, "b leads alone", b.IsLeader)
 	if _, ok := b.Export(); ok {
 		t.Fatal("it publishes without a new epoch")
 	}
@@ -73,14 +73,14 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 	delete(r.dirs, "c")
 	r.start("c", false)
 	r.do(&AdmitReplica{replica("c", "west-c")})
-	r.holds(r.nodes["c"], 6)
+	r.awaitServices(r.nodes["c"], 6)
 }
 
 func TestRecoverIfLostRefusesLiveQuorum(t *testing.T) {
 	r := newTestRegion(t, nil)
-	r.three()
+	r.startThreeVoters()
 	r.write(0)
-	r.holds(r.nodes["b"], 1)
+	r.awaitServices(r.nodes["b"], 1)
 	for _, name := range []string{"a", "b", "c"} {
 		r.stop(name)
 	}
@@ -107,7 +107,7 @@ func TestRecoveryNeedsAState(t *testing.T) {
 		t.Fatal("an empty directory was recovered")
 	}
 	r := newTestRegion(t, nil)
-	solo(t, r, 0)
+	startSingleReplica(t, r, 0)
 	r.stop("a")
 	if _, err := Recover(r.dirs["a"], OfflineOptions{RaftID: "stranger.x"}); err == nil {
 		t.Fatal("a replica that is not registered recovered the region")
@@ -118,7 +118,7 @@ func TestRecoveryNeedsAState(t *testing.T) {
 
 func TestABackupRestoresARegionOnANewMachine(t *testing.T) {
 	r := newTestRegion(t, nil)
-	solo(t, r, 2)
+	startSingleReplica(t, r, 2)
 	var archive bytes.Buffer
 	m, err := r.nodes["a"].Backup(context.Background(), &archive)
 	if err != nil || m.Region != "us-west" || m.Index == 0 {
@@ -140,7 +140,7 @@ func TestABackupRestoresARegionOnANewMachine(t *testing.T) {
 	r.stop("a")
 	r.dirs["n"] = dir
 	n := r.start("n", false)
-	await.True(r.t, patience, "it leads", n.IsLeader)
+	await.True(r.t, waitTimeout, "it leads", n.IsLeader)
 	n.Read(func(s *State) {
 		about := s.About()
 		if len(s.Sets()) != 2 || len(s.Replicas()) != 1 || len(s.Tokens()) != 0 || len(s.Objects()) != 0 || !about.ObjectsSuspect || !about.NeedsEpoch {
@@ -150,7 +150,7 @@ func TestABackupRestoresARegionOnANewMachine(t *testing.T) {
 	r.write(2)
 	r.do(&SetEpoch{Epoch: 2})
 	r.stop("n")
-	r.holds(r.start("n", false), 3)
+	r.awaitServices(r.start("n", false), 3)
 }
 
 func reopen(t *testing.T, r *testRegion) (*Node, error) {
@@ -227,7 +227,7 @@ func TestOpenReportsDamageAndDeletesNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newTestRegion(t, func(o *Options) { o.TrailingLogs = 1 })
-			solo(t, r, 2)
+			startSingleReplica(t, r, 2)
 			r.write(7)
 			r.stop("a")
 			tc.damage(t, r.dirs["a"])
@@ -275,7 +275,7 @@ func flipEntry(t *testing.T, path string) {
 
 func TestOpenFallsBackToOlderSnapshot(t *testing.T) {
 	r := newTestRegion(t, nil)
-	solo(t, r, 3)
+	startSingleReplica(t, r, 3)
 	r.stop("a")
 	dirs, err := filepath.Glob(filepath.Join(r.dirs["a"], snapshotDir, "*", "state.bin"))
 	if err != nil || len(dirs) != retainSnapshots {
@@ -285,12 +285,12 @@ func TestOpenFallsBackToOlderSnapshot(t *testing.T) {
 	if err := os.Truncate(newest, 40); err != nil {
 		t.Fatal(err)
 	}
-	r.holds(r.start("a", false), 3)
+	r.awaitServices(r.start("a", false), 3)
 }
 
 func TestOpenRejectsDirectoryInUse(t *testing.T) {
 	r := newTestRegion(t, nil)
-	solo(t, r, 0)
+	startSingleReplica(t, r, 0)
 	if _, err := reopen(t, r); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Fatalf("%v", err)
 	}
@@ -299,7 +299,7 @@ func TestOpenRejectsDirectoryInUse(t *testing.T) {
 func TestDiskErrorsClearAfterRetention(t *testing.T) {
 	now := time.Unix(1000, 0)
 	tr := newDiskErrors(func() time.Time { return now })
-	log := &watchedLog{LogStore: &roomFor{entry: 100}, diskErrors: tr}
+	log := &watchedLog{LogStore: &nearlyFullLog{entry: 100}, diskErrors: tr}
 	write := func(size int) { _ = log.StoreLog(&raft.Log{Data: make([]byte, size)}) }
 	steps := []struct {
 		name  string
@@ -331,13 +331,13 @@ func TestDiskErrorsClearAfterRetention(t *testing.T) {
 
 var errNoRoom = errors.New("no space left on device")
 
-// roomFor is a log on a nearly full disk, where only small writes succeed.
-type roomFor struct {
+// nearlyFullLog is a log on a nearly full disk, where only small writes succeed.
+type nearlyFullLog struct {
 	raft.LogStore
 	entry int
 }
 
-func (r *roomFor) StoreLogs(entries []*raft.Log) error {
+func (r *nearlyFullLog) StoreLogs(entries []*raft.Log) error {
 	if len(entries[0].Data) > r.entry {
 		return errNoRoom
 	}
@@ -348,7 +348,7 @@ func TestWatchedStableRetriesOnFullDisk(t *testing.T) {
 	full := errNoRoom
 	now := time.Unix(1000, 0)
 	tr := newDiskErrors(func() time.Time { return now })
-	w := &watchedStable{StableStore: &flaky{fails: 2, err: full}, diskErrors: tr, closed: make(chan struct{})}
+	w := &watchedStable{StableStore: &flakyStore{fails: 2, err: full}, diskErrors: tr, closed: make(chan struct{})}
 	if err := w.SetUint64([]byte("CurrentTerm"), 3); err != nil {
 		t.Fatal(err)
 	}
@@ -364,27 +364,27 @@ func TestWatchedStableRetriesOnFullDisk(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		w := &watchedStable{StableStore: &flaky{fails: 1 << 30, err: full}, diskErrors: tr, closed: closed}
+		w := &watchedStable{StableStore: &flakyStore{fails: 1 << 30, err: full}, diskErrors: tr, closed: closed}
 		_ = w.Set([]byte("k"), nil)
 		t.Error("it returned to Raft, which would panic")
 	}()
 	<-ended
 }
 
-// flaky fails the first writes.
-type flaky struct {
+// flakyStore fails the first writes.
+type flakyStore struct {
 	fails int
 	err   error
 }
 
-func (f *flaky) write() error {
+func (f *flakyStore) write() error {
 	if f.fails > 0 {
 		f.fails--
 		return f.err
 	}
 	return nil
 }
-func (f *flaky) Set([]byte, []byte) error         { return f.write() }
-func (f *flaky) SetUint64([]byte, uint64) error   { return f.write() }
-func (f *flaky) Get([]byte) ([]byte, error)       { return nil, nil }
-func (f *flaky) GetUint64([]byte) (uint64, error) { return 0, nil }
+func (f *flakyStore) Set([]byte, []byte) error         { return f.write() }
+func (f *flakyStore) SetUint64([]byte, uint64) error   { return f.write() }
+func (f *flakyStore) Get([]byte) ([]byte, error)       { return nil, nil }
+func (f *flakyStore) GetUint64([]byte) (uint64, error) { return 0, nil }

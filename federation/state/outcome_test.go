@@ -52,13 +52,13 @@ func TestProposeIsUncertainAfterShutdown(t *testing.T) {
 	slow := true
 	r := newTestRegion(t, func(o *Options) {
 		if o.RaftID == "c.dc" && slow { // keeps c leading after the other replicas have stopped
-			o.Timing.Heartbeat, o.Timing.Lease = slowToNotice, slowToNotice
+			o.Timing.Heartbeat, o.Timing.Lease = pausedLeaderLease, pausedLeaderLease
 		}
 	})
-	r.three()
+	r.startThreeVoters()
 	c := r.nodes["c"]
-	await.True(r.t, patience, "c to lead", func() bool {
-		if _, l := r.mustLead(); l != c { // a failed transfer is retried
+	await.True(r.t, waitTimeout, "c to lead", func() bool {
+		if _, l := r.awaitLeader(); l != c { // a failed transfer is retried
 			_ = l.raft.LeadershipTransferToServer(raft.ServerID(c.opts.RaftID), raft.ServerAddress(c.opts.RaftID)).Error()
 		}
 		return c.IsLeader()
@@ -70,7 +70,7 @@ func TestProposeIsUncertainAfterShutdown(t *testing.T) {
 		_, err := c.Propose(t.Context(), Meta{}, putSet("west-1", "file", "s0", "e1"))
 		answer <- err
 	}()
-	await.True(r.t, patience, "the command is in the log", func() bool { return hasCommandAfter(c, end) })
+	await.True(r.t, waitTimeout, "the command is in the log", func() bool { return hasCommandAfter(c, end) })
 	r.stop("c")
 	if err := <-answer; !errors.Is(err, ErrUncertain) {
 		t.Errorf("expected that the outcome is open, found %q: %v", CodeOf(err), err)
@@ -78,5 +78,5 @@ func TestProposeIsUncertainAfterShutdown(t *testing.T) {
 	slow = false
 	r.start("c", false) // only c has the complete log, so it wins the election
 	r.start("b", false)
-	r.holds(r.nodes["b"], 1)
+	r.awaitServices(r.nodes["b"], 1)
 }

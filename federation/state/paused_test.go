@@ -116,7 +116,7 @@ func TestBarrierFailsOnPausedFormerLeader(t *testing.T) {
 	t.Parallel()
 	const tries = 5
 	for range tries {
-		why := askPaused(t)
+		why := barrierOnPausedLeader(t)
 		if why == "" || t.Failed() {
 			return
 		}
@@ -125,27 +125,27 @@ func TestBarrierFailsOnPausedFormerLeader(t *testing.T) {
 	t.Fatalf("the region was never as this needs it, %d times: this proves nothing", tries)
 }
 
-// slowToNotice is how long the paused leader keeps leading without responses, as if its clock had stopped. Its followers still
+// pausedLeaderLease is how long the paused leader keeps leading without responses, as if its clock had stopped. Its followers still
 // hear from it often, because it sends its commit index after every CommitTimeout.
-const slowToNotice = time.Minute
+const pausedLeaderLease = time.Minute
 
-// askPaused pauses the leader c until another replica leads, and then calls Barrier on c. If a slow machine prevented that
+// barrierOnPausedLeader pauses the leader c until another replica leads, and then calls Barrier on c. If a slow machine prevented that
 // situation, it returns the reason.
-func askPaused(t *testing.T) (why string) {
+func barrierOnPausedLeader(t *testing.T) (why string) {
 	g := newGate()
 	r := newRegion(t, func(o *Options) {
 		o.Timing.Heartbeat = time.Second
 		if o.RaftID == "c.dc" {
-			o.Timing.Heartbeat, o.Timing.Lease = slowToNotice, slowToNotice
+			o.Timing.Heartbeat, o.Timing.Lease = pausedLeaderLease, pausedLeaderLease
 			o.Stream = gatedStream{o.Stream, g}
 		}
 	})
 	defer r.stopAll()
 	defer g.reopen()
-	r.three()
+	r.startThreeVoters()
 	old := r.nodes["c"]
-	await.True(r.t, patience, "c to lead", func() bool {
-		if _, l := r.mustLead(); l != old { // a failed transfer is retried
+	await.True(r.t, waitTimeout, "c to lead", func() bool {
+		if _, l := r.awaitLeader(); l != old { // a failed transfer is retried
 			_ = l.raft.LeadershipTransferToServer(raft.ServerID(old.opts.RaftID), raft.ServerAddress(old.opts.RaftID)).Error()
 		}
 		return old.IsLeader()
@@ -155,7 +155,7 @@ func askPaused(t *testing.T) (why string) {
 		return fmt.Sprintf("c does not lead any more: %d, %v", index, err)
 	}
 	g.holdReads()
-	await.True(r.t, patience, "answers of both followers that wait to be read", func() bool { return g.waiting() >= 2 })
+	await.True(r.t, waitTimeout, "answers of both followers that wait to be read", func() bool { return g.waiting() >= 2 })
 	g.holdSends()
 	written, took := r.writeOver([]string{"a", "b"}, old)
 	if !took {
@@ -163,7 +163,7 @@ func askPaused(t *testing.T) (why string) {
 	}
 	confirmed, last := make(chan uint64, 1), old.raft.LastIndex()
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		index, err := old.Barrier(ctx)
 		if err != nil {
@@ -174,13 +174,13 @@ func askPaused(t *testing.T) (why string) {
 	// Release the old responses only after the barrier has begun: when its entry is in the log, or after a timeout if it writes
 	// none.
 	asked := time.Now().Add(5 * time.Second)
-	await.True(r.t, patience, "the question to be put", func() bool { return old.raft.LastIndex() > last || time.Now().After(asked) })
+	await.True(r.t, waitTimeout, "the question to be put", func() bool { return old.raft.LastIndex() > last || time.Now().After(asked) })
 	led := old.IsLeader()
 	g.reopen()
 	if index := <-confirmed; index != 0 && index < written.Index {
 		t.Errorf("the old leader confirmed a read at index %d, when %d was acknowledged", index, written.Index)
 	}
-	await.True(r.t, patience, "the old leader to follow", func() bool { return !old.IsLeader() })
+	await.True(r.t, waitTimeout, "the old leader to follow", func() bool { return !old.IsLeader() })
 	if err := old.WaitApplied(t.Context(), written.Index); err != nil {
 		t.Error(err)
 	}
@@ -192,9 +192,9 @@ func askPaused(t *testing.T) (why string) {
 
 // writeOver waits until one of the named replicas accepts a write. It gives up if old loses its leadership first.
 func (r *testRegion) writeOver(names []string, old *Node) (written Result, took bool) {
-	await.True(r.t, patience, "another leader that takes writes", func() bool {
+	await.True(r.t, waitTimeout, "another leader that takes writes", func() bool {
 		for _, name := range names {
-			ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+			ctx, cancel := context.WithTimeout(r.t.Context(), waitTimeout)
 			result, err := r.nodes[name].Propose(ctx, Meta{}, putSet("west-1", "file", "newer", "e1"))
 			cancel()
 			if err == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func propertied(p *catalog.Properties) *PutSets {
+func putWithProperties(p *catalog.Properties) *PutSets {
 	cmd := putSet("west-1", "kube", "checkout", "e1")
 	cmd.Upserts[0].Properties = p
 	cmd.Upserts[0].AffinitySeconds = 60
@@ -20,7 +20,7 @@ func TestPropertiesRequireProtocol(t *testing.T) {
 		properties *catalog.Properties
 		want       int
 	}{{nil, AffinityProtocol}, {&catalog.Properties{NodeLocal: true}, PropertiesProtocol}} {
-		env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, propertied(c.properties))
+		env, err := NewEnvelope(Meta{ID: "x", Time: epoch0}, putWithProperties(c.properties))
 		if err != nil || env.Version != c.want {
 			t.Errorf("properties %v: expected protocol %d, found %d, %v", c.properties, c.want, env.Version, err)
 		}
@@ -28,20 +28,20 @@ func TestPropertiesRequireProtocol(t *testing.T) {
 }
 
 func TestPropertiesAreRefusedWithOlderReplica(t *testing.T) {
-	said := &catalog.Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"a": "<b>"}, TrafficDistribution: "PreferClose"}
-	r := founded(t)
+	properties := &catalog.Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"a": "<b>"}, TrafficDistribution: "PreferClose"}
+	r := newFoundedFixture(t)
 	all := replica("a", "west-1")
 	all.MaxProtocol = AffinityProtocol
-	r.ok(&UpdateReplica{all})
-	r.refuse(propertied(said), ErrProtocol)
-	r.ok(propertied(nil))
+	r.accept(&UpdateReplica{all})
+	r.refuse(putWithProperties(properties), ErrProtocol)
+	r.accept(putWithProperties(nil))
 	all.MaxProtocol = PropertiesProtocol
-	r.ok(&UpdateReplica{all})
-	r.ok(propertied(said))
-	key := propertied(nil).Upserts[0].SetKey
-	if got := r.s.Set(key).Properties; !got.Equal(said) || !maps.Equal(got.Labels, said.Labels) || r.s.About().Protocol != PropertiesProtocol {
+	r.accept(&UpdateReplica{all})
+	r.accept(putWithProperties(properties))
+	key := putWithProperties(nil).Upserts[0].SetKey
+	if got := r.s.Set(key).Properties; !got.Equal(properties) || !maps.Equal(got.Labels, properties.Labels) || r.s.About().Protocol != PropertiesProtocol {
 		t.Fatalf("properties %+v, protocol %d", got, r.s.About().Protocol)
 	}
-	r.refuse(propertied(&catalog.Properties{Annotations: map[string]string{"a": strings.Repeat("x", catalog.MaxAnnotationBytes+1)}}), ErrInvalid)
-	r.refuse(propertied(&catalog.Properties{Labels: map[string]string{"no key": "x"}}), ErrInvalid)
+	r.refuse(putWithProperties(&catalog.Properties{Annotations: map[string]string{"a": strings.Repeat("x", catalog.MaxAnnotationBytes+1)}}), ErrInvalid)
+	r.refuse(putWithProperties(&catalog.Properties{Labels: map[string]string{"no key": "x"}}), ErrInvalid)
 }

@@ -10,52 +10,52 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// next is the protocol of a build that is newer than this one.
-const next = Protocol + 1
+// nextProtocol is the protocol of a build that is newer than this one.
+const nextProtocol = Protocol + 1
 
-func newer(name string) catalog.Replica {
+func newerReplica(name string) catalog.Replica {
 	r := replica(name, "west-1")
-	r.MaxProtocol = next
+	r.MaxProtocol = nextProtocol
 	return r
 }
 
 // audit is a command that needs the next protocol.
 func audit(id string) Envelope {
-	return Envelope{Type: TypeAudit, Version: next, Meta: Meta{ID: id, Time: epoch0}, Body: []byte(`{"action":"a","target":"b"}`)}
+	return Envelope{Type: TypeAudit, Version: nextProtocol, Meta: Meta{ID: id, Time: epoch0}, Body: []byte(`{"action":"a","target":"b"}`)}
 }
 
 func TestProtocolRisesWithAcceptedCommand(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	before := r.s.About().Protocol
-	result, _, err := r.s.applyAs(audit("1"), next)
+	result, _, err := r.s.applyAs(audit("1"), nextProtocol)
 	if err != nil || !errors.Is(result.Err(), ErrProtocol) || r.s.About().Protocol != before {
 		t.Fatalf("expected it to be refused while an old replica is registered, and protocol %d: found %v, %v, protocol %d", before, result.Err(), err, r.s.About().Protocol)
 	}
-	r.ok(&UpdateReplica{newer("a")})
+	r.accept(&UpdateReplica{newerReplica("a")})
 	if got := r.s.About().Protocol; got != before {
 		t.Fatalf("a replica that understands more raised the protocol to %d", got)
 	}
-	if result, _, err = r.s.applyAs(audit("2"), next); err != nil || result.Err() != nil {
+	if result, _, err = r.s.applyAs(audit("2"), nextProtocol); err != nil || result.Err() != nil {
 		t.Fatal(err, result.Err())
 	}
-	if got := r.s.About().Protocol; got != next {
-		t.Fatalf("expected protocol %d in force, found %d", next, got)
+	if got := r.s.About().Protocol; got != nextProtocol {
+		t.Fatalf("expected protocol %d in force, found %d", nextProtocol, got)
 	}
 	old := replica("b", "west-1")
 	old.MaxProtocol = Protocol
 	r.refuse(&AdmitReplica{old}, ErrProtocol) // an old replica could not replay the log
 	old.Name, old.DiskID = "a", "da"
 	r.refuse(&UpdateReplica{old}, ErrProtocol) // a replica cannot register a downgrade either
-	r.ok(putSet("west-1", "file", "checkout", "e1"))
-	if got := r.s.About().Protocol; got != next {
+	r.accept(putSet("west-1", "file", "checkout", "e1"))
+	if got := r.s.About().Protocol; got != nextProtocol {
 		t.Fatalf("an older command lowered the protocol to %d", got)
 	}
 }
 
-// later returns a snapshot of a newer release, with a frame that this release does not know.
-func later(t *testing.T) []byte {
-	s := founded(t).s.clone()
-	s.about.Protocol = next
+// newerSnapshot returns a snapshot of a newer release, with a frame that this release does not know.
+func newerSnapshot(t *testing.T) []byte {
+	s := newFoundedFixture(t).s.clone()
+	s.about.Protocol = nextProtocol
 	var buf bytes.Buffer
 	f := newFrameWriter(&buf, magicSnapshot)
 	f.put("head", head{About: s.about, Seq: s.seq, Applied: s.applied})
@@ -67,35 +67,35 @@ func later(t *testing.T) []byte {
 }
 
 func TestNewerSnapshotIsNotReportedAsCorrupt(t *testing.T) {
-	if _, err := ReadSnapshot(bytes.NewReader(later(t))); !errors.Is(err, ErrProtocol) {
+	if _, err := ReadSnapshot(bytes.NewReader(newerSnapshot(t))); !errors.Is(err, ErrProtocol) {
 		t.Fatalf("expected to be told to upgrade, found %v", err)
 	}
 }
 
 func TestNewerSnapshotHaltsReceiver(t *testing.T) {
 	m := newMachine(Protocol)
-	told := make(chan error, 1)
-	m.onHalt = func(err error) { told <- err }
+	halted := make(chan error, 1)
+	m.onHalt = func(err error) { halted <- err }
 	before := snapshotOf(t, m.copy())
-	if err := m.Restore(io.NopCloser(bytes.NewReader(later(t)))); !errors.Is(err, ErrHalted) {
+	if err := m.Restore(io.NopCloser(bytes.NewReader(newerSnapshot(t)))); !errors.Is(err, ErrHalted) {
 		t.Fatalf("expected it to halt, found %v", err)
 	}
-	if err := <-told; !errors.Is(err, ErrHalted) || !errors.Is(m.haltedErr(), ErrHalted) {
+	if err := <-halted; !errors.Is(err, ErrHalted) || !errors.Is(m.haltedErr(), ErrHalted) {
 		t.Fatalf("found %v, %v", err, m.haltedErr())
 	}
 	if !bytes.Equal(before, snapshotOf(t, m.copy())) {
 		t.Fatal("the state changed")
 	}
-	if err := m.Restore(io.NopCloser(bytes.NewReader(later(t)))); !errors.Is(err, ErrProtocol) {
+	if err := m.Restore(io.NopCloser(bytes.NewReader(newerSnapshot(t)))); !errors.Is(err, ErrProtocol) {
 		t.Fatalf("expected the leader's next try to be refused, found %v", err)
 	}
 }
 
 func TestNewerSnapshotPreventsDowngrade(t *testing.T) {
-	r := newTestRegion(t, func(o *Options) { o.protocol = next })
+	r := newTestRegion(t, func(o *Options) { o.protocol = nextProtocol })
 	n := r.start("a", true)
 	r.do(foundUSWest())
-	r.do(&UpdateReplica{newer("a")})
+	r.do(&UpdateReplica{newerReplica("a")})
 	if _, err := n.propose(context.Background(), audit("x")); err != nil {
 		t.Fatal(err)
 	}

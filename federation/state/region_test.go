@@ -146,8 +146,8 @@ func (r *testRegion) stop(name string) {
 	}
 }
 
-// three starts a founded region of a, b and c, all of which vote.
-func (r *testRegion) three() {
+// startThreeVoters starts a founded region of a, b and c, all of which vote.
+func (r *testRegion) startThreeVoters() {
 	r.t.Helper()
 	r.start("a", true)
 	r.do(foundUSWest())
@@ -155,7 +155,7 @@ func (r *testRegion) three() {
 		r.start(name, false)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
-	await.True(r.t, patience, "three voters, who all know", func() bool {
+	await.True(r.t, waitTimeout, "three voters, who all know", func() bool {
 		for _, name := range []string{"a", "b", "c"} {
 			if r.voters(r.nodes[name]) != 3 {
 				return false
@@ -186,10 +186,10 @@ func (r *testRegion) leader() *Node {
 	return nil
 }
 
-// mustLead waits for a leader. On a loaded machine, an election can start at any time.
-func (r *testRegion) mustLead() (name string, leader *Node) {
+// awaitLeader waits for a leader. On a loaded machine, an election can start at any time.
+func (r *testRegion) awaitLeader() (name string, leader *Node) {
 	r.t.Helper()
-	await.True(r.t, patience, "somebody to lead", func() bool {
+	await.True(r.t, waitTimeout, "somebody to lead", func() bool {
 		leader = r.leader()
 		return leader != nil
 	})
@@ -197,8 +197,8 @@ func (r *testRegion) mustLead() (name string, leader *Node) {
 	return name, leader
 }
 
-// patience is generous, because a loaded machine can pause the test.
-const patience = time.Minute
+// waitTimeout is generous, because a loaded machine can pause the test.
+const waitTimeout = time.Minute
 
 // do proposes a command to the current leader, and retries with the same ID until it is accepted.
 func (r *testRegion) do(cmd Command) Result {
@@ -212,7 +212,7 @@ func (r *testRegion) do(cmd Command) Result {
 		r.t.Fatal(err)
 	}
 	var result Result
-	await.True(r.t, patience, fmt.Sprintf("%T accepted", cmd), func() bool {
+	await.True(r.t, waitTimeout, fmt.Sprintf("%T accepted", cmd), func() bool {
 		l := r.leader()
 		if l == nil {
 			return false
@@ -233,14 +233,14 @@ func (r *testRegion) do(cmd Command) Result {
 
 func (r *testRegion) write(i int) { r.do(putSet("west-1", "file", fmt.Sprint("s", i), "e1")) }
 
-// holds waits until the replica has exactly the services up to i.
-func (r *testRegion) holds(n *Node, i int) {
+// awaitServices waits until the replica has exactly the services up to i.
+func (r *testRegion) awaitServices(n *Node, i int) {
 	r.t.Helper()
-	await.True(r.t, patience, fmt.Sprintf("%d services", i), func() bool { return services(n) == i })
+	await.True(r.t, waitTimeout, fmt.Sprintf("%d services", i), func() bool { return countServices(n) == i })
 }
 
-// services returns the number of services that a replica has.
-func services(n *Node) (count int) {
+// countServices returns the number of services that a replica has.
+func countServices(n *Node) (count int) {
 	n.Read(func(s *State) { count = len(s.Sets()) })
 	return count
 }

@@ -71,8 +71,8 @@ func drawCommand(t *rapid.T, now time.Time) Command {
 		&MergeObjects{Objects: []catalog.Object{object(name, region, uint64(n), now.Add(time.Duration(n)*2*time.Minute)), deleted}, Regions: three[:n]},
 		&DropObjects{Objects: []HeldObject{{policy(name), deleted.Version}}},
 		&MergeObjects{Regions: []string{"us-west"}, Replace: n == 3},
-		&CreateToken{ID: name, Hash: sum(name), Purpose: "join", Expires: now.Add(time.Minute)}, &RevokeToken{ID: name},
-		&RedeemToken{ID: name, SecretHash: sum(name), CSRKey: sum(cluster), Purpose: "join", Admit: &AdmitReplica{b}, Register: []*RegisterRegion{nil, register(region, name)}[n%2]},
+		&CreateToken{ID: name, Hash: sha256Of(name), Purpose: "join", Expires: now.Add(time.Minute)}, &RevokeToken{ID: name},
+		&RedeemToken{ID: name, SecretHash: sha256Of(name), CSRKey: sha256Of(cluster), Purpose: "join", Admit: &AdmitReplica{b}, Register: []*RegisterRegion{nil, register(region, name)}[n%2]},
 		&PutSecrets{Secrets: []SecretWrite{{Name: name, Blob: []byte{1}, Recipients: []string{"r"}, Expect: uint64(n)}}},
 		&PutTrust{List: []byte(name)}, register(region, name, cluster), &ClaimCluster{Region: region, Cluster: cluster},
 		&RemoveRegion{Region: region}, &NextEpoch{Region: region, Founder: name, Attempt: cluster}, &SetIntermediate{Region: region, Intermediate: []byte(name)},
@@ -151,10 +151,10 @@ func follow(t *rapid.T, s *State, m *mirror, delta *catalog.Delta) {
 }
 
 func TestDeltasSince(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	start := r.s.Version()
 	for i := range ringDeltas + 1 {
-		r.ok(putSet("west-1", "file", "checkout", fmt.Sprint("e", i)))
+		r.accept(putSet("west-1", "file", "checkout", fmt.Sprint("e", i)))
 	}
 	if _, ok := r.s.DeltasSince(start); ok {
 		t.Fatal("resumed past the ring")
@@ -173,14 +173,14 @@ func TestDeltasSince(t *testing.T) {
 }
 
 func TestCloneIsIndependent(t *testing.T) {
-	r := founded(t)
-	r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
+	r := newFoundedFixture(t)
+	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
 	copied := r.s.clone()
 	before := snapshotOf(t, copied)
-	r.ok(putSet("west-1", "file", "checkout", "e1"))
-	r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("2")})
-	r.ok(&CreateToken{ID: "t", Hash: sum("s"), Purpose: "p", Expires: epoch0.Add(time.Hour)})
-	r.ok(&RemoveReplica{Name: "a"})
+	r.accept(putSet("west-1", "file", "checkout", "e1"))
+	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("2")})
+	r.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "p", Expires: epoch0.Add(time.Hour)})
+	r.accept(&RemoveReplica{Name: "a"})
 	if !bytes.Equal(before, snapshotOf(t, copied)) {
 		t.Fatal("the copy changed")
 	}
@@ -189,13 +189,13 @@ func TestCloneIsIndependent(t *testing.T) {
 func fullState(t *testing.T) *State {
 	r := withToken(t)
 	b := replica("b", "west-2")
-	r.ok(redeem("kb", &b))
-	r.ok(putSet("west-1", "file", "checkout", "e1", "e2"))
-	r.ok(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
-	r.ok(&PutObject{ObjectKey: policy("default"), Deleted: true})
+	r.accept(redeem("kb", &b))
+	r.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
+	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
+	r.accept(&PutObject{ObjectKey: policy("default"), Deleted: true})
 	r.merge([]string{"us-west"})
-	r.ok(&PutSecrets{Secrets: []SecretWrite{{Name: "ca", Blob: []byte{1}, Recipients: []string{"r"}}}})
-	r.ok(&RemoveRegion{Region: func() string { r.ok(register("eu", "f")); return "eu" }()})
+	r.accept(&PutSecrets{Secrets: []SecretWrite{{Name: "ca", Blob: []byte{1}, Recipients: []string{"r"}}}})
+	r.accept(&RemoveRegion{Region: func() string { r.accept(register("eu", "f")); return "eu" }()})
 	return r.s
 }
 
@@ -252,9 +252,9 @@ func framed(lines []byte, magic string) []byte {
 }
 
 func FuzzReadSnapshot(f *testing.F) {
-	r := &rig{t: f, s: NewState(), now: epoch0}
-	r.ok(foundUSWest())
-	r.ok(putSet("west-1", "file", "checkout", "e1"))
+	r := &fixture{t: f, s: NewState(), now: epoch0}
+	r.accept(foundUSWest())
+	r.accept(putSet("west-1", "file", "checkout", "e1"))
 	good := snapshotOf(f, r.s)
 	if !bytes.Equal(framed(unframed(good, magicSnapshot), magicSnapshot), good) {
 		f.Fatal("the harness frames otherwise")
@@ -277,8 +277,8 @@ func FuzzReadSnapshot(f *testing.F) {
 }
 
 func FuzzReadBackup(f *testing.F) {
-	r := &rig{t: f, s: NewState(), now: epoch0}
-	r.ok(foundUSWest())
+	r := &fixture{t: f, s: NewState(), now: epoch0}
+	r.accept(foundUSWest())
 	var buf bytes.Buffer
 	if _, err := writeBackup(&buf, r.s, epoch0); err != nil {
 		f.Fatal(err)
@@ -322,8 +322,8 @@ func FuzzDecodeEnvelope(f *testing.F) {
 			return
 		}
 		s := NewState()
-		r := &rig{t: t, s: s, now: epoch0}
-		r.ok(foundUSWest())
+		r := &fixture{t: t, s: s, now: epoch0}
+		r.accept(foundUSWest())
 		_, _, _ = s.Apply(env)
 		if _, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, s))); err != nil {
 			t.Fatalf("command %s left a state that cannot be restored: %v", env.Type, err)

@@ -9,14 +9,14 @@ import (
 )
 
 func TestTheRingKeepsFewChangesOfALargeService(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	ids := make([]string, 10_000)
 	for i := range ids {
 		ids[i] = fmt.Sprint("e", i)
 	}
 	start := r.s.Version()
 	for i := range 40 {
-		r.ok(putSet("west-1", "file", "checkout", ids[i:]...))
+		r.accept(putSet("west-1", "file", "checkout", ids[i:]...))
 	}
 	held := 0
 	for _, d := range r.s.ring {

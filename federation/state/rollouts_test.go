@@ -12,8 +12,8 @@ func TestPutRolloutChecksWriterAndGeneration(t *testing.T) {
 		return RolloutWrite{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: json.RawMessage(`{}`), Seen: seen}
 	}
 	put := func(writes ...RolloutWrite) *PutRollout { return &PutRollout{Rollout: "r", Writes: writes} }
-	r := drilling(t)
-	r.ok(put(write(catalog.KindRolloutBallot, "r@us-west", 0)))
+	r := newDrillFixture(t)
+	r.accept(put(write(catalog.KindRolloutBallot, "r@us-west", 0)))
 	if r.s.About().Protocol != TrafficProtocol {
 		t.Errorf("expected protocol %d to be in force, found %d", TrafficProtocol, r.s.About().Protocol)
 	}
@@ -22,7 +22,7 @@ func TestPutRolloutChecksWriterAndGeneration(t *testing.T) {
 	if put(write(catalog.KindOperator, "r@us-west", 0)).validate() == nil {
 		t.Error("the command may write other kinds")
 	}
-	r.ok(put(write(catalog.KindRolloutBallot, "r@us-west", 1)))
+	r.accept(put(write(catalog.KindRolloutBallot, "r@us-west", 1)))
 	r.s.about.ObjectsSuspect = true // a restored region may have forgotten its final vote
 	r.refuse(put(write(catalog.KindRolloutBallot, "r@us-west", 2)), ErrConflict)
 }

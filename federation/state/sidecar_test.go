@@ -10,15 +10,15 @@ func TestSidecarsAreRefusedWithOlderReplica(t *testing.T) {
 		cmd.Upserts[1].Endpoints[1].Sidecar = account
 		return cmd
 	}
-	r := founded(t)
+	r := newFoundedFixture(t)
 	only := replica("a", "west-1")
 	only.MaxProtocol = SidecarProtocol - 1
-	r.ok(&UpdateReplica{only})
+	r.accept(&UpdateReplica{only})
 	r.refuse(marked("cart"), ErrProtocol)
-	r.ok(marked(""))
+	r.accept(marked(""))
 	only.MaxProtocol = SidecarProtocol
-	r.ok(&UpdateReplica{only})
-	r.ok(marked("cart"))
+	r.accept(&UpdateReplica{only})
+	r.accept(marked("cart"))
 	if found := r.s.Set(marked("").Upserts[1].SetKey).Endpoints[1].Sidecar; found != "cart" {
 		t.Errorf("expected the account cart, found %q", found)
 	}

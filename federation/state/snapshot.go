@@ -69,8 +69,8 @@ func (s *State) write(f *frameWriter) {
 	for _, key := range sortedKeys(s.history) {
 		f.put("history", historyFrame{key, s.history[key]})
 	}
-	for _, key := range s.graves.order {
-		f.put("grave", graveFrame{key, s.graves.items[key]})
+	for _, key := range s.droppedTombstones.order {
+		f.put("grave", graveFrame{key, s.droppedTombstones.items[key]})
 	}
 	for _, key := range sortedKeys(s.acked) {
 		f.put("acked", ackedFrame{key, s.acked[key]})
@@ -164,7 +164,7 @@ func (s *State) read(fr frame) error {
 	case "history":
 		return into(fr.Value, func(h historyFrame) error { s.history[h.Key] = h.Lost; return nil })
 	case "grave":
-		return into(fr.Value, func(g graveFrame) error { s.graves.put(g.Key, g.Version); return nil })
+		return into(fr.Value, func(g graveFrame) error { s.droppedTombstones.put(g.Key, g.Version); return nil })
 	case "acked":
 		return into(fr.Value, func(a ackedFrame) error { s.acked[a.Key] = a.Since; return nil })
 	case "secret":

@@ -82,8 +82,8 @@ func (s space) low() bool { return s.free < lowBytes && s.free < s.size/lowPart 
 // fewFiles reports whether the disk is running out of inodes.
 func (s space) fewFiles() bool { return s.freeFiles < lowFiles && s.freeFiles < s.files/lowPart }
 
-// trouble returns an error if the disk is low on space.
-func (s space) trouble(dir string) error {
+// lowSpaceError returns an error if the disk is low on space.
+func (s space) lowSpaceError(dir string) error {
 	switch {
 	case s.low():
 		return &Error{Code: "disk-low", Message: fmt.Sprintf("%d MiB of %d MiB are free on the disk of %s", s.free>>20, s.size>>20, dir)}

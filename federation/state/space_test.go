@@ -21,7 +21,7 @@ func TestLowSpaceThresholds(t *testing.T) {
 		{"one with room for hardly a file", space{free: 50 * gib, size: 100 * gib, freeFiles: 0, files: 6_000_000}, true},
 		{"one made for few files", space{free: 50 * gib, size: 100 * gib, freeFiles: 900, files: 1000}, false},
 	} {
-		err := tt.trouble("/data")
+		err := tt.lowSpaceError("/data")
 		if (err != nil) != tt.low || err != nil && (CodeOf(err) != "disk-low" || !strings.Contains(err.Error(), "/data")) {
 			t.Errorf("%s: expected low: %v, found %v", tt.name, tt.low, err)
 		}

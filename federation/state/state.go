@@ -21,8 +21,8 @@ const (
 	historyLimit = 10
 	// tokenLimit limits the number of tokens. Long-expired ones are evicted.
 	tokenLimit = 10_000
-	// gravesLimit is how many dropped tombstones are remembered.
-	gravesLimit = 4096
+	// droppedTombstoneLimit is how many dropped tombstones are remembered.
+	droppedTombstoneLimit = 4096
 	// ringDeltas and ringBytes limit the deltas that are kept for streams to resume from.
 	ringDeltas = 4096
 	ringBytes  = 32 << 20
@@ -65,13 +65,13 @@ type State struct {
 	// tombstones has the keys of the deleted objects in facts.
 	tombstones map[catalog.RecordKey]struct{}
 
-	history  map[catalog.ObjectKey][]Overwritten
-	graves   fifo[catalog.ObjectKey, catalog.ObjectVersion]
-	acked    map[catalog.ObjectKey]time.Time // since when a tombstone is fully acknowledged
-	secrets  map[string]Secret
-	tokens   map[string]Token
-	registry map[string]registryNote
-	trustGen uint64
+	history           map[catalog.ObjectKey][]Overwritten
+	droppedTombstones fifo[catalog.ObjectKey, catalog.ObjectVersion]
+	acked             map[catalog.ObjectKey]time.Time // since when a tombstone is fully acknowledged
+	secrets           map[string]Secret
+	tokens            map[string]Token
+	registry          map[string]registryNote
+	trustGen          uint64
 
 	formerKeys map[string][]identity.KeyID // by replica
 
@@ -95,15 +95,15 @@ type registryNote struct {
 // NewState returns the state of a region that is not founded yet.
 func NewState() *State {
 	return &State{
-		about:    About{Protocol: MinProtocol},
-		facts:    map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record{},
-		history:  map[catalog.ObjectKey][]Overwritten{},
-		graves:   newFIFO[catalog.ObjectKey, catalog.ObjectVersion](gravesLimit),
-		acked:    map[catalog.ObjectKey]time.Time{},
-		secrets:  map[string]Secret{},
-		tokens:   map[string]Token{},
-		registry: map[string]registryNote{},
-		seen:     newFIFO[string, Result](dedupeLimit),
+		about:             About{Protocol: MinProtocol},
+		facts:             map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record{},
+		history:           map[catalog.ObjectKey][]Overwritten{},
+		droppedTombstones: newFIFO[catalog.ObjectKey, catalog.ObjectVersion](droppedTombstoneLimit),
+		acked:             map[catalog.ObjectKey]time.Time{},
+		secrets:           map[string]Secret{},
+		tokens:            map[string]Token{},
+		registry:          map[string]registryNote{},
+		seen:              newFIFO[string, Result](dedupeLimit),
 
 		tombstones: map[catalog.RecordKey]struct{}{},
 		formerKeys: map[string][]identity.KeyID{},
@@ -123,7 +123,7 @@ func (s *State) clone() *State {
 	for key, lost := range s.history {
 		c.history[key] = slices.Clone(lost)
 	}
-	c.graves, c.seen = s.graves.clone(), s.seen.clone()
+	c.droppedTombstones, c.seen = s.droppedTombstones.clone(), s.seen.clone()
 	c.acked, c.secrets = maps.Clone(s.acked), maps.Clone(s.secrets)
 	c.tokens, c.registry = maps.Clone(s.tokens), maps.Clone(s.registry)
 	c.audit, c.formerKeys = slices.Clone(s.audit), maps.Clone(s.formerKeys)

@@ -76,7 +76,7 @@ func (n *Node) Health() []error {
 	}
 	if at, err := n.space.read(); err != nil {
 		out = append(out, &Error{Code: "disk", Message: err.Error()})
-	} else if low := at.trouble(n.opts.Dir); low != nil {
+	} else if low := at.lowSpaceError(n.opts.Dir); low != nil {
 		out = append(out, low)
 	}
 	if _, ok := n.Leader(); !ok {

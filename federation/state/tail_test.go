@@ -10,15 +10,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// spreadWarnings is a log whose writes can be made to fail, as on a full disk.
-type spreadWarnings struct {
+// failingLog is a log whose writes can be made to fail, as on a full disk.
+type failingLog struct {
 	raft.LogStore
 	full bool
 }
 
-func (c *spreadWarnings) StoreLog(e *raft.Log) error { return c.StoreLogs([]*raft.Log{e}) }
+func (c *failingLog) StoreLog(e *raft.Log) error { return c.StoreLogs([]*raft.Log{e}) }
 
-func (c *spreadWarnings) StoreLogs(entries []*raft.Log) error {
+func (c *failingLog) StoreLogs(entries []*raft.Log) error {
 	if c.full {
 		return errNoRoom
 	}
@@ -81,7 +81,7 @@ func TestKeptTailLetsFollowerRecoverFromFullDisk(t *testing.T) {
 		"with its tail kept":  {func(s raft.LogStore) raft.LogStore { return &keptTail{LogStore: s} }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk := &spreadWarnings{LogStore: raft.NewInmemStore()}
+			disk := &failingLog{LogStore: raft.NewInmemStore()}
 			log := c.wrap(disk)
 			leader := follower(t, log)
 			if !send(t, leader, 2, 1, 1, entry(2, 2), entry(3, 2), entry(4, 2)) {
@@ -99,14 +99,14 @@ func TestKeptTailLetsFollowerRecoverFromFullDisk(t *testing.T) {
 				t.Fatalf("with room again, took the entries: %v, want %v", got, c.want)
 			}
 			if c.want {
-				holds(t, disk, entry(3, 3), entry(4, 3))
+				expectLastEntries(t, disk, entry(3, 3), entry(4, 3))
 			}
 		})
 	}
 }
 
-// holds checks the last entries of a log.
-func holds(t *testing.T, log raft.LogStore, want ...*raft.Log) {
+// expectLastEntries checks the last entries of a log.
+func expectLastEntries(t *testing.T, log raft.LogStore, want ...*raft.Log) {
 	t.Helper()
 	for _, w := range want {
 		var e raft.Log
@@ -119,10 +119,10 @@ func holds(t *testing.T, log raft.LogStore, want ...*raft.Log) {
 	}
 }
 
-// cut returns a log that had the entries 1 to 4 of term 1. Entries 3 and 4 were truncated, and the next write has failed.
-func cut(t *testing.T) (*keptTail, *spreadWarnings) {
+// truncatedLog returns a log that had the entries 1 to 4 of term 1. Entries 3 and 4 were truncated, and the next write has failed.
+func truncatedLog(t *testing.T) (*keptTail, *failingLog) {
 	t.Helper()
-	disk := &spreadWarnings{LogStore: raft.NewInmemStore()}
+	disk := &failingLog{LogStore: raft.NewInmemStore()}
 	log := &keptTail{LogStore: disk}
 	if err := log.StoreLogs([]*raft.Log{entry(1, 1), entry(2, 1), entry(3, 1), entry(4, 1)}); err != nil {
 		t.Fatal(err)
@@ -139,8 +139,8 @@ func cut(t *testing.T) (*keptTail, *spreadWarnings) {
 }
 
 func TestKeptTailIsRestoredOnRead(t *testing.T) {
-	log, disk := cut(t)
-	holds(t, disk, entry(2, 1))
+	log, disk := truncatedLog(t)
+	expectLastEntries(t, disk, entry(2, 1))
 	disk.full = true
 	if err := log.GetLog(3, &raft.Log{}); !errors.Is(err, errNoRoom) {
 		t.Fatalf("expected nothing that is not on disk to be given out, found %v", err)
@@ -149,12 +149,12 @@ func TestKeptTailIsRestoredOnRead(t *testing.T) {
 		t.Errorf("expected the log to end where Raft believes it to, at 4, found %d, %v", last, err)
 	}
 	disk.full = false
-	holds(t, log, entry(3, 1), entry(4, 1))
-	holds(t, disk, entry(3, 1), entry(4, 1))
+	expectLastEntries(t, log, entry(3, 1), entry(4, 1))
+	expectLastEntries(t, disk, entry(3, 1), entry(4, 1))
 }
 
 func TestKeptTailGrowsWithSecondTruncation(t *testing.T) {
-	log, disk := cut(t)
+	log, disk := truncatedLog(t)
 	if err := log.DeleteRange(2, 4); err != nil { // the next leader's log diverges earlier
 		t.Fatal(err)
 	}
@@ -163,31 +163,31 @@ func TestKeptTailGrowsWithSecondTruncation(t *testing.T) {
 		t.Fatal("expected no room")
 	}
 	disk.full = false
-	holds(t, log, entry(2, 1), entry(3, 1), entry(4, 1))
+	expectLastEntries(t, log, entry(2, 1), entry(3, 1), entry(4, 1))
 }
 
 func TestKeptTailIsStoredBeforeNewEntries(t *testing.T) {
-	log, disk := cut(t)
+	log, disk := truncatedLog(t)
 	if err := log.StoreLog(entry(5, 3)); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, disk, entry(3, 1), entry(4, 1), entry(5, 3))
+	expectLastEntries(t, disk, entry(3, 1), entry(4, 1), entry(5, 3))
 }
 
 func TestKeptTailIsDroppedWhenReplaced(t *testing.T) {
-	log, disk := cut(t)
+	log, disk := truncatedLog(t)
 	if err := log.StoreLog(entry(3, 2)); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, disk, entry(3, 2))
-	holds(t, log, entry(3, 2))
+	expectLastEntries(t, disk, entry(3, 2))
+	expectLastEntries(t, log, entry(3, 2))
 	if err := log.GetLog(4, &raft.Log{}); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("expected entry 4 to be gone, found %v", err)
 	}
 }
 
 func TestKeptTailLeavesNoGapBeforeSnapshot(t *testing.T) {
-	log, disk := cut(t)
+	log, disk := truncatedLog(t)
 	if err := log.StoreLog(entry(100, 2)); err != nil { // after a snapshot up to 99
 		t.Fatal(err)
 	}
@@ -197,13 +197,13 @@ func TestKeptTailLeavesNoGapBeforeSnapshot(t *testing.T) {
 }
 
 func TestKeptTailIgnoresCompaction(t *testing.T) {
-	log, disk := cut(t)
+	log, disk := truncatedLog(t)
 	if err := log.DeleteRange(1, 3); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, log, entry(4, 1))
+	expectLastEntries(t, log, entry(4, 1))
 	if err := log.StoreLog(entry(5, 2)); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, disk, entry(4, 1), entry(5, 2))
+	expectLastEntries(t, disk, entry(4, 1), entry(5, 2))
 }

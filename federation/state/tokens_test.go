@@ -8,14 +8,14 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func withToken(t *testing.T) *rig {
-	r := founded(t)
-	r.ok(&CreateToken{ID: "t1", Hash: sum("secret"), Purpose: "join", Expires: epoch0.Add(time.Hour)})
+func withToken(t *testing.T) *fixture {
+	r := newFoundedFixture(t)
+	r.accept(&CreateToken{ID: "t1", Hash: sha256Of("secret"), Purpose: "join", Expires: epoch0.Add(time.Hour)})
 	return r
 }
 
 func redeem(key string, r *catalog.Replica) *RedeemToken {
-	out := &RedeemToken{ID: "t1", SecretHash: sum("secret"), CSRKey: sum(key), Purpose: "join"}
+	out := &RedeemToken{ID: "t1", SecretHash: sha256Of("secret"), CSRKey: sha256Of(key), Purpose: "join"}
 	if r != nil {
 		out.Admit = &AdmitReplica{*r}
 	}
@@ -25,18 +25,18 @@ func redeem(key string, r *catalog.Replica) *RedeemToken {
 func TestRedeemTokenIsSingleUseAndIdempotent(t *testing.T) {
 	r := withToken(t)
 	b := replica("b", "west-2")
-	first, delta := r.ok(redeem("kb", &b))
+	first, delta := r.accept(redeem("kb", &b))
 	if delta == nil || r.s.Replica("b") == nil {
 		t.Fatal("the replica was not admitted in the same step")
 	}
 	r.now = r.now.Add(2 * time.Hour) // a slow retry, past the expiry
-	again, delta := r.ok(redeem("kb", &b))
+	again, delta := r.accept(redeem("kb", &b))
 	if delta != nil || !bytes.Equal(first.Value, again.Value) {
 		t.Fatal("a retry by the same key is not idempotent")
 	}
 	c := replica("c", "west-2")
 	r.refuse(redeem("kc", &c), ErrTokenUsed)
-	r.ok(&RemoveReplica{Name: "b"})
+	r.accept(&RemoveReplica{Name: "b"})
 	r.refuse(redeem("kb", &b), ErrTokenUsed)
 }
 
@@ -45,7 +45,7 @@ func TestBadTokensChangeNothing(t *testing.T) {
 	taken, free := replica("a", "west-1"), replica("b", "west-1")
 	taken.PublicKey = []byte("another")
 	wrong, unknown, purpose := redeem("k", &free), redeem("k", &free), redeem("k", &free)
-	wrong.SecretHash, unknown.ID, purpose.Purpose = sum("guess"), "t2", "operator"
+	wrong.SecretHash, unknown.ID, purpose.Purpose = sha256Of("guess"), "t2", "operator"
 	r.refuse(wrong, ErrTokenUnknown)
 	r.refuse(unknown, ErrTokenUnknown)
 	r.refuse(purpose, ErrTokenPurpose)
@@ -55,21 +55,21 @@ func TestBadTokensChangeNothing(t *testing.T) {
 	}
 	r.now = epoch0.Add(time.Hour)
 	r.refuse(redeem("k", &free), ErrTokenExpired)
-	r.ok(&RevokeToken{ID: "t1"})
+	r.accept(&RevokeToken{ID: "t1"})
 	r.refuse(redeem("k", &free), ErrTokenUnknown)
 	r.refuse(&RevokeToken{ID: "t1"}, ErrTokenUnknown)
-	r.refuse(&CreateToken{ID: "t3", Hash: sum("x"), Purpose: "join", Expires: epoch0}, ErrInvalid)
+	r.refuse(&CreateToken{ID: "t3", Hash: sha256Of("x"), Purpose: "join", Expires: epoch0}, ErrInvalid)
 }
 
 func TestRedeemUnknownTokenWithEmptySecret(t *testing.T) {
 	r := withToken(t)
-	r.refuse(&RedeemToken{ID: "none", SecretHash: sum(""), CSRKey: sum("k"), Purpose: ""}, ErrTokenUnknown)
+	r.refuse(&RedeemToken{ID: "none", SecretHash: sha256Of(""), CSRKey: sha256Of("k"), Purpose: ""}, ErrTokenUnknown)
 }
 
 func TestCreateTokenEvictsExpiredTokens(t *testing.T) {
 	r := withToken(t)
 	r.now = epoch0.Add(time.Hour + tokenRetention + time.Second)
-	r.ok(&CreateToken{ID: "t2", Hash: sum("x"), Purpose: "join", Expires: r.now.Add(time.Hour)})
+	r.accept(&CreateToken{ID: "t2", Hash: sha256Of("x"), Purpose: "join", Expires: r.now.Add(time.Hour)})
 	if got := r.s.Tokens(); len(got) != 1 || got[0].ID != "t2" {
 		t.Fatalf("%+v", got)
 	}
@@ -81,7 +81,7 @@ func TestRedeemTokenRegistersRegion(t *testing.T) {
 	cmd.Register = &RegisterRegion{Region: "eu-central", Founder: "f1", Clusters: []string{"west-1"}}
 	r.refuse(cmd, ErrClusterTaken)
 	cmd.Register.Clusters = []string{"eu-1"}
-	result, _ := r.ok(cmd)
+	result, _ := r.accept(cmd)
 	got, err := Value[Redemption](result)
 	if err != nil || got.Epoch != 1 || r.s.Region("eu-central") == nil {
 		t.Fatalf("%+v %v", got, err)
@@ -92,9 +92,9 @@ func register(name, founder string, clusters ...string) *RegisterRegion {
 	return &RegisterRegion{Region: name, Founder: founder, Clusters: clusters}
 }
 
-func (r *rig) epochOf(cmd Command) uint64 {
+func (r *fixture) epochOf(cmd Command) uint64 {
 	r.t.Helper()
-	result, _ := r.ok(cmd)
+	result, _ := r.accept(cmd)
 	issued, err := Value[Issued](result)
 	if err != nil {
 		r.t.Fatalf("%v", err)
@@ -103,7 +103,7 @@ func (r *rig) epochOf(cmd Command) uint64 {
 }
 
 func TestTheRegistryIssuesEpochsThatNeverRepeat(t *testing.T) {
-	r := founded(t)
+	r := newFoundedFixture(t)
 	if got := r.epochOf(register("eu-central", "f1", "eu-1")); got != 1 {
 		t.Fatalf("first epoch %d", got)
 	}
@@ -116,7 +116,7 @@ func TestTheRegistryIssuesEpochsThatNeverRepeat(t *testing.T) {
 	if a, b := r.epochOf(next), r.epochOf(next); a != 2 || b != 2 {
 		t.Fatalf("one attempt got %d and %d", a, b)
 	}
-	r.ok(&RemoveRegion{Region: "eu-central"})
+	r.accept(&RemoveRegion{Region: "eu-central"})
 	r.refuse(next, ErrRegionRemoved)
 	r.refuse(&ClaimCluster{Region: "eu-central", Cluster: "eu-9"}, ErrRegionRemoved)
 	if !r.s.RegionRemoved("eu-central", 2) || r.s.RegionRemoved("eu-central", 3) {
@@ -136,10 +136,10 @@ func TestTheRegistryIssuesEpochsThatNeverRepeat(t *testing.T) {
 }
 
 func TestRegistryRequiresAuthority(t *testing.T) {
-	r := newRig(t)
+	r := newFixture(t)
 	f := foundUSWest()
 	f.Authority = false
-	r.ok(f)
+	r.accept(f)
 	for _, cmd := range []Command{
 		register("eu-central", "f"), &ClaimCluster{Region: "us-west", Cluster: "x"}, &RemoveRegion{Region: "us-west"},
 		&NextEpoch{Region: "us-west", Founder: "f", Attempt: "x"}, &PutTrust{List: []byte("t")}, &SetIntermediate{Region: "us-west"},
@@ -149,14 +149,14 @@ func TestRegistryRequiresAuthority(t *testing.T) {
 }
 
 func TestPutTrustCompareAndSet(t *testing.T) {
-	r := founded(t)
-	r.ok(&PutTrust{List: []byte("one"), Expect: ptr(uint64(0))})
+	r := newFoundedFixture(t)
+	r.accept(&PutTrust{List: []byte("one"), Expect: ptr(uint64(0))})
 	r.refuse(&PutTrust{List: []byte("two"), Expect: ptr(uint64(0))}, ErrConflict)
-	r.ok(&PutTrust{List: []byte("two"), Expect: ptr(uint64(1))})
+	r.accept(&PutTrust{List: []byte("two"), Expect: ptr(uint64(1))})
 	if list, gen := r.s.Trust(); string(list) != "two" || gen != 2 {
 		t.Fatalf("%q %d", list, gen)
 	}
-	r.ok(&SetIntermediate{Region: "us-west", Intermediate: []byte("der")})
+	r.accept(&SetIntermediate{Region: "us-west", Intermediate: []byte("der")})
 	if string(r.s.Region("us-west").Intermediate) != "der" {
 		t.Fatal("no intermediate")
 	}

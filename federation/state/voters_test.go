@@ -6,88 +6,222 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
 )
 
-// roster reads candidates written as "name@cluster:flags"; the flags are V voter,
-// m member only, L leader, A alive, R ready, G gone, X expired.
-func roster(spec string) []Candidate {
-	var out []Candidate
-	for _, word := range strings.Fields(spec) {
-		who, flags, _ := strings.Cut(word, ":")
-		name, cluster, _ := strings.Cut(who, "@")
-		has := func(f string) bool { return strings.Contains(flags, f) }
-		out = append(out, Candidate{
-			ID: name, Name: catalog.ReplicaName(name), Cluster: cluster, Voter: has("V"), Leader: has("L"), Member: has("V") || has("m"),
-			Alive: has("A"), Ready: has("R"), Gone: has("G"), Expired: has("X"),
-		})
+// The states that a replica has in these tests.
+var (
+	liveLeader     = Candidate{Member: true, Voter: true, Leader: true, Alive: true}
+	liveVoter      = Candidate{Member: true, Voter: true, Alive: true}
+	deadVoter      = Candidate{Member: true, Voter: true}
+	readyStandby   = Candidate{Member: true, Alive: true, Ready: true}
+	laggingStandby = Candidate{Member: true, Alive: true}
+	deadStandby    = Candidate{Member: true}
+	newReplica     = Candidate{Alive: true, Ready: true}
+	leavingVoter   = Candidate{Member: true, Voter: true, Alive: true, Gone: true}
+	leavingLeader  = Candidate{Member: true, Voter: true, Leader: true, Alive: true, Gone: true}
+	removedVoter   = Candidate{Member: true, Voter: true, Gone: true}
+	removedStandby = Candidate{Member: true, Gone: true}
+	expiredStandby = Candidate{Member: true, Expired: true}
+	expiredVoter   = Candidate{Member: true, Voter: true, Expired: true}
+)
+
+// roster lists the replicas of a region.
+type roster []rosterEntry
+
+type rosterEntry struct {
+	id      string
+	cluster int
+	state   Candidate
+}
+
+func (r roster) candidates() (out []Candidate) {
+	for _, entry := range r {
+		c := entry.state
+		c.ID = entry.id
+		c.Name = catalog.ReplicaName(entry.id)
+		c.Cluster = fmt.Sprint(entry.cluster)
+		out = append(out, c)
 	}
 	return out
 }
 
 func TestVoters(t *testing.T) {
-	for name, tc := range map[string]struct{ in, target, step string }{
-		"nobody":                                      {"", "", " "},
-		"one replica votes alone":                     {"a@1:VLA", "a", " "},
-		"two are a voter and a standby":               {"a@1:VLA b@2:mAR", "a", " "},
-		"a registered replica is added first":         {"a@1:VLA b@2:AR", "a", "add b"},
-		"three vote":                                  {"a@1:VLA b@2:mAR c@3:mAR", "a b c", "promote b"},
-		"the third is not ready":                      {"a@1:VLA b@2:mAR c@3:mA", "a", " "},
-		"four are three and a standby":                {"a@1:VLA b@2:VA c@3:VA d@1:mAR", "a b c", " "},
-		"no more than five vote":                      {"a@1:VLA b@2:VA c@3:VA d@1:VA e@2:VA f@3:mAR g@1:mAR", "a b c d e", " "},
-		"a dead voter gives way to a standby":         {"a@1:VLA b@2:VA c@3:V d@3:mAR", "a b d", "promote d"},
-		"and is demoted once the standby votes":       {"a@1:VLA b@2:VA c@3:V d@3:VA", "a b d", "demote c"},
-		"a dead voter without a standby stays":        {"a@1:VLA b@2:VA c@3:V", "a b c", " "},
-		"a healthy voter stays when an older returns": {"a@1:VLA b@2:VA d@3:VA c@3:mAR", "a b d", " "},
-		"a cluster with a quorum gives a seat away":   {"a@1:VLA b@1:VA c@2:VA d@3:mAR", "a c d", "promote d"},
-		"then the surplus voter goes":                 {"a@1:VLA b@1:VA c@2:VA d@3:VA", "a c d", "demote b"},
-		"two clusters cannot avoid it":                {"a@1:VLA b@1:VA c@2:VA", "a b c", " "},
-		"five in 3+1+1 are only three voters":         {"a@1:VLA b@1:mAR c@1:mAR d@2:VA e@3:VA", "a d e", " "},
-		"five in 2+2+1 all vote":                      {"a@1:VLA b@1:mAR c@2:VA d@2:mAR e@3:VA", "a b c d e", "promote b"},
-		"six in 2+2+2 are five":                       {"a@1:VLA b@1:VA c@2:VA d@2:VA e@3:VA f@3:mAR", "a b c d e", " "},
-		"a removed voter is removed":                  {"a@1:VLA b@2:VA c@3:VAG d@3:VA", "a b d", "remove c"},
-		"a removed standby is removed":                {"a@1:VLA b@2:mG", "a", "remove b"},
-		"a leader that must go hands over first":      {"a@1:VLAG b@2:VA c@3:VA d@1:VA", "b c d", "transfer b"},
-		"also before another voter is demoted":        {"a@1:VLAG b@2:VA c@3:VA", "b", "transfer b"},
-		"unless nobody else can lead":                 {"a@1:VLAG b@2:m", "", " "},
-		"of two left one is demoted, not the leader":  {"b@2:VA a@1:VLA", "a", "demote b"},
-		"a live voter is not given up for the quorum": {"a@1:VLA b@2:VAG c@3:V", "a", "demote c"},
-		"a long dead standby is taken out":            {"a@1:VLA b@2:mX", "a", "remove b"},
-		"a long dead voter is not":                    {"a@1:VLA b@2:VA c@3:VX", "a b c", " "},
-		"without a quorum nothing is done":            {"a@1:VA b@2:V c@3:V d@1:mAR", "a b d", " "},
-		"a voter of an emptied disk goes first":       {"a@1:VLA b@2:VA c.old@3:VG c.new@3:mAR", "a b c.new", "remove c.old"},
-		"also if its name answers":                    {"a@1:VLA b@2:VA c.old@3:VAG c.new@3:mAR", "a b c.new", "remove c.old"},
-		"and then the new disk votes":                 {"a@1:VLA b@2:VA c.new@3:mAR", "a b c.new", "promote c.new"},
-		"a pair shrinks when the other was removed":   {"a@1:VLA b@2:VG", "a", "remove b"},
+	for name, tc := range map[string]struct {
+		replicas roster
+		want     Plan
+	}{
+		"nobody": {
+			replicas: roster{},
+			want:     Plan{Action: ActNone},
+		},
+		"one replica votes alone": {
+			replicas: roster{{"a", 1, liveLeader}},
+			want:     Plan{Target: []string{"a"}, Action: ActNone},
+		},
+		"two are a voter and a standby": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, readyStandby}},
+			want:     Plan{Target: []string{"a"}, Action: ActNone},
+		},
+		"a registered replica is added first": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, newReplica}},
+			want:     Plan{Target: []string{"a"}, Action: ActAdd, ID: "b"},
+		},
+		"three vote": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, readyStandby}, {"c", 3, readyStandby}},
+			want:     Plan{Target: []string{"a", "b", "c"}, Action: ActPromote, ID: "b"},
+		},
+		"the third is not ready": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, readyStandby}, {"c", 3, laggingStandby}},
+			want:     Plan{Target: []string{"a"}, Action: ActNone},
+		},
+		"four are three and a standby": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, liveVoter}, {"d", 1, readyStandby}},
+			want:     Plan{Target: []string{"a", "b", "c"}, Action: ActNone},
+		},
+		"no more than five vote": {
+			replicas: roster{
+				{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, liveVoter},
+				{"d", 1, liveVoter}, {"e", 2, liveVoter}, {"f", 3, readyStandby}, {"g", 1, readyStandby},
+			},
+			want: Plan{Target: []string{"a", "b", "c", "d", "e"}, Action: ActNone},
+		},
+		"a dead voter gives way to a standby": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, deadVoter}, {"d", 3, readyStandby}},
+			want:     Plan{Target: []string{"a", "b", "d"}, Action: ActPromote, ID: "d"},
+		},
+		"and is demoted once the standby votes": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, deadVoter}, {"d", 3, liveVoter}},
+			want:     Plan{Target: []string{"a", "b", "d"}, Action: ActDemote, ID: "c"},
+		},
+		"a dead voter without a standby stays": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, deadVoter}},
+			want:     Plan{Target: []string{"a", "b", "c"}, Action: ActNone},
+		},
+		"a healthy voter stays when an older returns": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"d", 3, liveVoter}, {"c", 3, readyStandby}},
+			want:     Plan{Target: []string{"a", "b", "d"}, Action: ActNone},
+		},
+		"a cluster with a quorum gives a seat away": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter}, {"d", 3, readyStandby}},
+			want:     Plan{Target: []string{"a", "c", "d"}, Action: ActPromote, ID: "d"},
+		},
+		"then the surplus voter goes": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter}, {"d", 3, liveVoter}},
+			want:     Plan{Target: []string{"a", "c", "d"}, Action: ActDemote, ID: "b"},
+		},
+		"two clusters cannot avoid it": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter}},
+			want:     Plan{Target: []string{"a", "b", "c"}, Action: ActNone},
+		},
+		"five in 3+1+1 are only three voters": {
+			replicas: roster{
+				{"a", 1, liveLeader}, {"b", 1, readyStandby}, {"c", 1, readyStandby},
+				{"d", 2, liveVoter}, {"e", 3, liveVoter},
+			},
+			want: Plan{Target: []string{"a", "d", "e"}, Action: ActNone},
+		},
+		"five in 2+2+1 all vote": {
+			replicas: roster{
+				{"a", 1, liveLeader}, {"b", 1, readyStandby}, {"c", 2, liveVoter},
+				{"d", 2, readyStandby}, {"e", 3, liveVoter},
+			},
+			want: Plan{Target: []string{"a", "b", "c", "d", "e"}, Action: ActPromote, ID: "b"},
+		},
+		"six in 2+2+2 are five": {
+			replicas: roster{
+				{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter},
+				{"d", 2, liveVoter}, {"e", 3, liveVoter}, {"f", 3, readyStandby},
+			},
+			want: Plan{Target: []string{"a", "b", "c", "d", "e"}, Action: ActNone},
+		},
+		"a removed voter is removed": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, leavingVoter}, {"d", 3, liveVoter}},
+			want:     Plan{Target: []string{"a", "b", "d"}, Action: ActRemove, ID: "c"},
+		},
+		"a removed standby is removed": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, removedStandby}},
+			want:     Plan{Target: []string{"a"}, Action: ActRemove, ID: "b"},
+		},
+		"a leader that must go hands over first": {
+			replicas: roster{{"a", 1, leavingLeader}, {"b", 2, liveVoter}, {"c", 3, liveVoter}, {"d", 1, liveVoter}},
+			want:     Plan{Target: []string{"b", "c", "d"}, Action: ActTransfer, ID: "b"},
+		},
+		"also before another voter is demoted": {
+			replicas: roster{{"a", 1, leavingLeader}, {"b", 2, liveVoter}, {"c", 3, liveVoter}},
+			want:     Plan{Target: []string{"b"}, Action: ActTransfer, ID: "b"},
+		},
+		"unless nobody else can lead": {
+			replicas: roster{{"a", 1, leavingLeader}, {"b", 2, deadStandby}},
+			want:     Plan{Action: ActNone},
+		},
+		"of two left one is demoted, not the leader": {
+			replicas: roster{{"b", 2, liveVoter}, {"a", 1, liveLeader}},
+			want:     Plan{Target: []string{"a"}, Action: ActDemote, ID: "b"},
+		},
+		"a live voter is not given up for the quorum": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, leavingVoter}, {"c", 3, deadVoter}},
+			want:     Plan{Target: []string{"a"}, Action: ActDemote, ID: "c"},
+		},
+		"a long dead standby is taken out": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, expiredStandby}},
+			want:     Plan{Target: []string{"a"}, Action: ActRemove, ID: "b"},
+		},
+		"a long dead voter is not": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, expiredVoter}},
+			want:     Plan{Target: []string{"a", "b", "c"}, Action: ActNone},
+		},
+		"without a quorum nothing is done": {
+			replicas: roster{{"a", 1, liveVoter}, {"b", 2, deadVoter}, {"c", 3, deadVoter}, {"d", 1, readyStandby}},
+			want:     Plan{Target: []string{"a", "b", "d"}, Action: ActNone},
+		},
+		"a voter of an emptied disk goes first": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c.old", 3, removedVoter}, {"c.new", 3, readyStandby}},
+			want:     Plan{Target: []string{"a", "b", "c.new"}, Action: ActRemove, ID: "c.old"},
+		},
+		"also if its name answers": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c.old", 3, leavingVoter}, {"c.new", 3, readyStandby}},
+			want:     Plan{Target: []string{"a", "b", "c.new"}, Action: ActRemove, ID: "c.old"},
+		},
+		"and then the new disk votes": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c.new", 3, readyStandby}},
+			want:     Plan{Target: []string{"a", "b", "c.new"}, Action: ActPromote, ID: "c.new"},
+		},
+		"a pair shrinks when the other was removed": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, removedVoter}},
+			want:     Plan{Target: []string{"a"}, Action: ActRemove, ID: "b"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := Voters(roster(tc.in))
-			if got := strings.Join(p.Target, " "); got != tc.target {
-				t.Errorf("target %q, expected %q", got, tc.target)
-			}
-			if got := fmt.Sprintf("%s %s", p.Action, p.ID); got != tc.step {
-				t.Errorf("step %q, expected %q", got, tc.step)
+			got := Voters(tc.replicas.candidates())
+			if diff := cmp.Diff(tc.want, got, cmpopts.EquateEmpty(), cmpopts.IgnoreFields(Plan{}, "Warnings")); diff != "" {
+				t.Errorf("plan (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
 func TestVoterWarnings(t *testing.T) {
-	for in, want := range map[string]string{
-		"a@1:VLA":                 "one replica only",
-		"a@1:VLA b@2:mAR":         "join a third",
-		"a@1:VA b@2:V c@3:V":      "region recover",
-		"a@1:VLA b@1:VA c@2:VA":   "if cluster 1 failed",
-		"a@1:VLA b@2:VA c@3:V":    "voter c does not answer",
-		"a@1:VLA b@2:VA c@3:VA":   "",
-		"a@1:VLA b@1:VA c@1:VA":   "",
-		"a@1:VLA b@2:VA c@3:VAG ": "two replicas",
+	for _, tc := range []struct {
+		replicas roster
+		want     string // a part of the warnings, or "" for none
+	}{
+		{roster{{"a", 1, liveLeader}}, "one replica only"},
+		{roster{{"a", 1, liveLeader}, {"b", 2, readyStandby}}, "join a third"},
+		{roster{{"a", 1, liveVoter}, {"b", 2, deadVoter}, {"c", 3, deadVoter}}, "region recover"},
+		{roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter}}, "if cluster 1 failed"},
+		{roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, deadVoter}}, "voter c does not answer"},
+		{roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, liveVoter}}, ""},
+		{roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 1, liveVoter}}, ""},
+		{roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, leavingVoter}}, "two replicas"},
 	} {
-		got := strings.Join(Voters(roster(in)).Warnings, "; ")
-		if !strings.Contains(got, want) || (want == "" && got != "") {
-			t.Errorf("%s: warnings %q, expected %q", in, got, want)
+		got := strings.Join(Voters(tc.replicas.candidates()).Warnings, "; ")
+		if !strings.Contains(got, tc.want) || (tc.want == "" && got != "") {
+			t.Errorf("%+v: warnings %q, expected %q", tc.replicas, got, tc.want)
 		}
 	}
 }
@@ -184,10 +318,10 @@ func checkSettled(t interface{ Fatalf(string, ...any) }, cs []Candidate) {
 
 // The test tries every mix of up to four replicas in three clusters, voters or not, alive or not, beside a live leader.
 func TestVotersSettleInEverySmallRegion(t *testing.T) {
-	kinds := []string{"VA", "V", "mAR", "mA", "m", "AR", "VAG", "mG"}
-	var try func(prefix string, left int)
-	try = func(prefix string, left int) {
-		cs := roster(prefix)
+	kinds := []Candidate{liveVoter, deadVoter, readyStandby, laggingStandby, deadStandby, newReplica, leavingVoter, removedStandby}
+	var try func(replicas roster, left int)
+	try = func(replicas roster, left int) {
+		cs := replicas.candidates()
 		if countLive(cs) >= quorum(countVoters(cs)) {
 			checkSettled(t, settle(t, cs))
 		}
@@ -196,35 +330,39 @@ func TestVotersSettleInEverySmallRegion(t *testing.T) {
 		}
 		for cluster := range 3 {
 			for _, kind := range kinds {
-				try(fmt.Sprintf("%s %c@%d:%s", prefix, 'b'+rune(left), cluster, kind), left-1)
+				try(append(slices.Clone(replicas), rosterEntry{string('b' + rune(left)), cluster, kind}), left-1)
 			}
 		}
 	}
-	try("a@0:VLA", 3)
+	try(roster{{"a", 0, liveLeader}}, 3)
 }
 
 func TestVotersSettleInLargeRegions(t *testing.T) {
+	kinds := []Candidate{
+		liveVoter, liveVoter, deadVoter, readyStandby, readyStandby, laggingStandby, deadStandby,
+		newReplica, leavingVoter, removedStandby, expiredStandby,
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 11).Draw(t, "n")
-		in := "a@0:VLA"
+		replicas := roster{{"a", 0, liveLeader}}
 		voters, live := 1, 1
 		for i := range n {
-			kind := rapid.SampledFrom([]string{"VA", "VA", "V", "mAR", "mAR", "mA", "m", "AR", "VAG", "mG", "mX"}).Draw(t, "kind")
-			if strings.Contains(kind, "V") {
+			kind := rapid.SampledFrom(kinds).Draw(t, "kind")
+			if kind.Voter {
 				voters++
-				if strings.Contains(kind, "A") {
+				if kind.Alive {
 					live++
 				} else if live < quorum(voters) {
 					voters--
-					kind = "m"
+					kind = deadStandby
 				}
 			}
-			in += fmt.Sprintf(" %c@%d:%s", 'b'+rune(i), rapid.IntRange(0, 4).Draw(t, "cluster"), kind)
+			replicas = append(replicas, rosterEntry{string('b' + rune(i)), rapid.IntRange(0, 4).Draw(t, "cluster"), kind})
 		}
 		if live < quorum(voters) {
 			t.Skip()
 		}
-		settled := settle(t, roster(in))
+		settled := settle(t, replicas.candidates())
 		checkSettled(t, settled)
 		// The order of the candidates does not matter, and a settled region needs no further change.
 		shuffled := rapid.Permutation(settled).Draw(t, "order")

@@ -36,7 +36,7 @@ func (t *voteTransport) pass(latest func() raft.Configuration, done <-chan struc
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
-			if !t.judge(rpc, latest()) {
+			if !t.prepareRequest(rpc, latest()) {
 				continue
 			}
 			select {
@@ -50,8 +50,8 @@ func (t *voteTransport) pass(latest func() raft.Configuration, done <-chan struc
 	}
 }
 
-// judge prepares a request for Raft, or answers it here and returns false.
-func (t *voteTransport) judge(rpc raft.RPC, latest raft.Configuration) bool {
+// prepareRequest prepares a request for Raft, or answers it here and returns false.
+func (t *voteTransport) prepareRequest(rpc raft.RPC, latest raft.Configuration) bool {
 	switch request := rpc.Command.(type) {
 	case *raft.RequestVoteRequest:
 		if !mayVote(t.self, latest) {

@@ -88,8 +88,8 @@ func plugged(t *testing.T, name string, fit func(catalog.Replica) bool) (*testRe
 	return r, p
 }
 
-// standbys starts a founded region of a, which votes, and b and c, which do not yet.
-func (r *testRegion) standbys() {
+// startWithStandbys starts a founded region of a, which votes, and b and c, which do not yet.
+func (r *testRegion) startWithStandbys() {
 	r.t.Helper()
 	r.start("a", true)
 	r.do(foundUSWest())
@@ -97,7 +97,7 @@ func (r *testRegion) standbys() {
 		r.start(name, false)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
-	await.True(r.t, patience, "all know each other", func() bool {
+	await.True(r.t, waitTimeout, "all know each other", func() bool {
 		for _, name := range r.running() {
 			if len(r.nodes[name].Servers()) != 3 {
 				return false
@@ -117,17 +117,17 @@ func TestPromotionWaitsForPreviousConfiguration(t *testing.T) {
 		}
 		return fit.Load()
 	})
-	r.standbys()
+	r.startWithStandbys()
 	c.pull()
 	fit.Store(true)
-	await.True(r.t, patience, "b votes and knows", func() bool { return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2 })
+	await.True(r.t, waitTimeout, "b votes and knows", func() bool { return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2 })
 	seen := looks.Load()
-	await.True(r.t, patience, "three more looks at c", func() bool { return looks.Load() >= seen+3 })
+	await.True(r.t, waitTimeout, "three more looks at c", func() bool { return looks.Load() >= seen+3 })
 	if r.voters(r.nodes["a"]) != 2 {
 		t.Fatalf("c was promoted before it knew that b votes: %+v", r.nodes["a"].Servers())
 	}
 	c.putBack()
-	await.True(r.t, patience, "c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
+	await.True(r.t, waitTimeout, "c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
 	r.stop("a")
 	r.write(0)
 }
@@ -146,16 +146,16 @@ func TestElectionAfterMissedPromotion(t *testing.T) {
 			return nil
 		}
 	}
-	r.standbys()
+	r.startWithStandbys()
 	fit.Store(true)
-	await.True(r.t, patience, "c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
+	await.True(r.t, waitTimeout, "c votes and knows", func() bool { return r.voters(r.nodes["c"]) == 3 })
 	if r.voters(r.nodes["b"]) != 2 {
 		t.Fatal("b knows that c votes: this proves nothing")
 	}
 	r.stop("a")
 	b.putBack()
 	r.write(0)
-	r.holds(r.nodes["b"], 1)
+	r.awaitServices(r.nodes["b"], 1)
 }
 
 func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
@@ -181,12 +181,12 @@ func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
 			o.RaftID, o.Dir = again.RaftID(), t.TempDir()
 		}
 	}
-	r.three()
+	r.startThreeVoters()
 	r.stop("c")
 	lost.Store(true)
 	r.start("c", false)
 	r.do(&AdmitReplica{again})
-	await.True(r.t, patience, "c votes again, as far as a knows", func() bool {
+	await.True(r.t, waitTimeout, "c votes again, as far as a knows", func() bool {
 		return slices.ContainsFunc(r.nodes["a"].Servers(), func(s Server) bool { return s.ID == again.RaftID() && s.Voter })
 	})
 	r.stop("a")
@@ -245,19 +245,19 @@ func TestConfigurationIndex(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.TrailingLogs = 1 })
 	// prevents automatic changes of the configuration
 	r.hooks = func(h *VoterHooks) { h.Alive = func(catalog.Replica) bool { return true } }
-	r.three()
+	r.startThreeVoters()
 	exact := func(when string) {
 		t.Helper()
-		await.True(r.t, patience, "a change from the index that is known "+when, func() bool {
-			_, l := r.mustLead()
+		await.True(r.t, waitTimeout, "a change from the index that is known "+when, func() bool {
+			_, l := r.awaitLeader()
 			self, index := raft.ServerID(l.opts.RaftID), l.machine.configuration()
 			if index < 2 {
 				return false
 			}
-			if l.raft.AddVoter(self, raft.ServerAddress(self), index-1, patience).Error() == nil {
+			if l.raft.AddVoter(self, raft.ServerAddress(self), index-1, waitTimeout).Error() == nil {
 				t.Fatalf("%s: Raft took index %d, and another one is known", when, index-1)
 			}
-			return l.raft.AddVoter(self, raft.ServerAddress(self), index, patience).Error() == nil
+			return l.raft.AddVoter(self, raft.ServerAddress(self), index, waitTimeout).Error() == nil
 		})
 	}
 	exact("at first")

@@ -73,15 +73,15 @@ func (l *bursts) passes(c *chain, at time.Duration) bool {
 	return !c.bad
 }
 
-// eye is what one replica of A has seen of one region.
-type eye struct {
+// observation is what one replica of A has seen of one region.
+type observation struct {
 	window   verdict.Window
 	evidence time.Duration
 	arriving []time.Duration // the arrival times of the replies in flight, in order
 	target   int
 }
 
-func (e *eye) deliver(now time.Duration) {
+func (e *observation) deliver(now time.Duration) {
 	for len(e.arriving) > 0 && e.arriving[0] <= now {
 		e.window.Answer(e.arriving[0])
 		e.evidence = e.arriving[0]
@@ -89,8 +89,8 @@ func (e *eye) deliver(now time.Duration) {
 	}
 }
 
-// hearsay is another local replica's report about one region.
-type hearsay struct {
+// peerReport is another local replica's report about one region.
+type peerReport struct {
 	at, evidence time.Duration
 	window       verdict.Window // at the time of the report
 }
@@ -101,17 +101,17 @@ type outage struct {
 }
 
 type simulation struct {
-	rules   verdict.Rules
-	loss    losses
-	eyes    [replicas][observed]eye
-	said    [replicas][observed]hearsay      // what the other local replicas have reported to replica 0
-	credit  float64                          // heartbeats that replica 0 sends in place of dead local replicas
-	paused  [verdict.MaxPauses]verdict.Pause // the latest pauses of replica 0
-	states  []verdict.State
-	outages []outage // in order, not overlapping
-	pauses  []outage // the future pauses of replica 0
-	over    int      // the number of outages that have ended
-	echoes  int
+	rules        verdict.Rules
+	loss         losses
+	observations [replicas][observed]observation
+	reports      [replicas][observed]peerReport   // what the other local replicas have reported to replica 0
+	credit       float64                          // heartbeats that replica 0 sends in place of dead local replicas
+	paused       [verdict.MaxPauses]verdict.Pause // the latest pauses of replica 0
+	states       []verdict.State
+	outages      []outage // in order, not overlapping
+	pauses       []outage // the future pauses of replica 0
+	over         int      // the number of outages that have ended
+	heartbeats   int
 }
 
 type result struct {
@@ -189,15 +189,15 @@ func (s *simulation) pausedAt(now time.Duration) (outage, bool) {
 
 // lateAnswers delivers the replies that waited in the socket's buffer during a pause. The other local replicas kept running.
 func (s *simulation) lateAnswers(now time.Duration) {
-	for r := range s.eyes[0] {
-		for k := range s.eyes[0][r].arriving {
-			s.eyes[0][r].arriving[k] = now
+	for r := range s.observations[0] {
+		for k := range s.observations[0][r].arriving {
+			s.observations[0][r].arriving[k] = now
 		}
 	}
 	for i := 1; i < replicas; i++ {
-		for r := range s.eyes[i] {
-			s.eyes[i][r].deliver(now)
-			s.eyes[i][r].evidence = now - period
+		for r := range s.observations[i] {
+			s.observations[i][r].deliver(now)
+			s.observations[i][r].evidence = now - period
 		}
 	}
 }
@@ -205,14 +205,14 @@ func (s *simulation) lateAnswers(now time.Duration) {
 // exchange sends the heartbeats of one period.
 func (s *simulation) exchange(now time.Duration) {
 	own := s.share(now)
-	for i := range s.eyes {
+	for i := range s.observations {
 		n := 1
 		if i == 0 {
 			n = own
 		}
 		for k := range n {
-			for r := range s.eyes[i] {
-				s.echo(i, r, now+time.Duration(i)*33*time.Millisecond+time.Duration(k)*60*time.Millisecond)
+			for r := range s.observations[i] {
+				s.heartbeat(i, r, now+time.Duration(i)*33*time.Millisecond+time.Duration(k)*60*time.Millisecond)
 			}
 		}
 		if i > 0 && s.loss.arrives(replicas*observed*replicas+i, now) {
@@ -226,7 +226,7 @@ func (s *simulation) exchange(now time.Duration) {
 func (s *simulation) share(now time.Duration) int {
 	living := 1
 	for i := 1; i < replicas; i++ {
-		if now-s.said[i][0].at < 1200*time.Millisecond {
+		if now-s.reports[i][0].at < 1200*time.Millisecond {
 			living++
 		}
 	}
@@ -236,11 +236,11 @@ func (s *simulation) share(now time.Duration) int {
 	return n
 }
 
-func (s *simulation) echo(i, r int, at time.Duration) {
-	e := &s.eyes[i][r]
+func (s *simulation) heartbeat(i, r int, at time.Duration) {
+	e := &s.observations[i][r]
 	e.deliver(at)
 	e.window.Send(at)
-	s.echoes++
+	s.heartbeats++
 	e.target = (e.target + 1) % replicas
 	if !s.down(r, at) && s.loss.arrives((i*observed+r)*replicas+e.target, at) {
 		e.arriving = append(e.arriving, at+rtt)
@@ -249,17 +249,17 @@ func (s *simulation) echo(i, r int, at time.Duration) {
 
 // listen receives the observations of local replica i.
 func (s *simulation) listen(i int, now time.Duration) {
-	for r := range s.eyes[i] {
-		e := &s.eyes[i][r]
+	for r := range s.observations[i] {
+		e := &s.observations[i][r]
 		e.deliver(now)
-		s.said[i][r] = hearsay{at: now, evidence: e.evidence, window: e.window}
+		s.reports[i][r] = peerReport{at: now, evidence: e.evidence, window: e.window}
 	}
 }
 
 func (s *simulation) heard() time.Duration {
 	last := verdict.Never
 	for i := 1; i < replicas; i++ {
-		last = max(last, s.said[i][0].at)
+		last = max(last, s.reports[i][0].at)
 	}
 	return last
 }
@@ -279,10 +279,10 @@ func (s *simulation) down(region int, at time.Duration) bool {
 func (s *simulation) suspicious(now time.Duration) bool {
 	for r := range s.states {
 		last := verdict.Never
-		s.eyes[0][r].deliver(now)
-		last = max(last, s.eyes[0][r].evidence)
+		s.observations[0][r].deliver(now)
+		last = max(last, s.observations[0][r].evidence)
 		for i := 1; i < replicas; i++ {
-			last = max(last, s.said[i][r].evidence)
+			last = max(last, s.reports[i][r].evidence)
 		}
 		if s.states[r].Silent || now-last >= s.rules.Silence {
 			return true
@@ -294,15 +294,15 @@ func (s *simulation) suspicious(now time.Duration) bool {
 func (s *simulation) links(now time.Duration) []verdict.Link {
 	links := make([]verdict.Link, observed)
 	for r := range links {
-		e := &s.eyes[0][r]
+		e := &s.observations[0][r]
 		l := verdict.Link{Evidence: e.evidence, Synced: true}
 		for i := 1; i < replicas; i++ {
-			l.Evidence = max(l.Evidence, s.said[i][r].evidence)
+			l.Evidence = max(l.Evidence, s.reports[i][r].evidence)
 		}
 		l.BackSent, l.BackAnswered = e.window.Sum(now, s.rules.Back)
 		l.Sent = s.rules.SentSince(&e.window, now, l.Evidence)
 		for i := 1; i < replicas; i++ {
-			h := &s.said[i][r]
+			h := &s.reports[i][r]
 			if now-h.at < time.Second {
 				sent, answered := h.window.Sum(h.at, s.rules.Back)
 				l.Sent += s.rules.ShareSince(sent, now, l.Evidence)
@@ -357,7 +357,7 @@ func TestJudgeOverThirtyDaysOfPacketLoss(t *testing.T) {
 			want := len(s.outages)
 			res := s.run(end)
 			t.Logf("seed %d: %v, %d echoes, %d real losses, slowest seen after %v, slowest back after %v",
-				seed, end, s.echoes, want, res.slowest, res.slowestBack)
+				seed, end, s.heartbeats, want, res.slowest, res.slowestBack)
 			if res.falseVerdicts != 0 || res.isolations != 0 {
 				t.Errorf("%d false verdicts, %d false isolations, want none", res.falseVerdicts, res.isolations)
 			}

@@ -141,13 +141,13 @@ func (s *script) run(out *bytes.Buffer, end time.Duration) {
 		before := int(s.now * time.Duration(s.rate) / time.Second)
 		s.now += step
 		for range int(s.now*time.Duration(s.rate)/time.Second) - before {
-			s.echo()
+			s.heartbeat()
 		}
 		s.judge(out)
 	}
 }
 
-func (s *script) echo() {
+func (s *script) heartbeat() {
 	for _, name := range s.names {
 		r := s.regions[name]
 		r.window.Send(s.now)

@@ -66,8 +66,8 @@ type Tracker struct {
 	At         catalog.Replica // the replica's record, with the machine's current addresses
 	gone       string          // the address that the machine has lost, or ""
 	since      time.Time       // when the loss was noticed
-	twin       bool            // another machine answers as this replica at the recorded address
-	found      map[string]answered
+	duplicate  bool            // another machine answers as this replica at the recorded address
+	found      map[string]trialResult
 	untried    map[string]untried
 }
 
@@ -81,8 +81,8 @@ type untried struct {
 // untriedFor is well above the time that a replica of this release takes to test an address.
 const untriedFor = 3 * trialTimeout
 
-// answered is another replica's result of testing this replica's addresses.
-type answered struct {
+// trialResult is another replica's result of testing this replica's addresses.
+type trialResult struct {
 	*pb.AddressTrial
 	heard time.Time
 }
@@ -104,16 +104,16 @@ func (w *Tracker) hasDuplicate(ctx context.Context) bool {
 	return from != to // equal addresses mean that the replica has connected to itself
 }
 
-func (w *Tracker) noteDuplicate(twin bool) {
+func (w *Tracker) noteDuplicate(duplicate bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.twin = twin
+	w.duplicate = duplicate
 }
 
 func (w *Tracker) isDuplicate() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.twin
+	return w.duplicate
 }
 
 // Now returns the replica's current addresses, and the address that it has lost, or "" if it has lost none.
@@ -147,10 +147,10 @@ func (w *Tracker) Note(sibling string, found *pb.AddressTrial, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.found == nil {
-		w.found, w.untried = map[string]answered{}, map[string]untried{}
+		w.found, w.untried = map[string]trialResult{}, map[string]untried{}
 	}
 	if found != nil {
-		w.found[sibling] = answered{found, now}
+		w.found[sibling] = trialResult{found, now}
 		delete(w.untried, sibling)
 		return
 	}
@@ -175,10 +175,10 @@ func (w *Tracker) older(now time.Time) (names []string) {
 
 // Findings returns the recent test results for the replica's current addresses, by the name of the testing
 // replica.
-func (w *Tracker) Findings(now time.Time) map[string]answered {
+func (w *Tracker) Findings(now time.Time) map[string]trialResult {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	out := map[string]answered{}
+	out := map[string]trialResult{}
 	for sibling, f := range w.found {
 		if f.GetPeerAddress() == w.At.PeerAddress && f.GetGossipAddress() == w.At.GossipAddress && now.Sub(f.heard) < trialValid {
 			out[sibling] = f
@@ -220,7 +220,7 @@ func (w *Tracker) Displaced(now time.Time) string {
 	switch {
 	case w.gone == "":
 		return ""
-	case w.twin:
+	case w.duplicate:
 		return fmt.Sprintf("its duplicate to stop: another machine runs the same replica at %s, the address that its region has on record. One of the two has a copy of the other's data directory, as a cloned machine does: stop that one, and join it with an empty data directory if you want it as an additional replica", w.gone)
 	case slices.ContainsFunc(addressesOf(&w.At), func(a *string) bool { return strings.HasPrefix(*a, net.JoinHostPort(w.gone, "")) }):
 		return fmt.Sprintf("its address: %s was this machine's and no longer is, and its interface has no other; if the replica has moved, start it with --peer-address, --gossip-address and --dns-address", w.gone)

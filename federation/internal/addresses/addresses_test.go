@@ -15,8 +15,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// at returns a machine with the given addresses.
-func at(addresses ...string) interfaces.Machine {
+// machineWith returns a machine with the given addresses.
+func machineWith(addresses ...string) interfaces.Machine {
 	m := interfaces.Machine{Default4: "eth0"}
 	for _, a := range addresses {
 		m.Addresses = append(m.Addresses, interfaces.Address{Prefix: netip.MustParsePrefix(a), Link: "eth0"})
@@ -33,13 +33,13 @@ func TestTrackerDetectsAddressChange(t *testing.T) {
 		first, now interfaces.Machine
 		want, gone string
 	}{
-		"it stayed":                            {"10.0.0.3", at("10.0.0.3/24"), at("10.0.0.3/24"), "10.0.0.3", ""},
-		"DHCP gave another one":                {"10.0.0.3", at("10.0.0.3/24"), at("10.0.0.33/24"), "10.0.0.33", "10.0.0.3"},
-		"it has another one besides":           {"10.0.0.3", at("10.0.0.3/24"), at("10.0.0.33/24", "10.0.0.3/24"), "10.0.0.3", ""},
-		"behind NAT, where it never was":       {"203.0.113.7", at("10.0.0.3/24"), at("10.0.0.33/24"), "203.0.113.7", ""},
-		"a name":                               {"c.example", at("10.0.0.3/24"), at("10.0.0.33/24"), "c.example", ""},
-		"the interface is down, or not up yet": {"10.0.0.3", at("10.0.0.3/24"), at("127.0.0.1/8"), "10.0.0.3", "10.0.0.3"},
-		"another network":                      {"10.0.0.3", at("10.0.0.3/24"), at("192.0.2.9/24"), "192.0.2.9", "10.0.0.3"},
+		"it stayed":                            {"10.0.0.3", machineWith("10.0.0.3/24"), machineWith("10.0.0.3/24"), "10.0.0.3", ""},
+		"DHCP gave another one":                {"10.0.0.3", machineWith("10.0.0.3/24"), machineWith("10.0.0.33/24"), "10.0.0.33", "10.0.0.3"},
+		"it has another one besides":           {"10.0.0.3", machineWith("10.0.0.3/24"), machineWith("10.0.0.33/24", "10.0.0.3/24"), "10.0.0.3", ""},
+		"behind NAT, where it never was":       {"203.0.113.7", machineWith("10.0.0.3/24"), machineWith("10.0.0.33/24"), "203.0.113.7", ""},
+		"a name":                               {"c.example", machineWith("10.0.0.3/24"), machineWith("10.0.0.33/24"), "c.example", ""},
+		"the interface is down, or not up yet": {"10.0.0.3", machineWith("10.0.0.3/24"), machineWith("127.0.0.1/8"), "10.0.0.3", "10.0.0.3"},
+		"another network":                      {"10.0.0.3", machineWith("10.0.0.3/24"), machineWith("192.0.2.9/24"), "192.0.2.9", "10.0.0.3"},
 	} {
 		dir, self := datadir.Dir(t.TempDir()), record(tt.self)
 		for _, m := range []interfaces.Machine{tt.first, tt.now} { // two consecutive starts
@@ -98,22 +98,22 @@ func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
 func TestDisplacedAdviceWithOlderReplicas(t *testing.T) {
 	now := time.Unix(1000, 0)
 	w := Tracker{}
-	w.move(catalog.Replica{PeerAddress: "10.0.0.3:7443", GossipAddress: "10.0.0.3:7946"}, addressHistories{"10.0.0.3": {}}, at("10.0.0.33/24"), now)
+	w.move(catalog.Replica{PeerAddress: "10.0.0.3:7443", GossipAddress: "10.0.0.3:7946"}, addressHistories{"10.0.0.3": {}}, machineWith("10.0.0.33/24"), now)
 	const advice = "the release of b is older and does not try the new address: upgrade it, or start this replica with --peer-address 10.0.0.33:7443 --gossip-address 10.0.0.33:7946"
-	says := func(found *pb.AddressTrial, want bool) {
+	expectAdvice := func(found *pb.AddressTrial, want bool) {
 		t.Helper()
 		w.Note("b", found, now)
 		if got := w.Displaced(now); strings.Contains(got, advice) != want {
 			t.Errorf("expected that it says %q: %v; found %q", advice, want, got)
 		}
 	}
-	says(nil, false) // the other replica may be about to test the address
+	expectAdvice(nil, false) // the other replica may be about to test the address
 	now = now.Add(trialTimeout)
-	says(nil, false)
+	expectAdvice(nil, false)
 	now = now.Add(untriedFor)
-	says(nil, true)
+	expectAdvice(nil, true)
 	// the other replica was upgraded
-	says(&pb.AddressTrial{PeerAddress: "10.0.0.33:7443", GossipAddress: "10.0.0.33:7946", PeerError: "refused"}, false)
+	expectAdvice(&pb.AddressTrial{PeerAddress: "10.0.0.33:7443", GossipAddress: "10.0.0.33:7946", PeerError: "refused"}, false)
 }
 
 func TestBindingDetectsLostAddress(t *testing.T) {

@@ -53,7 +53,7 @@ func (w *Tracker) move(recorded catalog.Replica, known addressHistories, m inter
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if _, gone := relocated(recorded, known, m, false); gone != w.gone {
-		w.since, w.twin = now, false
+		w.since, w.duplicate = now, false
 	}
 	w.At, w.gone = relocated(recorded, known, m, now.Sub(w.since) >= otherInterfaceAfter)
 }
@@ -73,9 +73,9 @@ func (w *Tracker) FollowAddress(ctx context.Context) error {
 // follower is the state of [Tracker.FollowAddress].
 type follower struct {
 	*Tracker
-	logged       string    // the last reason that was logged
-	twinChecked  time.Time // when it last checked for a duplicate
-	formerAbsent time.Time // the last step before a former address came back
+	logged           string    // the last reason that was logged
+	duplicateChecked time.Time // when it last checked for a duplicate
+	formerAbsent     time.Time // the last step before a former address came back
 }
 
 // step checks the machine's addresses once, and reports whether the replica must restart.
@@ -102,8 +102,8 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	case gone != "" && !f.Away(awayFor, now):
 		return false
 	}
-	if now.Sub(f.twinChecked) > trialRetry && at.PeerAddress != recorded.PeerAddress {
-		f.twinChecked = now
+	if now.Sub(f.duplicateChecked) > trialRetry && at.PeerAddress != recorded.PeerAddress {
+		f.duplicateChecked = now
 		f.noteDuplicate(f.hasDuplicate(ctx))
 	}
 	if f.isDuplicate() {
@@ -112,8 +112,8 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	if (len(f.Members.Siblings()) == 0 || f.reached(now)) && f.commit(at, m) {
 		return true
 	}
-	_, deaf := f.lostAddress(m) // other replicas cannot reach a socket that is bound to the lost address
-	return deaf && !f.Fixed || dnsMisplaced
+	_, listenerLost := f.lostAddress(m) // other replicas cannot reach a socket that is bound to the lost address
+	return listenerLost && !f.Fixed || dnsMisplaced
 }
 
 func (f *follower) logDisplacement(now time.Time) {
@@ -126,11 +126,11 @@ func (f *follower) logDisplacement(now time.Time) {
 
 // commit stores new addresses in the data directory, and reports whether that succeeded.
 func (f *follower) commit(to catalog.Replica, m interfaces.Machine) bool {
-	card := *f.Info
-	card.Replica = to
+	info := *f.Info
+	info.Replica = to
 	err := f.storeHomes(f.histories.afterMove(f.Info.Replica, to, m))
 	if err == nil {
-		err = datadir.WriteJSON(f.Dir.ReplicaFile(), card)
+		err = datadir.WriteJSON(f.Dir.ReplicaFile(), info)
 	}
 	if err != nil {
 		f.Log.Error("could not store the new address of this replica", "error", err)

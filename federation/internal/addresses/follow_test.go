@@ -59,13 +59,13 @@ func TestFollowAddress(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { play(t, slices.Insert(phases, 0, phase{eth0 + eth1, short, true, home})) })
+			synctest.Test(t, func(t *testing.T) { runPhases(t, slices.Insert(phases, 0, phase{eth0 + eth1, short, true, home})) })
 		})
 	}
 }
 
-// play runs a single replica through the phases, and restarts it as the agent does.
-func play(t *testing.T, phases []phase) {
+// runPhases runs a single replica through the phases, and restarts it as the agent does.
+func runPhases(t *testing.T, phases []phase) {
 	dir := datadir.Dir(t.TempDir())
 	self := catalog.Replica{Name: "a", Region: "r", PeerAddress: "10.1.0.5:7443", GossipAddress: "10.1.0.5:7946", DNSAddress: "10.1.0.5:53"}
 	if err := datadir.WriteJSON(dir.ReplicaFile(), datadir.ReplicaInfo{Format: datadir.Format, Replica: self}); err != nil {
@@ -75,20 +75,20 @@ func play(t *testing.T, phases []phase) {
 	var f *follower
 	var dns string
 	start := func(previous *Tracker) {
-		card, err := dir.ReplicaInfo()
+		info, err := dir.ReplicaInfo()
 		if err != nil {
 			t.Fatal(err)
 		}
 		w := &Tracker{
-			Info: &card, Dir: dir, Log: slog.New(slog.DiscardHandler), Look: func() (interfaces.Machine, error) { return current.look() },
-			Members: &membership.Members{Self: card.Replica, Catalog: catalog.New("r", "r")},
+			Info: &info, Dir: dir, Log: slog.New(slog.DiscardHandler), Look: func() (interfaces.Machine, error) { return current.look() },
+			Members: &membership.Members{Self: info.Replica, Catalog: catalog.New("r", "r")},
 		}
 		w.Resume(previous)
 		_, _ = w.LocateSelf()
 		if dns, err = w.DNSAddress(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		f = &follower{Tracker: w, twinChecked: time.Now().AddDate(1, 0, 0)} // skip the search for a duplicate, which needs a network
+		f = &follower{Tracker: w, duplicateChecked: time.Now().AddDate(1, 0, 0)} // skip the search for a duplicate, which needs a network
 	}
 	for _, current = range phases {
 		if current.reboot {

@@ -170,7 +170,7 @@ func Vacate(dir string) (bool, error) {
 
 // vacant checks that the directory holds no replica.
 func (d Dir) vacant() error {
-	card, err := d.ReplicaInfo()
+	info, err := d.ReplicaInfo()
 	switch {
 	case errors.Is(err, ErrNotFounded):
 		return nil
@@ -178,29 +178,29 @@ func (d Dir) vacant() error {
 		return err
 	}
 	return fmt.Errorf("data directory %s already holds replica %s of region %s; use another directory, or run it with: federator agent --data-dir %s",
-		d, card.Replica.Name, card.Replica.Region, d)
+		d, info.Replica.Name, info.Replica.Region, d)
 }
 
 // ReplicaInfo reads replica.json.
 func (d Dir) ReplicaInfo() (ReplicaInfo, error) {
-	var card ReplicaInfo
+	var info ReplicaInfo
 	b, err := os.ReadFile(d.ReplicaFile())
 	if errors.Is(err, fs.ErrNotExist) {
-		return card, fmt.Errorf("%w %s; if one ran here before, check that its volume is mounted and --data-dir is right; only if there never was one, create it: see federator init --help and federator join --help", ErrNotFounded, d)
+		return info, fmt.Errorf("%w %s; if one ran here before, check that its volume is mounted and --data-dir is right; only if there never was one, create it: see federator init --help and federator join --help", ErrNotFounded, d)
 	}
 	if err != nil {
-		return card, fmt.Errorf("data directory: %w", err)
+		return info, fmt.Errorf("data directory: %w", err)
 	}
-	if err := decodeReplicaInfo(b, &card); err != nil {
-		return card, fmt.Errorf("%s, %w; %s; only if it cannot be repaired and there is no copy, move the directory away and join again", d.ReplicaFile(), err, files.RepairAdvice)
+	if err := decodeReplicaInfo(b, &info); err != nil {
+		return info, fmt.Errorf("%s, %w; %s; only if it cannot be repaired and there is no copy, move the directory away and join again", d.ReplicaFile(), err, files.RepairAdvice)
 	}
 	if _, err := os.Stat(d.LeftMark()); err == nil {
-		return card, fmt.Errorf("replica %s has left region %s and cannot run again; to join again, empty %s and use a new token", card.Replica.Name, card.Replica.Region, d)
+		return info, fmt.Errorf("replica %s has left region %s and cannot run again; to join again, empty %s and use a new token", info.Replica.Name, info.Replica.Region, d)
 	}
-	if card.Format != Format {
-		return card, fmt.Errorf("data directory %s has format %d; this federator reads format %d: run the version that wrote it", d, card.Format, Format)
+	if info.Format != Format {
+		return info, fmt.Errorf("data directory %s has format %d; this federator reads format %d: run the version that wrote it", d, info.Format, Format)
 	}
-	return card, nil
+	return info, nil
 }
 
 // Lock keeps other processes out of the directory until the returned file is

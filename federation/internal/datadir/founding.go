@@ -45,14 +45,14 @@ type Founding struct {
 
 // Settle writes the files of a new replica. It writes replica.json last, because that file marks the
 // directory as complete.
-func (d Dir) Settle(card ReplicaInfo, f *Founding, trustList, lineage, sealedRing []byte) error {
-	verifier := identity.NewVerifier(card.TrustDomain)
+func (d Dir) Settle(info ReplicaInfo, f *Founding, trustList, lineage, sealedRing []byte) error {
+	verifier := identity.NewVerifier(info.TrustDomain)
 	if list, err := identity.ReadList(trustList); err == nil {
 		roots, err := identity.ParseCertificates(list.Roots)
 		if err != nil {
 			return err
 		}
-		verifier = identity.NewVerifier(card.TrustDomain, roots...)
+		verifier = identity.NewVerifier(info.TrustDomain, roots...)
 	}
 	_, err := verifier.Learn(trustList, lineage)
 	if verifier.Signed() == nil {
@@ -91,7 +91,7 @@ func (d Dir) Settle(card ReplicaInfo, f *Founding, trustList, lineage, sealedRin
 	if err := WriteFile(d.SealedRing(), sealedRing); err != nil {
 		return err
 	}
-	return WriteJSON(d.ReplicaFile(), card)
+	return WriteJSON(d.ReplicaFile(), info)
 }
 
 func (d Dir) foundingKeyFile() string { return d.Path("identity", "founding.sealed") }

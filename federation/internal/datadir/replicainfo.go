@@ -15,8 +15,8 @@ var addressField = regexp.MustCompile(`(?i)"((peer|gossip|dns)[_-]?ad\w*)"\s*:\s
 // decodeReplicaInfo decodes replica.json. Operators edit its addresses by hand, so these are checked
 // here, where the line is still known. Other unknown fields are ignored, because a newer build
 // may have written them.
-func decodeReplicaInfo(text []byte, card *ReplicaInfo) error {
-	if err := files.DecodeJSON(text, card); err != nil {
+func decodeReplicaInfo(text []byte, info *ReplicaInfo) error {
+	if err := files.DecodeJSON(text, info); err != nil {
 		return err
 	}
 	for _, at := range addressField.FindAllSubmatchIndex(text, -1) {

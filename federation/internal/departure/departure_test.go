@@ -12,13 +12,13 @@ func TestLossWarnings(t *testing.T) {
 		votes                     bool
 		warns                     string
 	}{
-		{"one of three", 2, 2, 3, true, ""},
-		{"one of three while another is dead", 2, 1, 3, true, "2 are needed"},
-		{"a standby", 2, 1, 3, false, ""},
-		{"the voter of two", 1, 1, 1, true, ""},
-		{"the voter of two while the standby is dead", 1, 0, 1, true, "1 are needed"},
-		{"the last", 0, 0, 1, true, "federator region remove r"},
-		{"one of five", 4, 3, 5, true, ""},
+		{name: "one of three", remaining: 2, usable: 2, voters: 3, votes: true},
+		{name: "one of three while another is dead", remaining: 2, usable: 1, voters: 3, votes: true, warns: "2 are needed"},
+		{name: "a standby", remaining: 2, usable: 1, voters: 3},
+		{name: "the voter of two", remaining: 1, usable: 1, voters: 1, votes: true},
+		{name: "the voter of two while the standby is dead", remaining: 1, usable: 0, voters: 1, votes: true, warns: "1 are needed"},
+		{name: "the last", remaining: 0, usable: 0, voters: 1, votes: true, warns: "federator region remove r"},
+		{name: "one of five", remaining: 4, usable: 3, voters: 5, votes: true},
 	} {
 		got := strings.Join(lossWarnings("r", "a", c.remaining, c.usable, c.voters, c.votes), " ")
 		if (got == "") != (c.warns == "") || !strings.Contains(got, c.warns) {

@@ -131,7 +131,7 @@ func linkNotices(old, now snapshot) (out []kubeimports.Notice) {
 func (k *Cluster) notify(ctx context.Context) error {
 	watch := k.Catalog.Watch()
 	defer watch.Close()
-	var told *snapshot
+	var previous *snapshot
 	for {
 		select {
 		case <-ctx.Done():
@@ -139,14 +139,14 @@ func (k *Cluster) notify(ctx context.Context) error {
 		case <-watch.Changed():
 		}
 		// A scoped evacuation that runs out changes only services.
-		if ch := watch.Take(); !ch.All && !ch.Conditions && (told == nil || !told.hasScoped) {
+		if ch := watch.Take(); !ch.All && !ch.Conditions && (previous == nil || !previous.hasScoped) {
 			continue
 		}
 		drills := k.Catalog.Drills()
 		now := snapshotOf(k.Catalog.Conditions(), drills)
 		now.addScoped(k.Catalog.ScopedEvacuations())
-		if told != nil {
-			for _, n := range noticesOf(*told, now, func(id string) (catalog.Drill, bool) { return drillOf(drills, id) }) {
+		if previous != nil {
+			for _, n := range noticesOf(*previous, now, func(id string) (catalog.Drill, bool) { return drillOf(drills, id) }) {
 				select {
 				case <-ctx.Done():
 					return nil
@@ -155,7 +155,7 @@ func (k *Cluster) notify(ctx context.Context) error {
 				}
 			}
 		}
-		told = &now
+		previous = &now
 	}
 }
 

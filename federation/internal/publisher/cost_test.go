@@ -14,8 +14,8 @@ import (
 )
 
 // settledOwner has published services with health checks, and has nothing left to do.
-func settledOwner(t *testing.T, services int) (*theWorld, []*catalog.EndpointSet) {
-	w := newWorld(t)
+func settledOwner(t *testing.T, services int) (*fixture, []*catalog.EndpointSet) {
+	w := newFixture(t)
 	t.Cleanup(w.watch.Close)
 	var sets []*catalog.EndpointSet
 	for i := range services {
@@ -44,8 +44,8 @@ func allocatedBytes(do func()) uint64 {
 
 func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 	ctx := t.Context()
-	edit := func(unfinished bool) func(*theWorld, []*catalog.EndpointSet) func() {
-		return func(w *theWorld, sets []*catalog.EndpointSet) func() {
+	edit := func(unfinished bool) func(*fixture, []*catalog.EndpointSet) func() {
+		return func(w *fixture, sets []*catalog.EndpointSet) func() {
 			edited, shorter := slices.Clone(sets), *sets[0]
 			shorter.Endpoints, edited[0] = shorter.Endpoints[:1], &shorter
 			return func() {
@@ -62,15 +62,15 @@ func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 			}
 		}
 	}
-	timers := func(w *theWorld) { w.claim(); w.fold(ctx); w.follow(ctx); w.verify(ctx) }
-	for name, prepare := range map[string]func(*theWorld, []*catalog.EndpointSet) func(){
+	timers := func(w *fixture) { w.claim(); w.fold(ctx); w.follow(ctx); w.verify(ctx) }
+	for name, prepare := range map[string]func(*fixture, []*catalog.EndpointSet) func(){
 		"an edit":          edit(false),
 		"an edit in place": edit(true),
-		"an invalid file at rest": func(w *theWorld, _ []*catalog.EndpointSet) func() {
+		"an invalid file at rest": func(w *fixture, _ []*catalog.EndpointSet) func() {
 			w.take(w.Feeds[0], source.Update{Err: errors.New("invalid")})
 			return func() { timers(w) }
 		},
-		"a health change": func(w *theWorld, sets []*catalog.EndpointSet) func() {
+		"a health change": func(w *fixture, sets []*catalog.EndpointSet) func() {
 			return func() {
 				for _, h := range []catalog.Health{catalog.Unhealthy, catalog.Healthy} {
 					w.emit([]catalog.HealthChange{{Service: sets[0].Service, Endpoint: "e0", Health: h}})
@@ -87,10 +87,10 @@ func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 }
 
 func TestVerifyRepeatsAHealthChangeThatExpired(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	defer w.watch.Close()
 	for _, h := range []catalog.Health{catalog.Healthy, catalog.Unhealthy} {
-		w.take(w.Feeds[1], saying(setOf("kube", "a", h)))
+		w.take(w.Feeds[1], updateWith(setOf("kube", "a", h)))
 		w.follow(t.Context())
 		w.follow(t.Context())
 	}
@@ -103,7 +103,7 @@ func TestVerifyRepeatsAHealthChangeThatExpired(t *testing.T) {
 }
 
 // expectProbed checks that the prober has exactly the published endpoints with a health check.
-func (w *theWorld) expectProbed(fatalf func(string, ...any)) {
+func (w *fixture) expectProbed(fatalf func(string, ...any)) {
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
 		key := setOf("", name).SetKey
 		set := w.set(key.Service)

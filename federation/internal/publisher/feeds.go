@@ -39,9 +39,9 @@ type Feed struct {
 
 // diff is the difference that an update of a source makes.
 type diff struct {
-	turned []*catalog.EndpointSet // the sets whose health may have changed
-	in     scope                  // the services that changed in any way
-	more   bool                   // more than health has changed
+	healthChanged []*catalog.EndpointSet // the sets whose health may have changed
+	in            scope                  // the services that changed in any way
+	more          bool                   // more than health has changed
 }
 
 // note stores an update. The first update, and one after an error, count as entirely changed.
@@ -55,13 +55,13 @@ func (f *Feed) note(u *source.Update) diff {
 	f.good = u
 	if recovered || before.Silent != u.Silent || before.Unlisted != u.Unlisted { // removals that were held back may be due now
 		f.deferred = scope{}
-		return diff{turned: u.Sets, in: everything(), more: true}
+		return diff{healthChanged: u.Sets, in: everything(), more: true}
 	}
 	n := touched(before.Sets, u.Sets)
 	n.more = n.more || before.Unplaced != u.Unplaced || !slices.Equal(before.Prefixes, u.Prefixes)
 	if before.Unfinished && !u.Unfinished {
 		n.in.add(f.deferred)
-		n.turned, n.more, f.deferred = n.in.of(u.Sets), true, scope{}
+		n.healthChanged, n.more, f.deferred = n.in.of(u.Sets), true, scope{}
 	}
 	return n
 }
@@ -84,7 +84,7 @@ func touched(old, next []*catalog.EndpointSet) (n diff) {
 			old = old[1:]
 		}
 		if difference != source.Same {
-			n.turned = append(n.turned, set)
+			n.healthChanged = append(n.healthChanged, set)
 			n.in.include(set.Service)
 		}
 		n.more = n.more || difference == source.Membership
@@ -102,25 +102,25 @@ func (n *diff) gone(set *catalog.EndpointSet) {
 
 // healthChanges returns the published endpoints whose health in the source differs from the catalog. It skips
 // endpoints with a health check, which the prober decides, those of other sources, and new endpoints, whose health is in the set.
-func healthChanges(origin string, said *catalog.EndpointSet, published *catalog.Backend) []catalog.HealthChange {
-	if said.Check != nil || published.Set.Check != nil && published.Set.Source == origin {
+func healthChanges(origin string, reported *catalog.EndpointSet, published *catalog.Backend) []catalog.HealthChange {
+	if reported.Check != nil || published.Set.Check != nil && published.Set.Source == origin {
 		return nil
 	}
 	var changes []catalog.HealthChange
-	at := placesOf(published.Set.Endpoints)
-	for i := range said.Endpoints {
-		e := &said.Endpoints[i]
+	at := endpointFinder(published.Set.Endpoints)
+	for i := range reported.Endpoints {
+		e := &reported.Endpoints[i]
 		j := at(i, e)
 		if j >= 0 && published.Health[j] != e.Health && setmerge.SourceOf(published.Set, &published.Set.Endpoints[j]) == origin {
-			changes = append(changes, catalog.HealthChange{Service: said.Service, Endpoint: e.ID, Health: e.Health})
+			changes = append(changes, catalog.HealthChange{Service: reported.Service, Endpoint: e.ID, Health: e.Health})
 		}
 	}
 	return changes
 }
 
-// placesOf finds the index of an endpoint by id and address; -1 if there is none. Most are
+// endpointFinder finds the index of an endpoint by id and address; -1 if there is none. Most are
 // at the hinted index.
-func placesOf(endpoints []catalog.Endpoint) func(hint int, e *catalog.Endpoint) int {
+func endpointFinder(endpoints []catalog.Endpoint) func(hint int, e *catalog.Endpoint) int {
 	var byID map[string]int
 	return func(hint int, e *catalog.Endpoint) int {
 		j, ok := hint, hint < len(endpoints) && endpoints[hint].ID == e.ID
@@ -174,7 +174,7 @@ func (w *sourceState) fault() string {
 
 // describe combines the states of the sources. A source's client networks are kept while it is unreadable or
 // incomplete.
-func describe(cluster catalog.Cluster, said []sourceState) description {
+func describe(cluster catalog.Cluster, sources []sourceState) description {
 	var d description
 	var faults []string
 	known := map[netip.Prefix]bool{}
@@ -187,7 +187,7 @@ func describe(cluster catalog.Cluster, said []sourceState) description {
 			}
 		}
 	}
-	for _, w := range said {
+	for _, w := range sources {
 		if fault := w.fault(); fault != "" {
 			faults = append(faults, fault)
 			if since := w.latest.StaleSince; !since.IsZero() && (d.since.IsZero() || since.Before(d.since)) {

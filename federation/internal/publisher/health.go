@@ -25,7 +25,7 @@ const (
 
 // gossipState records what a publisher has gossiped.
 type gossipState struct {
-	said     time.Time             // when all pending changes were last gossiped or folded
+	sentAt   time.Time             // when all pending changes were last gossiped or folded
 	resynced time.Time             // when the last resync was sent
 	behind   catalog.HealthVersion // the version of a resync that the rate limit has delayed, or zero
 }
@@ -39,9 +39,9 @@ func firstSeq() uint64 { return uint64(time.Now().UnixMicro()) }
 // emit assigns versions to changes, applies them to the local catalog, and then gossips them.
 func (p *Publisher) emit(changes []catalog.HealthChange) {
 	p.mu.Lock()
-	said := p.assignVersions(changes)
+	assigned := p.assignVersions(changes)
 	p.mu.Unlock()
-	if said {
+	if assigned {
 		p.broadcast(changes)
 	}
 }
@@ -145,9 +145,9 @@ func (p *Publisher) assertSources(in scope) {
 			changes = append(changes, p.healthChangesIn(f, in.of(f.latest.Sets))...) // a failed update has no sets
 		}
 	}
-	said := p.assignVersions(changes)
+	assigned := p.assignVersions(changes)
 	p.mu.Unlock()
-	if said {
+	if assigned {
 		p.broadcast(changes)
 	}
 }
@@ -174,7 +174,7 @@ func (p *Publisher) fold(ctx context.Context) {
 	pending, upTo := p.Catalog.PendingHealth(p.Self.Cluster), p.upTo()
 	idle := !p.owns || len(pending) == 0
 	if idle {
-		p.gossiped.said = time.Now()
+		p.gossiped.sentAt = time.Now()
 	}
 	p.mu.Unlock()
 	if idle {
@@ -192,7 +192,7 @@ func (p *Publisher) fold(ctx context.Context) {
 	}
 	p.unfolded = ""
 	p.mu.Lock()
-	p.gossiped.said = time.Now()
+	p.gossiped.sentAt = time.Now()
 	p.mu.Unlock()
 }
 
@@ -202,13 +202,13 @@ func (p *Publisher) reemit() {
 	p.mu.Lock()
 	now := time.Now()
 	var again []catalog.HealthChange
-	if now.Sub(p.gossiped.said) >= reemitEvery {
-		p.gossiped.said = now
+	if now.Sub(p.gossiped.sentAt) >= reemitEvery {
+		p.gossiped.sentAt = now
 		again = p.Catalog.PendingHealth(p.Self.Cluster)
 	}
-	said := p.assignVersions(again)
+	assigned := p.assignVersions(again)
 	p.mu.Unlock()
-	if said {
+	if assigned {
 		p.broadcast(again)
 	}
 }

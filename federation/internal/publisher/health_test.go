@@ -13,82 +13,82 @@ import (
 	"github.com/federator/federator/source"
 )
 
-var aService = catalog.ServiceName{Namespace: "n", Name: "s00000"}
+var serviceA = catalog.ServiceName{Namespace: "n", Name: "s00000"}
 
-func flipped(endpoint string, h catalog.Health) []catalog.HealthChange {
-	return []catalog.HealthChange{{Service: aService, Endpoint: endpoint, Health: h}}
+func healthChange(endpoint string, h catalog.Health) []catalog.HealthChange {
+	return []catalog.HealthChange{{Service: serviceA, Endpoint: endpoint, Health: h}}
 }
 
-// counting counts a publisher's broadcasts.
-type counting struct{ flips, resyncs int }
+// countingBroadcaster counts a publisher's broadcasts.
+type countingBroadcaster struct{ changes, resyncs int }
 
-func (c *counting) BroadcastHealth(catalog.HealthDelta) { c.flips++ }
+func (c *countingBroadcaster) BroadcastHealth(catalog.HealthDelta) { c.changes++ }
 
-func (c *counting) BroadcastResync(string, catalog.HealthVersion) { c.resyncs++ }
+func (c *countingBroadcaster) BroadcastResync(string, catalog.HealthVersion) { c.resyncs++ }
 
 func TestHealthVersionsContinueAfterRestart(t *testing.T) {
-	d, c := publisherOf(t, 1, 1, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
-	d.seq = 10
+	p, c := publisherOf(t, 1, 1, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
+	p.seq = 10
 	// This change was gossiped before the restart but never folded. Other replicas send it back.
-	before := flipped("e0", catalog.Healthy)
+	before := healthChange("e0", catalog.Healthy)
 	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
 
-	d.emit(flipped("e0", catalog.Unhealthy))
-	if h := c.Service(aService).Backends[0].Health[0]; h != catalog.Unhealthy {
+	p.emit(healthChange("e0", catalog.Unhealthy))
+	if h := c.Service(serviceA).Backends[0].Health[0]; h != catalog.Unhealthy {
 		t.Errorf("the owner turned the endpoint unhealthy, and it counts as %s", h)
 	}
 }
 
 func TestFoldIncludesChangesFromBeforeRestart(t *testing.T) {
 	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
-	d, c := publisherOf(t, 1, 1, l)
-	before := flipped("e0", catalog.Unhealthy)
+	p, c := publisherOf(t, 1, 1, l)
+	before := healthChange("e0", catalog.Unhealthy)
 	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
-	d.fold(context.Background())
+	p.fold(context.Background())
 	if l.upTo != before[0].Version {
 		t.Errorf("expected a fold up to %s, found %s, which Raft refuses", before[0].Version, l.upTo)
 	}
 }
 
 func TestResyncIsRateLimitedButNotLost(t *testing.T) {
-	d, _ := publisherOf(t, 1, 2*maxPending, &fakeLedger{err: errors.New("no leader")})
-	h := &counting{}
-	d.Gossip = h
+	p, _ := publisherOf(t, 1, 2*maxPending, &fakeLedger{err: errors.New("no leader")})
+	h := &countingBroadcaster{}
+	p.Gossip = h
 	began := time.Now()
 	for i := range 2 * maxPending {
-		d.emit(flipped(fmt.Sprint("e", i), catalog.Unhealthy))
+		p.emit(healthChange(fmt.Sprint("e", i), catalog.Unhealthy))
 	}
 	most := 1 + int(time.Since(began)/resyncEvery)
-	if h.flips != maxPending || h.resyncs == 0 || h.resyncs > most {
-		t.Errorf("expected %d flips and from 1 to %d resyncs, found %d and %d", maxPending, most, h.flips, h.resyncs)
+	if h.changes != maxPending || h.resyncs == 0 || h.resyncs > most {
+		t.Errorf("expected %d flips and from 1 to %d resyncs, found %d and %d", maxPending, most, h.changes, h.resyncs)
 	}
-	d.gossiped.resynced = time.Time{} // as if the rate limit had passed
-	d.emit(flipped("e0", catalog.Healthy))
-	d.gossiped.resynced = time.Now().Add(time.Hour) // keeps the rate limit in effect, even on a slow machine
-	d.emit(flipped("e0", catalog.Unhealthy))
-	said := h.resyncs
-	d.gossiped.resynced = time.Time{}
-	d.resync()
-	d.resync()
-	if h.resyncs != said+1 {
-		t.Errorf("expected one more resync for what was held back, found %d", h.resyncs-said)
+	p.gossiped.resynced = time.Time{} // as if the rate limit had passed
+	p.emit(healthChange("e0", catalog.Healthy))
+	p.gossiped.resynced = time.Now().Add(time.Hour) // keeps the rate limit in effect, even on a slow machine
+	p.emit(healthChange("e0", catalog.Unhealthy))
+	before := h.resyncs
+	p.gossiped.resynced = time.Time{}
+	p.resync()
+	p.resync()
+	if h.resyncs != before+1 {
+		t.Errorf("expected one more resync for what was held back, found %d", h.resyncs-before)
 	}
 }
 
 func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
-	d, c := publisherOf(t, 2, 1, &fakeLedger{})
-	d.retarget(everything())
-	flip := catalog.Changes{Services: []catalog.ServiceName{aService}, Conditions: true}
-	if !d.affectedServices(flip).empty() {
+	p, c := publisherOf(t, 2, 1, &fakeLedger{})
+	p.retarget(everything())
+	flip := catalog.Changes{Services: []catalog.ServiceName{serviceA}, Conditions: true}
+	if !p.affectedServices(flip).empty() {
 		t.Error("a flip of an own endpoint concerns the publisher")
 	}
 	foreign := catalog.ServiceName{Namespace: "n", Name: "foreign"}
-	if !d.affectedServices(catalog.Changes{Services: []catalog.ServiceName{foreign}}).empty() {
+	if !p.affectedServices(catalog.Changes{Services: []catalog.ServiceName{foreign}}).empty() {
 		t.Error("a foreign service concerns the publisher")
 	}
-	set := *c.Service(aService).Backends[0].Set
+	set := *c.Service(serviceA).Backends[0].Set
 	set.Headless = true
 	record := catalog.Record{Set: &set}
 	for seq, delta := range []catalog.Delta{
@@ -99,10 +99,10 @@ func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
 		if err := c.Apply(delta, time.Now()); err != nil {
 			t.Fatal(err)
 		}
-		if d.affectedServices(flip).empty() {
+		if p.affectedServices(flip).empty() {
 			t.Errorf("change %d of an own set does not concern the publisher", seq)
 		}
-		d.retarget(everything())
+		p.retarget(everything())
 	}
 }
 

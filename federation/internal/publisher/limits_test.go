@@ -27,7 +27,7 @@ func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 	const up = catalog.Healthy
 	p, _, gossip := publisherOfSources(t, "kube")
 	publish := func(sets ...catalog.EndpointSet) {
-		p.take(p.Feeds[0], saying(sets...))
+		p.take(p.Feeds[0], updateWith(sets...))
 		p.reconcile(t.Context())
 	}
 	expect := func(name string, want int, wantRefusal bool) {
@@ -45,7 +45,7 @@ func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 	importEndpoints(t, p.Catalog, limits.MaxEndpoints+5)
 
 	publish(setOf("kube", "a", catalog.Unhealthy, up, up, up), setOf("kube", "b", up))
-	expectSaid(t, gossip, "e0 unhealthy")
+	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
 	expect("a", 3, true)
 	expect("b", 0, true)
 

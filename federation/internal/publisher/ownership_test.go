@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
@@ -19,18 +20,44 @@ func TestOwnership(t *testing.T) {
 	replicas := append(replicasOf("w1", "c", "a", "b"), replicasOf("w2", "0")...)
 	for _, c := range []struct {
 		name   string
-		alive  string
+		alive  []string
 		leader bool
 		want   ownership
 	}{
-		{"the living holder owns", "abc", true, ownership{"b", 512}},
-		{"a dead holder keeps it while a leader can move the lease", "ac", true, ownership{"b", 512}},
-		{"a living holder keeps it without a leader", "b", false, ownership{"b", 512}},
-		{"without a leader the first living name takes over", "ac", false, ownership{"a", 513}},
-		{"a later name takes over with a higher term", "c", false, ownership{"c", 515}},
-		{"a replica of another cluster never takes over", "0", false, ownership{"b", 512}},
+		{
+			name:   "the living holder owns",
+			alive:  []string{"a", "b", "c"},
+			leader: true,
+			want:   ownership{owner: "b", term: 512},
+		},
+		{
+			name:   "a dead holder keeps it while a leader can move the lease",
+			alive:  []string{"a", "c"},
+			leader: true,
+			want:   ownership{owner: "b", term: 512},
+		},
+		{
+			name:  "a living holder keeps it without a leader",
+			alive: []string{"b"},
+			want:  ownership{owner: "b", term: 512},
+		},
+		{
+			name:  "without a leader the first living name takes over",
+			alive: []string{"a", "c"},
+			want:  ownership{owner: "a", term: 513},
+		},
+		{
+			name:  "a later name takes over with a higher term",
+			alive: []string{"c"},
+			want:  ownership{owner: "c", term: 515},
+		},
+		{
+			name:  "a replica of another cluster never takes over",
+			alive: []string{"0"},
+			want:  ownership{owner: "b", term: 512},
+		},
 	} {
-		alive := func(name string) bool { return len(name) == 1 && contains(c.alive, name) }
+		alive := func(name string) bool { return slices.Contains(c.alive, name) }
 		if got := owns(lease, replicas, alive, c.leader); got != c.want {
 			t.Errorf("%s: expected %v, found %v", c.name, c.want, got)
 		}
@@ -39,21 +66,20 @@ func TestOwnership(t *testing.T) {
 
 func TestSuccessor(t *testing.T) {
 	replicas := append(replicasOf("w1", "c", "a", "b"), replicasOf("w2", "0")...)
-	for _, c := range []struct{ holder, alive, want string }{
-		{"b", "abc", "b"}, {"b", "ac", "a"}, {"", "c", "c"}, {"gone", "gone", ""}, {"b", "0", ""},
+	for _, c := range []struct {
+		holder string
+		alive  []string
+		want   string
+	}{
+		{holder: "b", alive: []string{"a", "b", "c"}, want: "b"},
+		{holder: "b", alive: []string{"a", "c"}, want: "a"},
+		{holder: "", alive: []string{"c"}, want: "c"},
+		{holder: "gone", alive: []string{"gone"}, want: ""},
+		{holder: "b", alive: []string{"0"}, want: ""},
 	} {
-		alive := func(name string) bool { return contains(c.alive, name) }
+		alive := func(name string) bool { return slices.Contains(c.alive, name) }
 		if got := Successor(catalog.Cluster{Name: "w1", HealthOwner: c.holder}, replicas, alive); got != c.want {
 			t.Errorf("holder %q, alive %q: expected %q, found %q", c.holder, c.alive, c.want, got)
 		}
 	}
-}
-
-func contains(set, name string) bool {
-	for i := range len(set) {
-		if set[i:i+1] == name {
-			return true
-		}
-	}
-	return set == name
 }

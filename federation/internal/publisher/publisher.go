@@ -194,10 +194,10 @@ func (p *Publisher) compare(ctx context.Context, in scope) {
 func (p *Publisher) affectedServices(ch catalog.Changes) scope {
 	p.mu.Lock()
 	owner, probing := p.owns, p.probing
-	var said []*source.Update
+	var updates []*source.Update
 	for _, f := range p.allFeeds() {
 		if f.latest != nil {
-			said = append(said, f.latest)
+			updates = append(updates, f.latest)
 		}
 	}
 	p.mu.Unlock()
@@ -210,7 +210,7 @@ func (p *Publisher) affectedServices(ch catalog.Changes) scope {
 	var in, healthOnly scope
 	for _, name := range ch.Services {
 		set := p.set(name)
-		missing := set == nil && slices.ContainsFunc(said, func(u *source.Update) bool {
+		missing := set == nil && slices.ContainsFunc(updates, func(u *source.Update) bool {
 			_, ok := source.Find(u.Sets, name)
 			return ok
 		})
@@ -241,10 +241,10 @@ func (p *Publisher) take(f *Feed, u source.Update) {
 	p.mu.Lock()
 	n := f.note(&u)
 	p.backlog.add(n.in)
-	changes := p.healthChangesIn(f, n.turned)
-	said := p.assignVersions(changes)
+	changes := p.healthChangesIn(f, n.healthChanged)
+	assigned := p.assignVersions(changes)
 	p.mu.Unlock()
-	if said {
+	if assigned {
 		p.broadcast(changes)
 	}
 	if n.more {
@@ -260,9 +260,9 @@ func (p *Publisher) reconcileSoon() {
 // versions, or they could overwrite a newer update.
 func (p *Publisher) healthChangesIn(f *Feed, sets []*catalog.EndpointSet) []catalog.HealthChange {
 	var changes []catalog.HealthChange
-	for _, said := range sets {
-		if b, ok := p.Catalog.Part(p.Self.Region, said.SetKey); ok {
-			changes = append(changes, healthChanges(f.Origin, said, &b)...)
+	for _, reported := range sets {
+		if b, ok := p.Catalog.Part(p.Self.Region, reported.SetKey); ok {
+			changes = append(changes, healthChanges(f.Origin, reported, &b)...)
 		}
 	}
 	return changes

@@ -68,17 +68,17 @@ func (silentBroadcaster) BroadcastResync(string, catalog.HealthVersion) {}
 
 func publisherOf(tb testing.TB, services, endpoints int, l *fakeLedger) (*Publisher, *catalog.Catalog) {
 	c := testcatalog.Region(tb, services, endpoints)
-	d := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: l, Gossip: silentBroadcaster{}, Feeds: []*Feed{{Origin: "file"}}, Understands: func(int) bool { return true },
+	p := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: l, Gossip: silentBroadcaster{}, Feeds: []*Feed{{Origin: "file"}}, Understands: func(int) bool { return true },
 		Alive: func(string) bool { return true }, HaveLeader: func() bool { return true }, Log: slog.New(slog.DiscardHandler)},
 		func(context.Context, probe.Target) error { return nil }, nil)
-	d.owned, d.owns, d.epoch = ownership{"a", 256}, true, 1
-	return d, c
+	p.owned, p.owns, p.epoch = ownership{"a", 256}, true, 1
+	return p, c
 }
 
 // A health change that is emitted during a fold must either be in that fold, or have a higher version.
 func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
-	d, c := publisherOf(t, 1, 4000, l)
+	p, c := publisherOf(t, 1, 4000, l)
 	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}
 	lost := 0
 	seq := uint64(1)
@@ -95,7 +95,7 @@ func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 	go func() {
 		defer close(done)
 		for i := range 4000 {
-			d.emit([]catalog.HealthChange{{Service: svc, Endpoint: fmt.Sprint("e", i), Health: catalog.Unhealthy}})
+			p.emit([]catalog.HealthChange{{Service: svc, Endpoint: fmt.Sprint("e", i), Health: catalog.Unhealthy}})
 		}
 	}()
 	for running := true; running; {
@@ -104,9 +104,9 @@ func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 			running = false
 		default:
 		}
-		d.fold(context.Background())
+		p.fold(context.Background())
 	}
-	d.fold(context.Background())
+	p.fold(context.Background())
 	missing := 0
 	for i := range 4000 {
 		if _, ok := l.folded[fmt.Sprint("e", i)]; !ok {
@@ -122,20 +122,20 @@ func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 // While Raft has no leader, a steady trickle of other health changes must not keep old ones from being re-emitted.
 func TestReemitIsNotStarvedByNewChanges(t *testing.T) {
 	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}, err: errors.New("no leader")}
-	d, c := publisherOf(t, 1, 3, l)
+	p, c := publisherOf(t, 1, 3, l)
 	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}
-	d.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Unhealthy}})
+	p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Unhealthy}})
 	first := c.PendingHealth("c")[0].Version
 	for i := range 8 { // another endpoint changes just before each fold
 		h := catalog.Unhealthy
 		if i%2 == 1 {
 			h = catalog.Healthy
 		}
-		d.mu.Lock()
-		d.gossiped.said = d.gossiped.said.Add(-5 * time.Second) // five seconds pass
-		d.mu.Unlock()
-		d.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e1", Health: h}})
-		d.fold(context.Background())
+		p.mu.Lock()
+		p.gossiped.sentAt = p.gossiped.sentAt.Add(-5 * time.Second) // five seconds pass
+		p.mu.Unlock()
+		p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e1", Health: h}})
+		p.fold(context.Background())
 	}
 	for _, ch := range c.PendingHealth("c") {
 		if ch.Endpoint == "e0" && ch.Version == first {
@@ -144,27 +144,27 @@ func TestReemitIsNotStarvedByNewChanges(t *testing.T) {
 	}
 }
 
-func BenchmarkAPublisherPerChange(b *testing.B) {
-	d, c := publisherOf(b, 10_000, 10, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
+func BenchmarkPublisherPerChange(b *testing.B) {
+	p, c := publisherOf(b, 10_000, 10, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
 	var sets []catalog.EndpointSet
 	for _, s := range c.Services() {
 		sets = append(sets, *s.Backends[0].Set)
 	}
-	d.take(d.Feeds[0], saying(sets...))
+	p.take(p.Feeds[0], updateWith(sets...))
 	b.Run("retarget", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			d.retarget(everything())
+			p.retarget(everything())
 		}
 	})
 	b.Run("reconcile", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			d.reconcile(context.Background())
+			p.reconcile(context.Background())
 		}
 	})
 	for i := range 10_000 {
-		d.emit([]catalog.HealthChange{{Service: catalog.ServiceName{Namespace: "n", Name: fmt.Sprintf("s%05d", i)}, Endpoint: "e1", Health: catalog.Unhealthy}})
+		p.emit([]catalog.HealthChange{{Service: catalog.ServiceName{Namespace: "n", Name: fmt.Sprintf("s%05d", i)}, Endpoint: "e1", Health: catalog.Unhealthy}})
 		if i == 1000 {
 			break
 		}
@@ -173,7 +173,7 @@ func BenchmarkAPublisherPerChange(b *testing.B) {
 		h := catalog.Healthy
 		for b.Loop() {
 			h = catalog.Healthy + catalog.Unhealthy - h
-			d.emit([]catalog.HealthChange{{Service: catalog.ServiceName{Namespace: "n", Name: "s00000"}, Endpoint: "e1", Health: h}})
+			p.emit([]catalog.HealthChange{{Service: catalog.ServiceName{Namespace: "n", Name: "s00000"}, Endpoint: "e1", Health: h}})
 		}
 	})
 }

@@ -92,25 +92,25 @@ func (p *Publisher) reconcile(ctx context.Context) {
 		p.knows, p.backlog = knows, everything()
 	}
 	mine, owner := p.owned, p.owns
-	said := make([]sourceState, 0, len(p.Feeds))
+	sources := make([]sourceState, 0, len(p.Feeds))
 	in := p.backlog
 	for _, f := range p.allFeeds() {
 		if f.latest == nil {
 			continue
 		}
-		said = append(said, sourceState{Feed: f, latest: f.latest, good: f.good})
+		sources = append(sources, sourceState{Feed: f, latest: f.latest, good: f.good})
 		if owner && f.latest.Unfinished {
 			f.deferred.add(in)
 		}
 	}
 	p.backlog = scope{} // a change of the owner or a source's first update fills it again
 	p.mu.Unlock()
-	if !owner || len(said) == 0 {
+	if !owner || len(sources) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if !p.write(ctx, mine.term, said, in) {
+	if !p.write(ctx, mine.term, sources, in) {
 		p.enqueue(in)
 		p.leaveCache(ctx)
 	}
@@ -131,12 +131,12 @@ func (p *Publisher) leaveCache(ctx context.Context) {
 
 // write publishes the services in scope that differ from the sources, and reports whether all writes
 // succeeded.
-func (p *Publisher) write(ctx context.Context, term uint64, said []sourceState, in scope) bool {
+func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceState, in scope) bool {
 	own := p.publishedIn(in)
-	shared := p.share(own, said, in, p.knows)
-	plans := make([]plan, len(said))
-	for i := range said {
-		w := &said[i]
+	shared := p.share(own, sources, in, p.knows)
+	plans := make([]plan, len(sources))
+	for i := range sources {
+		w := &sources[i]
 		if !w.latest.SaysServices() {
 			w.bare = p.isBare(w.Feed, own)
 			continue
@@ -147,13 +147,13 @@ func (p *Publisher) write(ctx context.Context, term uint64, said []sourceState, 
 		w.wasBare = false
 	}
 	merged := shared.merge(func(name catalog.ServiceName, reason string) {
-		for _, w := range said {
+		for _, w := range sources {
 			if w.Origin == setmerge.Kube && w.latest.SaysServices() {
 				w.refused[name] = reason
 			}
 		}
 	})
-	configured := slices.DeleteFunc(slices.Clone(said), func(w sourceState) bool { return w.Origin == setmerge.Machine })
+	configured := slices.DeleteFunc(slices.Clone(sources), func(w sourceState) bool { return w.Origin == setmerge.Machine })
 	if len(configured) > 0 && len(configured) == len(p.Feeds) && !p.describe(ctx, term, configured) {
 		return false
 	}
@@ -163,7 +163,7 @@ func (p *Publisher) write(ctx context.Context, term uint64, said []sourceState, 
 	}
 	done := p.publishShared(ctx, term, merged)
 	sharedDone := done
-	for i, w := range said {
+	for i, w := range sources {
 		if w.latest.SaysServices() {
 			done = p.publish(ctx, term, w, plans[i], sharedDone) && done
 		}
@@ -263,9 +263,9 @@ func (f *Feed) refusal() string {
 }
 
 // describe records the state of the sources once all have reported, and returns whether it is recorded.
-func (p *Publisher) describe(ctx context.Context, term uint64, said []sourceState) bool {
+func (p *Publisher) describe(ctx context.Context, term uint64, sources []sourceState) bool {
 	cluster, _ := p.lease()
-	now := describe(cluster, said)
+	now := describe(cluster, sources)
 	if cluster.SourceError == now.fault && slices.Equal(cluster.Prefixes, now.prefixes) {
 		return true
 	}
@@ -313,9 +313,9 @@ func (w sourceState) changes(own map[catalog.ServiceName]*catalog.EndpointSet, d
 	var published []catalog.EndpointSet
 	next := make([]catalog.EndpointSet, 0, max(0, len(desired)-len(own)))
 	same := make(map[*catalog.EndpointSet]bool, min(len(own), len(desired)))
-	for _, said := range desired {
-		old := own[said.Service]
-		if set := w.toPublish(*said, old, knows); old != nil && isUnchanged(set, old) {
+	for _, reported := range desired {
+		old := own[reported.Service]
+		if set := w.toPublish(*reported, old, knows); old != nil && isUnchanged(set, old) {
 			same[old] = true // left out, so that comparing all services copies none of them
 		} else {
 			next = append(next, set)
@@ -371,21 +371,21 @@ func (w sourceState) toPublish(set catalog.EndpointSet, published *catalog.Endpo
 
 // asPublished returns the set to publish. An endpoint that is already published keeps its published health,
 // because health changes carry the current value and exist to avoid these writes.
-func asPublished(said catalog.EndpointSet, published *catalog.EndpointSet) catalog.EndpointSet {
-	if published == nil || said.Check != nil || published.Check != nil {
-		return said
+func asPublished(reported catalog.EndpointSet, published *catalog.EndpointSet) catalog.EndpointSet {
+	if published == nil || reported.Check != nil || published.Check != nil {
+		return reported
 	}
-	at := placesOf(published.Endpoints)
+	at := endpointFinder(published.Endpoints)
 	copied := false
-	for i := range said.Endpoints {
-		j := at(i, &said.Endpoints[i])
-		if j < 0 || published.Endpoints[j].Health == said.Endpoints[i].Health {
+	for i := range reported.Endpoints {
+		j := at(i, &reported.Endpoints[i])
+		if j < 0 || published.Endpoints[j].Health == reported.Endpoints[i].Health {
 			continue
 		}
 		if !copied {
-			copied, said.Endpoints = true, slices.Clone(said.Endpoints)
+			copied, reported.Endpoints = true, slices.Clone(reported.Endpoints)
 		}
-		said.Endpoints[i].Health = published.Endpoints[j].Health
+		reported.Endpoints[i].Health = published.Endpoints[j].Health
 	}
-	return said
+	return reported
 }

@@ -12,16 +12,16 @@ import (
 // A health change can occur while a fold waits for a leader. Gossiping the old value again must not undo it.
 func TestReemitKeepsConcurrentChange(t *testing.T) {
 	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}, err: errors.New("no leader")}
-	d, c := publisherOf(t, 1, 1, l)
+	p, c := publisherOf(t, 1, 1, l)
 	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}
-	d.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Unhealthy}})
-	d.mu.Lock()
-	d.gossiped.said = time.Now().Add(-time.Minute)
-	d.mu.Unlock()
+	p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Unhealthy}})
+	p.mu.Lock()
+	p.gossiped.sentAt = time.Now().Add(-time.Minute)
+	p.mu.Unlock()
 	l.before = func() {
-		d.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Healthy}})
+		p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Healthy}})
 	}
-	d.fold(context.Background())
+	p.fold(context.Background())
 	if h := c.Service(svc).Backends[0].Health[0]; h != catalog.Healthy {
 		t.Errorf("the endpoint turned healthy, and counts as %s", h)
 	}

@@ -9,13 +9,13 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// writing records a publisher's writes.
-type writing struct {
+// recordingLedger records a publisher's writes.
+type recordingLedger struct {
 	fakeLedger
 	changes []source.Changes
 }
 
-func (w *writing) PutSets(_ context.Context, _, _ string, _ uint64, c source.Changes) error {
+func (w *recordingLedger) PutSets(_ context.Context, _, _ string, _ uint64, c source.Changes) error {
 	w.changes = append(w.changes, c)
 	return nil
 }
@@ -23,10 +23,10 @@ func (w *writing) PutSets(_ context.Context, _, _ string, _ uint64, c source.Cha
 // A set that an export rule refuses is still published. If the publisher took it for missing, it would rewrite it at every
 // reconciliation, and could never delete it.
 func TestRefusedSetIsStillMaintained(t *testing.T) {
-	l := &writing{}
-	d, c := publisherOf(t, 1, 1, &l.fakeLedger)
-	d.Ledger = l
-	set := *c.Service(aService).Backends[0].Set
+	l := &recordingLedger{}
+	p, c := publisherOf(t, 1, 1, &l.fakeLedger)
+	p.Ledger = l
+	set := *c.Service(serviceA).Backends[0].Set
 	rule := catalog.Object{
 		ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "deny"},
 		Version:   catalog.ObjectVersion{Generation: 1, Region: "r"}, Spec: []byte(`{"services":["*/*"],"clusters":[]}`),
@@ -34,20 +34,20 @@ func TestRefusedSetIsStillMaintained(t *testing.T) {
 	if err := c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Set: &set}, {Object: &rule}}}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if c.Service(aService) != nil {
+	if c.Service(serviceA) != nil {
 		t.Fatal("the rule refuses nothing, so the test tests nothing")
 	}
-	d.retarget(everything())
-	if len(d.probing) != 1 || !d.affectedServices(catalog.Changes{Services: []catalog.ServiceName{aService}}).empty() {
-		t.Errorf("expected the refused set to be probed still, found %v", d.probing)
+	p.retarget(everything())
+	if len(p.probing) != 1 || !p.affectedServices(catalog.Changes{Services: []catalog.ServiceName{serviceA}}).empty() {
+		t.Errorf("expected the refused set to be probed still, found %v", p.probing)
 	}
-	d.take(d.Feeds[0], saying(set))
-	d.reconcile(context.Background())
+	p.take(p.Feeds[0], updateWith(set))
+	p.reconcile(context.Background())
 	if len(l.changes) != 0 {
 		t.Errorf("expected nothing to be written, found %v", l.changes)
 	}
-	d.take(d.Feeds[0], source.Update{})
-	d.reconcile(context.Background())
+	p.take(p.Feeds[0], source.Update{})
+	p.reconcile(context.Background())
 	if len(l.changes) != 1 || len(l.changes[0].Deletes) != 1 {
 		t.Errorf("expected the set to be deleted, found %v", l.changes)
 	}
@@ -55,9 +55,9 @@ func TestRefusedSetIsStillMaintained(t *testing.T) {
 
 // A rule can be lifted at any time, and the service's health must be current then.
 func TestRefusedSetStillGossipsHealth(t *testing.T) {
-	d, l, h := publisherOfSources(t, "kube")
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy)))
-	d.reconcile(t.Context())
+	p, l, gossip := publisherOfSources(t, "kube")
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
+	p.reconcile(t.Context())
 	rule := catalog.Object{
 		ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "deny"},
 		Version:   catalog.ObjectVersion{Generation: 1, Region: "r"}, Spec: []byte(`{"services":["*/*"],"clusters":[]}`),
@@ -68,13 +68,13 @@ func TestRefusedSetStillGossipsHealth(t *testing.T) {
 		return d
 	}
 	refused := catalog.Record{Object: &rule}
-	if err := d.Catalog.Apply(change(catalog.Delta{Upserts: []catalog.Record{refused}}), time.Now()); err != nil || d.Catalog.Service(setOf("", "a").Service) != nil {
+	if err := p.Catalog.Apply(change(catalog.Delta{Upserts: []catalog.Record{refused}}), time.Now()); err != nil || p.Catalog.Service(setOf("", "a").Service) != nil {
 		t.Fatalf("the rule refuses nothing, so the test tests nothing: %v", err)
 	}
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Unhealthy)))
-	expectSaid(t, h, "e0 unhealthy")
-	if err := d.Catalog.Apply(change(catalog.Delta{Deletes: []catalog.RecordKey{refused.Key()}}), time.Now()); err != nil {
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy)))
+	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
+	if err := p.Catalog.Apply(change(catalog.Delta{Deletes: []catalog.RecordKey{refused.Key()}}), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	expectHealth(t, d, "a", catalog.Unhealthy)
+	expectHealth(t, p, "a", catalog.Unhealthy)
 }

@@ -21,7 +21,7 @@ func TestReconcileWaitsForCatchUpAfterRestart(t *testing.T) {
 	if err := commit(t.Context(), old); err != nil {
 		t.Fatal(err)
 	}
-	update := saying(edited, setOf("file", "t", catalog.Healthy))
+	update := updateWith(edited, setOf("file", "t", catalog.Healthy))
 	update.Unfinished = true
 	p.take(p.Feeds[0], update)
 
@@ -45,9 +45,9 @@ func TestFillingLastsUntilTheCatalogHasTheFirstServices(t *testing.T) {
 		whileCatchingUp = append(whileCatchingUp, p.IsFilling())
 		return nil
 	}
-	p.take(p.Feeds[0], saying(setOf("file", "s", catalog.Healthy)))
+	p.take(p.Feeds[0], updateWith(setOf("file", "s", catalog.Healthy)))
 	p.reconcile(t.Context())
-	p.take(p.Feeds[0], saying(setOf("file", "s", catalog.Healthy), setOf("file", "t", catalog.Healthy)))
+	p.take(p.Feeds[0], updateWith(setOf("file", "s", catalog.Healthy), setOf("file", "t", catalog.Healthy)))
 	p.reconcile(t.Context())
 	if len(whileCatchingUp) != 1 || !whileCatchingUp[0] || p.IsFilling() {
 		t.Errorf("expected only the first write to count as filling, found %v and then %v", whileCatchingUp, p.IsFilling())

@@ -18,44 +18,44 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// moody is a ledger whose writes can be made to fail.
-type moody struct {
+// failingLedger is a ledger whose writes can be made to fail.
+type failingLedger struct {
 	*sourceLedger
 	refuses bool
 }
 
-func (m *moody) PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
+func (m *failingLedger) PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
 	if m.refuses {
 		return errors.New("no leader")
 	}
 	return m.sourceLedger.PutSets(ctx, cluster, origin, term, c)
 }
 
-// theWorld is a publisher with two sources, to which a test applies random events.
-type theWorld struct {
+// fixture is a publisher with two sources, to which a test applies random events.
+type fixture struct {
 	*Publisher
-	ledger *moody
+	ledger *failingLedger
 	watch  *catalog.Watch
 	known  bool // all replicas support affinities and properties
 }
 
-func newWorld(t *testing.T) *theWorld {
-	d, l, _ := publisherOfSources(t, "file", "kube")
-	w := &theWorld{Publisher: d, ledger: &moody{sourceLedger: l}, watch: d.Catalog.Watch()}
-	d.Ledger, d.Understands = w.ledger, func(int) bool { return w.known }
+func newFixture(t *testing.T) *fixture {
+	p, l, _ := publisherOfSources(t, "file", "kube")
+	w := &fixture{Publisher: p, ledger: &failingLedger{sourceLedger: l}, watch: p.Catalog.Watch()}
+	p.Ledger, p.Understands = w.ledger, func(int) bool { return w.known }
 	return w
 }
 
 // follow handles a change of the catalog, as Run does.
-func (w *theWorld) follow(ctx context.Context) {
+func (w *fixture) follow(ctx context.Context) {
 	if in := w.affectedServices(w.watch.Take()); !in.empty() {
 		w.compare(ctx, in)
 	}
 	w.reconcile(ctx)
 }
 
-// genWord generates a source's update: the sets of some services, which may be unchanged, or an error.
-func genWord(t *rapid.T, f *Feed) source.Update {
+// drawUpdate generates a source's update: the sets of some services, which may be unchanged, or an error.
+func drawUpdate(t *rapid.T, f *Feed) source.Update {
 	if rapid.IntRange(0, 5).Draw(t, "away") == 0 {
 		return source.Update{Err: errors.New("away"), StaleSince: time.Unix(5, 0)}
 	}
@@ -87,12 +87,12 @@ func genWord(t *rapid.T, f *Feed) source.Update {
 	return u
 }
 
-// happen applies one random event.
-func (w *theWorld) happen(t *rapid.T, ctx context.Context) {
+// applyRandomEvent applies one random event.
+func (w *fixture) applyRandomEvent(t *rapid.T, ctx context.Context) {
 	switch rapid.IntRange(0, 6).Draw(t, "event") {
 	case 0, 1, 2:
 		f := rapid.SampledFrom(w.Feeds).Draw(t, "source")
-		w.take(f, genWord(t, f))
+		w.take(f, drawUpdate(t, f))
 	case 3: // a change from outside: by an operator, by a restore, or a late write of another replica
 		set := setOf(rapid.SampledFrom([]string{"file", "kube", "api"}).Draw(t, "origin"), rapid.SampledFrom([]string{"a", "b", "e"}).Draw(t, "service"), catalog.Healthy)
 		c := source.Changes{Upserts: []catalog.EndpointSet{set}}
@@ -112,7 +112,7 @@ func (w *theWorld) happen(t *rapid.T, ctx context.Context) {
 	}
 }
 
-func (w *theWorld) sets() map[string]catalog.EndpointSet {
+func (w *fixture) sets() map[string]catalog.EndpointSet {
 	sets := map[string]catalog.EndpointSet{}
 	for _, b := range w.Published() {
 		sets[b.Set.Service.String()] = *b.Set
@@ -125,10 +125,10 @@ func (w *theWorld) sets() map[string]catalog.EndpointSet {
 func TestIncrementalReconcileEqualsFullReconcile(t *testing.T) {
 	ctx := t.Context()
 	rapid.Check(t, func(r *rapid.T) {
-		w := newWorld(t)
+		w := newFixture(t)
 		defer w.watch.Close()
 		for range rapid.IntRange(1, 30).Draw(r, "events") {
-			w.happen(r, ctx)
+			w.applyRandomEvent(r, ctx)
 			if rapid.Bool().Draw(r, "follow") {
 				w.follow(ctx)
 			}
@@ -162,26 +162,26 @@ func TestIncrementalReconcileEqualsFullReconcile(t *testing.T) {
 }
 
 func TestReconcileComparesOnlyChangedService(t *testing.T) {
-	d, _, _ := publisherOfSources(t, "kube")
-	sets := saying(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets
-	d.take(d.Feeds[0], source.Update{Sets: sets})
-	if !d.backlog.all {
+	p, _, _ := publisherOfSources(t, "kube")
+	sets := updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets
+	p.take(p.Feeds[0], source.Update{Sets: sets})
+	if !p.backlog.all {
 		t.Error("the first word of a source is not compared as a whole")
 	}
-	d.reconcile(t.Context())
+	p.reconcile(t.Context())
 	for name, c := range map[string]struct {
 		next []*catalog.EndpointSet
 		want string
 	}{
-		"one is another":       {[]*catalog.EndpointSet{sets[0], saying(setOf("kube", "b", catalog.Healthy, catalog.Healthy)).Sets[0], sets[2]}, "b"},
+		"one is another":       {[]*catalog.EndpointSet{sets[0], updateWith(setOf("kube", "b", catalog.Healthy, catalog.Healthy)).Sets[0], sets[2]}, "b"},
 		"one is gone":          {sets[1:], "a"},
 		"one is gone, the end": {sets[:2], "c"},
-		"one turned":           {append(saying(setOf("kube", "a", catalog.Unhealthy)).Sets, sets[1:]...), "a"},
+		"one turned":           {append(updateWith(setOf("kube", "a", catalog.Unhealthy)).Sets, sets[1:]...), "a"},
 		"none":                 {slices.Clone(sets), ""},
-		"equal values":         {saying(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets, ""},
+		"equal values":         {updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets, ""},
 	} {
-		d.Feeds[0].good, d.Feeds[0].latest = &source.Update{Sets: sets}, &source.Update{Sets: sets}
-		n := d.Feeds[0].note(&source.Update{Sets: c.next})
+		p.Feeds[0].good, p.Feeds[0].latest = &source.Update{Sets: sets}, &source.Update{Sets: sets}
+		n := p.Feeds[0].note(&source.Update{Sets: c.next})
 		var got string
 		for key := range n.in.names {
 			got += key.Name
@@ -193,44 +193,44 @@ func TestReconcileComparesOnlyChangedService(t *testing.T) {
 }
 
 func TestReconcileRetriesOnlyFailedWrites(t *testing.T) {
-	d, l, _ := publisherOfSources(t, "kube")
-	m := &moody{sourceLedger: l}
-	d.Ledger = m
+	p, l, _ := publisherOfSources(t, "kube")
+	m := &failingLedger{sourceLedger: l}
+	p.Ledger = m
 	a, b := setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)
-	d.take(d.Feeds[0], saying(a, b))
-	d.reconcile(t.Context())
+	p.take(p.Feeds[0], updateWith(a, b))
+	p.reconcile(t.Context())
 	m.refuses = true
 	next := setOf("kube", "b", catalog.Healthy, catalog.Healthy)
-	d.take(d.Feeds[0], source.Update{Sets: []*catalog.EndpointSet{d.Feeds[0].good.Sets[0], &next}})
-	d.reconcile(t.Context())
-	d.reconcile(t.Context())
-	if _, ok := d.backlog.names[b.Service]; !ok || d.backlog.all || len(d.backlog.names) != 1 {
-		t.Errorf("%v is to be compared again, expected b", d.backlog)
+	p.take(p.Feeds[0], source.Update{Sets: []*catalog.EndpointSet{p.Feeds[0].good.Sets[0], &next}})
+	p.reconcile(t.Context())
+	p.reconcile(t.Context())
+	if _, ok := p.backlog.names[b.Service]; !ok || p.backlog.all || len(p.backlog.names) != 1 {
+		t.Errorf("%v is to be compared again, expected b", p.backlog)
 	}
 	m.refuses = false
-	d.reconcile(t.Context())
-	if len(d.set(b.Service).Endpoints) != 2 || !d.backlog.empty() {
-		t.Errorf("b has %d endpoints, and %v is to be compared again", len(d.set(b.Service).Endpoints), d.backlog)
+	p.reconcile(t.Context())
+	if len(p.set(b.Service).Endpoints) != 2 || !p.backlog.empty() {
+		t.Errorf("b has %d endpoints, and %v is to be compared again", len(p.set(b.Service).Endpoints), p.backlog)
 	}
 }
 
 // The benchmark measures one change of endpoints in a cluster with 3,000 services and 30,000 endpoints, from the source's update
 // to the catalog and back. It also measures a full comparison.
-func BenchmarkAChangeOfOneServiceOf3000(b *testing.B) {
+func BenchmarkChangeOfOneServiceOf3000(b *testing.B) {
 	for name, whole := range map[string]bool{"what changed": false, "everything": true} {
 		b.Run(name, func(b *testing.B) {
-			d, l, _ := publisherOfSources(b, "kube")
+			p, l, _ := publisherOfSources(b, "kube")
 			var sets []*catalog.EndpointSet
 			for i := range 3000 {
 				set := setOf("kube", fmt.Sprintf("s%04d", i), slices.Repeat([]catalog.Health{catalog.Healthy}, 10)...)
 				sets = append(sets, &set)
 			}
-			d.take(d.Feeds[0], source.Update{Sets: sets})
-			watch := d.Catalog.Watch()
+			p.take(p.Feeds[0], source.Update{Sets: sets})
+			watch := p.Catalog.Watch()
 			defer watch.Close()
-			d.compare(b.Context(), everything())
+			p.compare(b.Context(), everything())
 			watch.Take()
-			d.compare(b.Context(), everything())
+			p.compare(b.Context(), everything())
 			short, long := sets[1500], setOf("kube", "s1500", slices.Repeat([]catalog.Health{catalog.Healthy}, 11)...)
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
@@ -239,16 +239,16 @@ func BenchmarkAChangeOfOneServiceOf3000(b *testing.B) {
 				if i%2 == 0 {
 					next[1500] = &long
 				}
-				d.take(d.Feeds[0], source.Update{Sets: next})
+				p.take(p.Feeds[0], source.Update{Sets: next})
 				if whole {
-					d.enqueue(everything())
+					p.enqueue(everything())
 				}
-				d.reconcile(b.Context())
-				in := d.affectedServices(watch.Take())
+				p.reconcile(b.Context())
+				in := p.affectedServices(watch.Take())
 				if whole {
 					in = everything()
 				}
-				d.compare(b.Context(), in)
+				p.compare(b.Context(), in)
 			}
 			if n := len(l.puts); n < b.N {
 				b.Fatalf("%d writes of %d changes", n, b.N)

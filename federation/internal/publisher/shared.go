@@ -30,17 +30,17 @@ type sharing struct {
 }
 
 // share finds the shared services in scope.
-func (p *Publisher) share(own map[catalog.ServiceName]*catalog.EndpointSet, said []sourceState, in scope, knows supportedFields) *sharing {
+func (p *Publisher) share(own map[catalog.ServiceName]*catalog.EndpointSet, sources []sourceState, in scope, knows supportedFields) *sharing {
 	s := &sharing{own: own, parts: map[catalog.ServiceName]setmerge.Parts{}, withKube: p.MergeKubernetes && knows.origins}
 	for name, set := range own {
 		if setmerge.HasOrigins(set) {
 			s.include(name)
 		}
 	}
-	for _, w := range said {
+	for _, w := range sources {
 		if w.Origin == setmerge.Machine || s.withKube && (w.Origin == setmerge.File || w.Origin == setmerge.Kube) {
 			for _, set := range in.of(w.latest.Sets) {
-				if w.Origin == setmerge.Machine || hasOtherSource(w.Origin, set.Service, own, said) {
+				if w.Origin == setmerge.Machine || hasOtherSource(w.Origin, set.Service, own, sources) {
 					s.include(set.Service)
 				}
 			}
@@ -49,11 +49,11 @@ func (p *Publisher) share(own map[catalog.ServiceName]*catalog.EndpointSet, said
 	return s
 }
 
-func hasOtherSource(origin string, name catalog.ServiceName, own map[catalog.ServiceName]*catalog.EndpointSet, said []sourceState) bool {
+func hasOtherSource(origin string, name catalog.ServiceName, own map[catalog.ServiceName]*catalog.EndpointSet, sources []sourceState) bool {
 	if published := own[name]; published != nil && published.Source != origin {
 		return true
 	}
-	return slices.ContainsFunc(said, func(w sourceState) bool {
+	return slices.ContainsFunc(sources, func(w sourceState) bool {
 		_, has := source.Find(w.latest.Sets, name)
 		return has && w.Origin != origin
 	})

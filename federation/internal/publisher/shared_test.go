@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
@@ -18,7 +21,7 @@ type threeSources struct {
 	*testing.T
 	*Publisher
 	ledger *sourceLedger
-	gossip *loud
+	gossip *recordingBroadcaster
 	feeds  map[string]*Feed
 }
 
@@ -43,27 +46,34 @@ func partOf(origin string, health ...catalog.Health) catalog.EndpointSet {
 	return set
 }
 
-func (s *threeSources) say(origin string, u source.Update) {
+func (s *threeSources) update(origin string, u source.Update) {
 	s.take(s.feeds[origin], u)
 	s.reconcile(s.Context())
 	s.compare(s.Context(), everything()) // as after a change of the catalog
 }
 
-func (s *threeSources) has(origin string, health ...catalog.Health) {
-	s.say(origin, saying(partOf(origin, health...)))
+func (s *threeSources) report(origin string, health ...catalog.Health) {
+	s.update(origin, updateWith(partOf(origin, health...)))
 }
 
-func (s *threeSources) expect(want string) {
+type publishedSet struct {
+	Source    string
+	Endpoints []string
+}
+
+// expect checks the published sets, and that another comparison writes nothing.
+func (s *threeSources) expect(want ...publishedSet) {
 	s.Helper()
-	var words []string
+	var got []publishedSet
 	for _, b := range s.Published() {
-		words = append(words, b.Set.Source+":")
+		set := publishedSet{Source: b.Set.Source}
 		for _, e := range b.Set.Endpoints {
-			words = append(words, e.ID)
+			set.Endpoints = append(set.Endpoints, e.ID)
 		}
+		got = append(got, set)
 	}
-	if got := strings.Join(words, " "); got != want {
-		s.Fatalf("published %q, want %q; the cluster's fault is %q", got, want, s.ledger.fault)
+	if diff := cmp.Diff(want, got); diff != "" {
+		s.Fatalf("the cluster's fault is %q; published sets (-want +got):\n%s", s.ledger.fault, diff)
 	}
 	writes := len(s.ledger.puts)
 	s.compare(s.Context(), everything())
@@ -74,21 +84,21 @@ func (s *threeSources) expect(want string) {
 
 func TestThreeSourcesContributeToOneService(t *testing.T) {
 	s := newThreeSources(t, true)
-	s.has("machine", catalog.Healthy)
-	s.expect("machine: machine0")
-	s.has("kube", catalog.Healthy)
-	s.expect("kube: kube0 machine0")
-	s.has("file", catalog.Healthy)
-	s.expect("file: file0 kube0 machine0")
-	s.say("kube", saying())
-	s.expect("file: file0 machine0")
-	s.has("kube", catalog.Healthy, catalog.Healthy)
-	s.say("file", saying())
-	s.expect("kube: kube0 kube1 machine0")
-	s.say("kube", saying())
-	s.expect("machine: machine0")
-	s.say("machine", saying())
-	s.expect("")
+	s.report("machine", catalog.Healthy)
+	s.expect(publishedSet{Source: "machine", Endpoints: []string{"machine0"}})
+	s.report("kube", catalog.Healthy)
+	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0", "machine0"}})
+	s.report("file", catalog.Healthy)
+	s.expect(publishedSet{Source: "file", Endpoints: []string{"file0", "kube0", "machine0"}})
+	s.update("kube", updateWith())
+	s.expect(publishedSet{Source: "file", Endpoints: []string{"file0", "machine0"}})
+	s.report("kube", catalog.Healthy, catalog.Healthy)
+	s.update("file", updateWith())
+	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0", "kube1", "machine0"}})
+	s.update("kube", updateWith())
+	s.expect(publishedSet{Source: "machine", Endpoints: []string{"machine0"}})
+	s.update("machine", updateWith())
+	s.expect()
 	if s.ledger.fault != "" {
 		t.Errorf("the cluster's fault is %q", s.ledger.fault)
 	}
@@ -97,29 +107,29 @@ func TestThreeSourcesContributeToOneService(t *testing.T) {
 func TestUnreadableSourceKeepsItsPart(t *testing.T) {
 	s := newThreeSources(t, true)
 	for _, origin := range []string{"file", "kube", "machine"} {
-		s.has(origin, catalog.Healthy)
+		s.report(origin, catalog.Healthy)
 	}
-	s.say("file", source.Update{Err: errors.New("unreadable")})
-	s.say("kube", source.Update{Err: errors.New("unreachable")})
-	s.has("machine", catalog.Healthy, catalog.Healthy)
-	s.expect("file: file0 kube0 machine0 machine1")
+	s.update("file", source.Update{Err: errors.New("unreadable")})
+	s.update("kube", source.Update{Err: errors.New("unreachable")})
+	s.report("machine", catalog.Healthy, catalog.Healthy)
+	s.expect(publishedSet{Source: "file", Endpoints: []string{"file0", "kube0", "machine0", "machine1"}})
 
 	// After a change of the owner, the source of the machines first has no update, and then an incomplete one.
 	s.machines = &Feed{Origin: "machine"}
 	s.feeds["machine"] = s.machines
-	s.say("file", saying())
-	s.expect("kube: kube0 machine0 machine1")
-	s.say("machine", source.Update{Unfinished: true})
-	s.expect("kube: kube0 machine0 machine1")
-	s.say("machine", saying())
-	s.expect("kube: kube0")
+	s.update("file", updateWith())
+	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0", "machine0", "machine1"}})
+	s.update("machine", source.Update{Unfinished: true})
+	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0", "machine0", "machine1"}})
+	s.update("machine", updateWith())
+	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0"}})
 }
 
 func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
 	for name, prepare := range map[string]func(*threeSources){
 		"not requested": func(s *threeSources) {
 			s.MergeKubernetes = false
-			s.has("machine", catalog.Healthy)
+			s.report("machine", catalog.Healthy)
 		},
 		"an older replica": func(s *threeSources) {
 			s.Understands = func(protocol int) bool { return protocol < state.MachineProtocol }
@@ -127,10 +137,10 @@ func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
 	} {
 		s := newThreeSources(t, true)
 		prepare(s)
-		s.has("kube", catalog.Healthy)
-		s.has("file", catalog.Healthy)
-		s.say("machine", saying())
-		s.expect("kube: kube0")
+		s.report("kube", catalog.Healthy)
+		s.report("file", catalog.Healthy)
+		s.update("machine", updateWith())
+		s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0"}})
 		if !strings.Contains(s.ledger.fault, `owned by source "kube"`) {
 			t.Errorf("%s: the cluster's fault is %q", name, s.ledger.fault)
 		}
@@ -139,11 +149,11 @@ func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
 
 func TestAnExportThatDoesNotFitIsReported(t *testing.T) {
 	s := newThreeSources(t, true)
-	s.has("file", catalog.Healthy)
+	s.report("file", catalog.Healthy)
 	headless := partOf("kube", catalog.Healthy)
 	headless.Headless = true
-	s.say("kube", saying(headless))
-	s.expect("file: file0")
+	s.update("kube", updateWith(headless))
+	s.expect(publishedSet{Source: "file", Endpoints: []string{"file0"}})
 	if !strings.Contains(s.ledger.fault, "only one of them is headless") {
 		t.Errorf("the cluster's fault is %q", s.ledger.fault)
 	}
@@ -153,20 +163,21 @@ func TestEachSourceDecidesTheHealthOfItsOwnEndpoints(t *testing.T) {
 	s := newThreeSources(t, true)
 	checked := partOf("file", catalog.Unknown)
 	checked.Check = &catalog.Check{Kind: catalog.CheckTCP}
-	s.say("file", saying(checked))
-	s.has("kube", catalog.Healthy)
-	s.has("machine", catalog.Draining)
-	expectSaid(t, s.gossip, "machine0 draining")
+	s.update("file", updateWith(checked))
+	s.report("kube", catalog.Healthy)
+	s.report("machine", catalog.Draining)
+	expectGossiped(t, s.gossip, endpointHealth{"machine0", catalog.Draining})
 	for id, want := range map[string]bool{"file0": true, "kube0": false, "machine0": false} {
 		if _, probed := s.prober.Health(probe.Key{Set: checked.SetKey, Endpoint: id}); probed != want {
 			t.Errorf("%s is probed: %v", id, probed)
 		}
 	}
 	writes := len(s.ledger.puts)
-	s.has("machine", catalog.Healthy)
-	s.has("kube", catalog.Unhealthy)
-	expectSaid(t, s.gossip, "machine0 healthy", "kube0 unhealthy")
-	if got := fmt.Sprint(s.Published()[0].Health); got != "[unknown unhealthy healthy]" || len(s.ledger.puts) != writes {
+	s.report("machine", catalog.Healthy)
+	s.report("kube", catalog.Unhealthy)
+	expectGossiped(t, s.gossip, endpointHealth{"machine0", catalog.Healthy}, endpointHealth{"kube0", catalog.Unhealthy})
+	want := []catalog.Health{catalog.Unknown, catalog.Unhealthy, catalog.Healthy}
+	if got := s.Published()[0].Health; !slices.Equal(got, want) || len(s.ledger.puts) != writes {
 		t.Errorf("the health is %s, after %d writes", got, len(s.ledger.puts)-writes)
 	}
 }

@@ -8,16 +8,16 @@ import (
 )
 
 func TestSidecarsRequireSupportOfAllReplicas(t *testing.T) {
-	said := setOf("kube", "cart", catalog.Healthy)
-	said.Endpoints[0].Sidecar = "cart"
+	set := setOf("kube", "cart", catalog.Healthy)
+	set.Endpoints[0].Sidecar = "cart"
 	w := sourceState{Feed: &Feed{Origin: "kube"}, latest: &source.Update{}}
-	desired := []*catalog.EndpointSet{&said}
+	desired := []*catalog.EndpointSet{&set}
 
 	early := w.changes(nil, desired, supportedFields{}).Upserts
 	if len(early) != 1 || len(early[0].Endpoints) != 1 || early[0].HasSidecars() {
 		t.Fatalf("got %v, want the set without its sidecar", early)
 	}
-	published := map[catalog.ServiceName]*catalog.EndpointSet{said.Service: &early[0]}
+	published := map[catalog.ServiceName]*catalog.EndpointSet{set.Service: &early[0]}
 	if again := w.changes(published, desired, supportedFields{}); !again.Empty() {
 		t.Errorf("the set is written again: %v", again)
 	}

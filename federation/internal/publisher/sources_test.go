@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/source"
@@ -80,49 +82,54 @@ func (l *sourceLedger) Audit(_ context.Context, action, cluster, detail string) 
 	return nil
 }
 
-// loud records the gossiped health changes.
-type loud struct {
+// recordingBroadcaster records the gossiped health changes.
+type recordingBroadcaster struct {
 	mu      sync.Mutex
 	changes []catalog.HealthChange
 }
 
-func (h *loud) BroadcastHealth(d catalog.HealthDelta) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.changes = append(h.changes, d.Changes...)
+func (gossip *recordingBroadcaster) BroadcastHealth(d catalog.HealthDelta) {
+	gossip.mu.Lock()
+	defer gossip.mu.Unlock()
+	gossip.changes = append(gossip.changes, d.Changes...)
 }
 
-func (h *loud) BroadcastResync(string, catalog.HealthVersion) {}
+func (gossip *recordingBroadcaster) BroadcastResync(string, catalog.HealthVersion) {}
 
-// said returns the changes that were gossiped since the last call.
-func (h *loud) said() (out []string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, ch := range h.changes {
-		out = append(out, fmt.Sprint(ch.Endpoint, " ", ch.Health))
+type endpointHealth struct {
+	Endpoint string
+	Health   catalog.Health
+}
+
+// takeChanges returns the changes that were gossiped since the last call.
+func (gossip *recordingBroadcaster) takeChanges() (out []endpointHealth) {
+	gossip.mu.Lock()
+	defer gossip.mu.Unlock()
+	for _, ch := range gossip.changes {
+		out = append(out, endpointHealth{ch.Endpoint, ch.Health})
 	}
-	h.changes = nil
+	gossip.changes = nil
 	return out
 }
 
 // publisherOfSources returns a publisher that owns its cluster, with one source for each origin.
-func publisherOfSources(t testing.TB, origins ...string) (*Publisher, *sourceLedger, *loud) {
+func publisherOfSources(t testing.TB, origins ...string) (*Publisher, *sourceLedger, *recordingBroadcaster) {
 	t.Helper()
 	c := catalog.New("r", "r")
 	snap := catalog.Snapshot{Region: "r", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: 256}}}}
 	if err := c.Reset(snap, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	l, h := &sourceLedger{c: c, seq: 1}, &loud{}
+	l, gossip := &sourceLedger{c: c, seq: 1}, &recordingBroadcaster{}
 	var feeds []*Feed
 	for _, o := range origins {
 		feeds = append(feeds, &Feed{Origin: o})
 	}
-	d := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: l, Gossip: h, Feeds: feeds,
+	p := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: l, Gossip: gossip, Feeds: feeds,
 		Alive: func(string) bool { return true }, HaveLeader: func() bool { return true }, Understands: func(int) bool { return true }, Log: slog.New(slog.DiscardHandler)},
 		func(context.Context, probe.Target) error { return nil }, nil)
-	d.owned, d.owns, d.epoch = ownership{"a", 256}, true, 1
-	return d, l, h
+	p.owned, p.owns, p.epoch = ownership{"a", 256}, true, 1
+	return p, l, gossip
 }
 
 // setOf is a set of a source without a check, with an endpoint for each health.
@@ -137,7 +144,7 @@ func setOf(origin, name string, health ...catalog.Health) catalog.EndpointSet {
 	return s
 }
 
-func saying(sets ...catalog.EndpointSet) source.Update {
+func updateWith(sets ...catalog.EndpointSet) source.Update {
 	var u source.Update
 	for i := range sets {
 		u.Sets = append(u.Sets, &sets[i])
@@ -145,63 +152,63 @@ func saying(sets ...catalog.EndpointSet) source.Update {
 	return u
 }
 
-func expectSaid(t *testing.T, h *loud, want ...string) {
+func expectGossiped(t *testing.T, gossip *recordingBroadcaster, want ...endpointHealth) {
 	t.Helper()
-	if got := h.said(); !slices.Equal(got, want) {
-		t.Errorf("gossiped %q, expected %q", got, want)
+	if diff := cmp.Diff(want, gossip.takeChanges()); diff != "" {
+		t.Errorf("gossiped changes (-want +got):\n%s", diff)
 	}
 }
 
-func expectHealth(t *testing.T, d *Publisher, name string, want ...catalog.Health) {
+func expectHealth(t *testing.T, p *Publisher, name string, want ...catalog.Health) {
 	t.Helper()
-	if got := d.Catalog.Service(catalog.ServiceName{Namespace: "n", Name: name}).Backends[0].Health; !slices.Equal(got, want) {
+	if got := p.Catalog.Service(catalog.ServiceName{Namespace: "n", Name: name}).Backends[0].Health; !slices.Equal(got, want) {
 		t.Errorf("health of %s is %s, expected %s", name, got, want)
 	}
 }
 
 func TestSourceHealthIsGossipedWithoutWrite(t *testing.T) {
-	d, l, h := publisherOfSources(t, "kube")
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Healthy), setOf("kube", "b", catalog.Healthy)))
-	expectSaid(t, h) // the sets are not published yet
-	d.reconcile(t.Context())
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy), setOf("kube", "b", catalog.Healthy)))
-	expectSaid(t, h, "e1 unhealthy")
-	d.reconcile(t.Context())
-	d.assert(everything())
-	expectSaid(t, h)
+	p, l, gossip := publisherOfSources(t, "kube")
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy), setOf("kube", "b", catalog.Healthy)))
+	expectGossiped(t, gossip) // the sets are not published yet
+	p.reconcile(t.Context())
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy), setOf("kube", "b", catalog.Healthy)))
+	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Unhealthy})
+	p.reconcile(t.Context())
+	p.assert(everything())
+	expectGossiped(t, gossip)
 	if len(l.puts) != 1 {
 		t.Errorf("%d writes, expected the first alone", len(l.puts))
 	}
-	expectHealth(t, d, "a", catalog.Healthy, catalog.Unhealthy)
+	expectHealth(t, p, "a", catalog.Healthy, catalog.Unhealthy)
 }
 
 func TestSourceHealthDoesNotWaitForBlockedWrite(t *testing.T) {
-	d, l, h := publisherOfSources(t, "kube")
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy)))
-	d.reconcile(t.Context())
+	p, l, gossip := publisherOfSources(t, "kube")
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
+	p.reconcile(t.Context())
 	l.hang = make(chan struct{})
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		d.reconcile(t.Context())
+		p.reconcile(t.Context())
 	}()
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Unhealthy, catalog.Healthy)))
-	expectSaid(t, h, "e0 unhealthy")
-	expectHealth(t, d, "a", catalog.Unhealthy)
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy, catalog.Healthy)))
+	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
+	expectHealth(t, p, "a", catalog.Unhealthy)
 	close(l.hang)
 	<-done
-	expectHealth(t, d, "a", catalog.Unhealthy, catalog.Healthy)
+	expectHealth(t, p, "a", catalog.Unhealthy, catalog.Healthy)
 }
 
 func TestNewEndpointKeepsHealthOfOthers(t *testing.T) {
-	d, l, h := publisherOfSources(t, "kube")
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy)))
-	d.reconcile(t.Context())
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Unhealthy, catalog.Unhealthy)))
-	expectSaid(t, h, "e0 unhealthy")
-	d.reconcile(t.Context())
-	expectHealth(t, d, "a", catalog.Unhealthy, catalog.Unhealthy)
+	p, l, gossip := publisherOfSources(t, "kube")
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
+	p.reconcile(t.Context())
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy, catalog.Unhealthy)))
+	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
+	p.reconcile(t.Context())
+	expectHealth(t, p, "a", catalog.Unhealthy, catalog.Unhealthy)
 	written := l.puts[1].Upserts[0].Endpoints
 	if written[0].Health != catalog.Healthy || written[1].Health != catalog.Unhealthy {
 		t.Errorf("written with %s and %s: the first was flipped, which the write must not undo or repeat", written[0].Health, written[1].Health)
@@ -209,153 +216,153 @@ func TestNewEndpointKeepsHealthOfOthers(t *testing.T) {
 }
 
 func TestHealthChangeDuringWriteIsGossipedAfterwards(t *testing.T) {
-	d, l, h := publisherOfSources(t, "kube")
+	p, l, gossip := publisherOfSources(t, "kube")
 	l.hang = make(chan struct{})
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Unhealthy)))
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy)))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		d.reconcile(t.Context())
+		p.reconcile(t.Context())
 	}()
 	close(l.hang)
 	<-done
-	back := saying(setOf("kube", "a", catalog.Healthy))
-	d.Feeds[0].note(&back)
-	d.assert(everything())
-	expectSaid(t, h, "e0 healthy")
-	expectHealth(t, d, "a", catalog.Healthy)
+	back := updateWith(setOf("kube", "a", catalog.Healthy))
+	p.Feeds[0].note(&back)
+	p.assert(everything())
+	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Healthy})
+	expectHealth(t, p, "a", catalog.Healthy)
 }
 
 func TestDrainingByGossipIsReversible(t *testing.T) {
 	for name, published := range map[string]catalog.Health{"published healthy": catalog.Healthy, "published draining": catalog.Draining} {
 		t.Run(name, func(t *testing.T) {
-			d, _, _ := publisherOfSources(t, "kube")
-			d.take(d.Feeds[0], saying(setOf("kube", "a", published)))
-			d.reconcile(t.Context())
-			d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Draining)))
-			d.assert(everything())
-			d.Catalog.SetProbed(setOf("kube", "a").SetKey, map[string]catalog.Health{"e0": catalog.Healthy})
-			expectHealth(t, d, "a", catalog.Draining)
-			d.Catalog.SetProbed(setOf("kube", "a").SetKey, nil)
-			d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy)))
-			expectHealth(t, d, "a", catalog.Healthy)
+			p, _, _ := publisherOfSources(t, "kube")
+			p.take(p.Feeds[0], updateWith(setOf("kube", "a", published)))
+			p.reconcile(t.Context())
+			p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Draining)))
+			p.assert(everything())
+			p.Catalog.SetProbed(setOf("kube", "a").SetKey, map[string]catalog.Health{"e0": catalog.Healthy})
+			expectHealth(t, p, "a", catalog.Draining)
+			p.Catalog.SetProbed(setOf("kube", "a").SetKey, nil)
+			p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
+			expectHealth(t, p, "a", catalog.Healthy)
 		})
 	}
 }
 
 func TestNewOwnerAssertsSourceHealth(t *testing.T) {
-	d, _, h := publisherOfSources(t, "kube")
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
-	d.reconcile(t.Context())
-	d.owns = false
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
-	d.assert(everything())
-	expectSaid(t, h) // another replica is the owner
-	d.owns, d.owned.term = true, 512
-	d.assert(everything())
-	expectSaid(t, h, "e1 unhealthy")
-	d.take(d.Feeds[0], source.Update{Err: errors.New("away"), StaleSince: time.Unix(5, 0)})
-	d.emit([]catalog.HealthChange{{Service: setOf("", "a").Service, Endpoint: "e1", Health: catalog.Healthy}})
-	h.said()
-	d.assert(everything())
-	expectSaid(t, h) // an unreadable source's last state is not asserted
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
-	expectSaid(t, h, "e1 unhealthy")
+	p, _, gossip := publisherOfSources(t, "kube")
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
+	p.reconcile(t.Context())
+	p.owns = false
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
+	p.assert(everything())
+	expectGossiped(t, gossip) // another replica is the owner
+	p.owns, p.owned.term = true, 512
+	p.assert(everything())
+	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Unhealthy})
+	p.take(p.Feeds[0], source.Update{Err: errors.New("away"), StaleSince: time.Unix(5, 0)})
+	p.emit([]catalog.HealthChange{{Service: setOf("", "a").Service, Endpoint: "e1", Health: catalog.Healthy}})
+	gossip.takeChanges()
+	p.assert(everything())
+	expectGossiped(t, gossip) // an unreadable source's last state is not asserted
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
+	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Unhealthy})
 }
 
 // A replica that restarts and becomes the owner again may only then receive a health change of the interim owner, which its own
 // source has already superseded.
 func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
-	d, _, h := publisherOfSources(t, "kube")
-	d.take(d.Feeds[0], saying(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
-	d.reconcile(t.Context())
-	d.owned.term, d.gossiped.said = 512, time.Now()
+	p, _, gossip := publisherOfSources(t, "kube")
+	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
+	p.reconcile(t.Context())
+	p.owned.term, p.gossiped.sentAt = 512, time.Now()
 	late := catalog.HealthChange{Service: setOf("", "a").Service, Endpoint: "e1", Health: catalog.Unhealthy,
 		Version: catalog.HealthVersion{Epoch: 1, Term: 259, Seq: 7}}
-	d.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: []catalog.HealthChange{late}}, time.Now())
-	expectHealth(t, d, "a", catalog.Healthy, catalog.Unhealthy)
-	d.fold(t.Context())
-	expectSaid(t, h, "e1 healthy")
-	expectHealth(t, d, "a", catalog.Healthy, catalog.Healthy)
+	p.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: []catalog.HealthChange{late}}, time.Now())
+	expectHealth(t, p, "a", catalog.Healthy, catalog.Unhealthy)
+	p.fold(t.Context())
+	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Healthy})
+	expectHealth(t, p, "a", catalog.Healthy, catalog.Healthy)
 }
 
 func TestLateChangeOfFormerOwnerIsCorrectedByProbes(t *testing.T) {
-	d, c := publisherOf(t, 1, 2, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
-	d.owned.term = 512
-	d.retarget(everything()) // the probes start from the catalog's health
-	late := flipped("e1", catalog.Unhealthy)
+	p, c := publisherOf(t, 1, 2, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
+	p.owned.term = 512
+	p.retarget(everything()) // the probes start from the catalog's health
+	late := healthChange("e1", catalog.Unhealthy)
 	late[0].Version = catalog.HealthVersion{Epoch: 1, Term: 259, Seq: 7}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: late}, time.Now())
-	d.fold(t.Context())
-	if h := c.Service(aService).Backends[0].Health[1]; h != catalog.Healthy {
+	p.fold(t.Context())
+	if h := c.Service(serviceA).Backends[0].Health[1]; h != catalog.Healthy {
 		t.Errorf("the owner's check found the endpoint healthy, and it counts as %s", h)
 	}
 }
 
 func TestSourceHealthIsIgnoredForCheckedOrForeignSets(t *testing.T) {
-	d, _, h := publisherOfSources(t, "kube", "file")
+	p, _, gossip := publisherOfSources(t, "kube", "file")
 	checked := setOf("kube", "checked", catalog.Healthy)
 	checked.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
-	d.take(d.Feeds[0], saying(checked))
-	d.take(d.Feeds[1], saying(setOf("file", "mine", catalog.Healthy)))
-	d.reconcile(t.Context())
+	p.take(p.Feeds[0], updateWith(checked))
+	p.take(p.Feeds[1], updateWith(setOf("file", "mine", catalog.Healthy)))
+	p.reconcile(t.Context())
 	checked.Endpoints = slices.Clone(checked.Endpoints)
 	checked.Endpoints[0].Health = catalog.Unhealthy
-	d.take(d.Feeds[0], saying(checked, setOf("kube", "mine", catalog.Unhealthy)))
-	expectSaid(t, h)
-	expectHealth(t, d, "mine", catalog.Healthy)
+	p.take(p.Feeds[0], updateWith(checked, setOf("kube", "mine", catalog.Unhealthy)))
+	expectGossiped(t, gossip)
+	expectHealth(t, p, "mine", catalog.Healthy)
 }
 
 func TestSourcesAreIndependent(t *testing.T) {
-	d, l, _ := publisherOfSources(t, "file", "kube")
+	p, l, _ := publisherOfSources(t, "file", "kube")
 	prefix := func(s string) []catalog.ClientPrefix {
 		return []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix(s)}}
 	}
-	d.take(d.Feeds[0], source.Update{Sets: saying(setOf("file", "a", catalog.Healthy)).Sets, Prefixes: prefix("10.1.0.0/16")})
-	d.reconcile(t.Context())
+	p.take(p.Feeds[0], source.Update{Sets: updateWith(setOf("file", "a", catalog.Healthy)).Sets, Prefixes: prefix("10.1.0.0/16")})
+	p.reconcile(t.Context())
 	if len(l.prefixes) != 0 {
 		t.Error("described before all sources have spoken")
 	}
-	d.take(d.Feeds[1], source.Update{Sets: saying(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)).Sets, Prefixes: prefix("10.2.0.0/16")})
-	d.reconcile(t.Context())
+	p.take(p.Feeds[1], source.Update{Sets: updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)).Sets, Prefixes: prefix("10.2.0.0/16")})
+	p.reconcile(t.Context())
 	if len(l.prefixes) != 2 || !strings.Contains(l.fault, "owned by source \"file\"") {
 		t.Errorf("networks %v, fault %q: expected both networks, and a word on who owns a", l.prefixes, l.fault)
 	}
 	since := time.Unix(77, 0)
-	d.take(d.Feeds[1], source.Update{Err: errors.New("API server away"), StaleSince: since})
-	d.take(d.Feeds[0], source.Update{Prefixes: prefix("10.1.0.0/16")})
-	d.reconcile(t.Context())
+	p.take(p.Feeds[1], source.Update{Err: errors.New("API server away"), StaleSince: since})
+	p.take(p.Feeds[0], source.Update{Prefixes: prefix("10.1.0.0/16")})
+	p.reconcile(t.Context())
 	if len(l.prefixes) != 2 || l.fault != "API server away" || !l.since.Equal(since) {
 		t.Errorf("networks %v, fault %q since %s", l.prefixes, l.fault, l.since)
 	}
-	if d.set(setOf("", "a").Service) != nil || d.set(setOf("", "b").Service) == nil {
+	if p.set(setOf("", "a").Service) != nil || p.set(setOf("", "b").Service) == nil {
 		t.Error("the file lost its service, and the source that cannot be read none")
 	}
 }
 
 func TestUnsupportedFieldsAreOmitted(t *testing.T) {
-	d, l, _ := publisherOfSources(t, "kube")
+	p, l, _ := publisherOfSources(t, "kube")
 	known := state.MinProtocol
-	d.Understands = func(protocol int) bool { return protocol <= known }
+	p.Understands = func(protocol int) bool { return protocol <= known }
 	sticky := setOf("kube", "a", catalog.Healthy)
 	sticky.AffinitySeconds, sticky.Identities = 60, []string{"shop/checkout"}
 	sticky.Properties = &catalog.Properties{Labels: map[string]string{"team": "checkout"}}
 	sticky.Check = &catalog.Check{Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
 	sticky.Check.Ask(catalog.CheckHTTP, catalog.CheckDetail{TLS: true})
-	d.take(d.Feeds[0], saying(sticky))
-	d.reconcile(t.Context())
-	d.reconcile(t.Context())
-	if found := d.set(sticky.Service); len(l.puts) != 1 || found.AffinitySeconds != 0 || found.Properties != nil {
+	p.take(p.Feeds[0], updateWith(sticky))
+	p.reconcile(t.Context())
+	p.reconcile(t.Context())
+	if found := p.set(sticky.Service); len(l.puts) != 1 || found.AffinitySeconds != 0 || found.Properties != nil {
 		t.Fatalf("%d writes, affinity %d, properties %v", len(l.puts), found.AffinitySeconds, found.Properties)
 	}
 	known = state.AffinityProtocol
-	d.reconcile(t.Context())
-	if found := d.set(sticky.Service); found.AffinitySeconds != 60 || found.Properties != nil {
+	p.reconcile(t.Context())
+	if found := p.set(sticky.Service); found.AffinitySeconds != 60 || found.Properties != nil {
 		t.Errorf("protocol %d: affinity %d, properties %v", known, found.AffinitySeconds, found.Properties)
 	}
 	known = state.PropertiesProtocol
-	d.reconcile(t.Context())
-	found := d.set(sticky.Service)
+	p.reconcile(t.Context())
+	found := p.set(sticky.Service)
 	if !found.Properties.Equal(sticky.Properties) || sticky.AffinitySeconds != 60 || sticky.Properties == nil {
 		t.Error("they are not written once they can be")
 	}
@@ -363,14 +370,14 @@ func TestUnsupportedFieldsAreOmitted(t *testing.T) {
 		t.Errorf("protocol %d: expected a check that older replicas know, found %+v", known, found.Check)
 	}
 	known = state.ChecksProtocol
-	d.reconcile(t.Context())
-	if found := d.set(sticky.Service); *found.Check != *sticky.Check || found.Check.Kind != catalog.CheckTCP || found.Check.Asks() != catalog.CheckHTTP {
+	p.reconcile(t.Context())
+	if found := p.set(sticky.Service); *found.Check != *sticky.Check || found.Check.Kind != catalog.CheckTCP || found.Check.Asks() != catalog.CheckHTTP {
 		t.Errorf("protocol %d: expected the check as it is, found %+v", known, found.Check)
 	}
-	before := d.set(sticky.Service).Identities
+	before := p.set(sticky.Service).Identities
 	known = state.IdentitiesProtocol
-	d.reconcile(t.Context())
-	if after := d.set(sticky.Service).Identities; len(before) != 0 || len(after) != 1 {
+	p.reconcile(t.Context())
+	if after := p.set(sticky.Service).Identities; len(before) != 0 || len(after) != 1 {
 		t.Errorf("expected identities from protocol %d on, found %v and then %v", known, before, after)
 	}
 }
@@ -389,17 +396,17 @@ func TestFeedReportsOnlyChangedSets(t *testing.T) {
 		want []string
 		more bool
 	}{
-		{saying(a, b), []string{"a", "b"}, true},
-		{saying(a, setOf("kube", "b", catalog.Unhealthy)), []string{"b"}, false},
-		{saying(a, setOf("kube", "b", catalog.Unhealthy)), nil, false},
-		{saying(a), nil, true},
-		{saying(b), []string{"b"}, true},
+		{updateWith(a, b), []string{"a", "b"}, true},
+		{updateWith(a, setOf("kube", "b", catalog.Unhealthy)), []string{"b"}, false},
+		{updateWith(a, setOf("kube", "b", catalog.Unhealthy)), nil, false},
+		{updateWith(a), nil, true},
+		{updateWith(b), []string{"b"}, true},
 		{source.Update{Err: errors.New("away")}, nil, true},
-		{saying(a, b), []string{"a", "b"}, true},
-		{source.Update{Sets: saying(a, b).Sets, Prefixes: make([]catalog.ClientPrefix, 1)}, nil, true},
+		{updateWith(a, b), []string{"a", "b"}, true},
+		{source.Update{Sets: updateWith(a, b).Sets, Prefixes: make([]catalog.ClientPrefix, 1)}, nil, true},
 	} {
-		if n := f.note(&c.u); !slices.Equal(names(n.turned), c.want) || n.more != c.more {
-			t.Errorf("update %d touches %q and more is %v, expected %q and %v", i, names(n.turned), n.more, c.want, c.more)
+		if n := f.note(&c.u); !slices.Equal(names(n.healthChanged), c.want) || n.more != c.more {
+			t.Errorf("update %d touches %q and more is %v, expected %q and %v", i, names(n.healthChanged), n.more, c.want, c.more)
 		}
 	}
 }

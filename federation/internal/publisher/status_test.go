@@ -13,22 +13,22 @@ import (
 
 func TestSourceProblemsPredictTakeover(t *testing.T) {
 	cart, pay := setOf("file", "cart", catalog.Healthy), setOf("file", "pay", catalog.Healthy)
-	withNetwork := saying(cart, pay)
+	withNetwork := updateWith(cart, pay)
 	withNetwork.Prefixes = []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}}
 	for name, tt := range map[string]struct {
 		file source.Update
 		want []SourceStatus
 	}{
-		"the same file":     {saying(cart, pay), nil},
-		"a missing service": {saying(pay), []SourceStatus{{Origin: "file", Difference: Difference{Withdrawn: []string{"n/cart"}}}}},
-		"other endpoints and another service": {saying(setOf("file", "cart"), pay, setOf("file", "web")),
+		"the same file":     {updateWith(cart, pay), nil},
+		"a missing service": {updateWith(pay), []SourceStatus{{Origin: "file", Difference: Difference{Withdrawn: []string{"n/cart"}}}}},
+		"other endpoints and another service": {updateWith(setOf("file", "cart"), pay, setOf("file", "web")),
 			[]SourceStatus{{Origin: "file", Difference: Difference{Changed: []string{"n/cart"}, Added: []string{"n/web"}}}}},
 		"other client networks": {withNetwork, []SourceStatus{{Origin: "file", Networks: true}}},
 		"a mistake":             {source.Update{Err: errors.New("line 3: bad")}, []SourceStatus{{Origin: "file", Fault: "line 3: bad"}}},
 		"a blank file":          {source.Update{Silent: "the file is blank"}, []SourceStatus{{Origin: "file", Fault: "the file is blank"}}},
 	} {
 		p, _, _ := publisherOfSources(t, "file")
-		p.take(p.Feeds[0], saying(cart, pay))
+		p.take(p.Feeds[0], updateWith(cart, pay))
 		p.reconcile(t.Context())
 		p.owns = false
 		p.take(p.Feeds[0], tt.file)
@@ -51,21 +51,21 @@ func TestWithdrawalsAndChangesByATakeoverAreAudited(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file", "kube")
 	cart, pay := setOf("file", "cart", catalog.Healthy), setOf("file", "pay", catalog.Healthy)
 	for _, step := range []struct {
-		name string
-		feed int
-		term uint64
-		says source.Update
-		want []string
+		name   string
+		feed   int
+		term   uint64
+		update source.Update
+		want   []string
 	}{
-		{"the first file", 0, 256, saying(cart, pay), nil},
-		{"an edit of endpoints", 0, 256, saying(setOf("file", "cart"), pay), nil},
-		{"a takeover with other endpoints", 0, 512, saying(cart, pay), []string{"replace-services c: on taking over the cluster, the services file of replica a changes n/cart"}},
-		{"an edit that drops a service", 0, 512, saying(pay), []string{"withdraw-services c: the services file of replica a withdraws n/cart"}},
-		{"a new ServiceExport", 1, 512, saying(setOf("kube", "web")), nil},
-		{"a deleted ServiceExport", 1, 512, saying(), nil},
+		{"the first file", 0, 256, updateWith(cart, pay), nil},
+		{"an edit of endpoints", 0, 256, updateWith(setOf("file", "cart"), pay), nil},
+		{"a takeover with other endpoints", 0, 512, updateWith(cart, pay), []string{"replace-services c: on taking over the cluster, the services file of replica a changes n/cart"}},
+		{"an edit that drops a service", 0, 512, updateWith(pay), []string{"withdraw-services c: the services file of replica a withdraws n/cart"}},
+		{"a new ServiceExport", 1, 512, updateWith(setOf("kube", "web")), nil},
+		{"a deleted ServiceExport", 1, 512, updateWith(), nil},
 	} {
 		ledger.audit, p.owned.term = nil, step.term
-		p.take(p.Feeds[step.feed], step.says)
+		p.take(p.Feeds[step.feed], step.update)
 		p.reconcile(t.Context())
 		if !slices.Equal(ledger.audit, step.want) {
 			t.Errorf("%s: expected %q, found %q", step.name, step.want, ledger.audit)

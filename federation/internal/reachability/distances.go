@@ -105,7 +105,7 @@ func roundedOnce(published, measured map[string]time.Duration, regions []string)
 			known[region] = d
 		}
 	}
-	order := steady(published, known)
+	order := stabilize(published, known)
 	out := make(map[string]time.Duration, len(order))
 	last, before := time.Duration(0), ""
 	for _, region := range nearestFirst(order) {

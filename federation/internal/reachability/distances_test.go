@@ -9,24 +9,24 @@ import (
 )
 
 func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
-	type ways = map[string]time.Duration
+	type latencies = map[string]time.Duration
 	const ms = time.Millisecond
 	all := []string{"a", "b"}
-	far := ways{"a": 80 * ms, "b": 120 * ms}
+	far := latencies{"a": 80 * ms, "b": 120 * ms}
 	for name, c := range map[string]struct {
-		published, measured ways
+		published, measured latencies
 		regions             []string
 		after               time.Duration // when the latencies are published, or 0 for never
 	}{
 		"nothing is published":                {nil, far, all, firstDistance},
-		"a region is new":                     {ways{"a": 80 * ms}, far, all, firstDistance},
+		"a region is new":                     {latencies{"a": 80 * ms}, far, all, firstDistance},
 		"one is not measured yet":             {nil, nil, all, 0},
 		"as published":                        {far, far, all, 0},
-		"noise":                               {far, ways{"a": 93 * ms, "b": 101 * ms}, all, 0},
-		"one is clearly nearer":               {far, ways{"a": 80 * ms, "b": 90 * ms}, all, changedDistance},
-		"they are the other way round":        {far, ways{"a": 119 * ms, "b": 94 * ms}, all, changedDistance},
-		"the order is slightly wrong":         {ways{"a": 80 * ms, "b": 85 * ms}, ways{"a": 92 * ms, "b": 85 * ms}, all, changedDistance},
-		"one is silent":                       {far, ways{"b": 120 * ms}, all, 0},
+		"noise":                               {far, latencies{"a": 93 * ms, "b": 101 * ms}, all, 0},
+		"one is clearly nearer":               {far, latencies{"a": 80 * ms, "b": 90 * ms}, all, changedDistance},
+		"they are the other way round":        {far, latencies{"a": 119 * ms, "b": 94 * ms}, all, changedDistance},
+		"the order is slightly wrong":         {latencies{"a": 80 * ms, "b": 85 * ms}, latencies{"a": 92 * ms, "b": 85 * ms}, all, changedDistance},
+		"one is silent":                       {far, latencies{"b": 120 * ms}, all, 0},
 		"one is removed":                      {far, far, all[:1], changedDistance},
 		"there is no other region (any more)": {nil, nil, nil, 0},
 	} {
@@ -44,16 +44,16 @@ func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 }
 
 func TestDistanceFilterCorrectsASlowStartAtOnce(t *testing.T) {
-	type ways = map[string]time.Duration
+	type latencies = map[string]time.Duration
 	const ms = time.Millisecond
-	truth := ways{"virginia": 76 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms}
-	for name, c := range map[string]struct{ published, measured, want ways }{
-		"the nearest region seemed the farthest": {ways{"virginia": 400 * ms, "montreal": 300 * ms, "sao-paulo": 190 * ms}, truth, truth},
-		"the error is less than a fifth":         {ways{"virginia": 90 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms}, truth, truth},
-		"the order is right":                     {ways{"virginia": 76 * ms, "montreal": 82 * ms, "sao-paulo": 900 * ms}, truth, truth},
+	truth := latencies{"virginia": 76 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms}
+	for name, c := range map[string]struct{ published, measured, want latencies }{
+		"the nearest region seemed the farthest": {latencies{"virginia": 400 * ms, "montreal": 300 * ms, "sao-paulo": 190 * ms}, truth, truth},
+		"the error is less than a fifth":         {latencies{"virginia": 90 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms}, truth, truth},
+		"the order is right":                     {latencies{"virginia": 76 * ms, "montreal": 82 * ms, "sao-paulo": 900 * ms}, truth, truth},
 		"another region is congested meanwhile": {
-			ways{"virginia": 76 * ms, "montreal": 300 * ms, "sao-paulo": 190 * ms},
-			ways{"virginia": 500 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms}, truth,
+			latencies{"virginia": 76 * ms, "montreal": 300 * ms, "sao-paulo": 190 * ms},
+			latencies{"virginia": 500 * ms, "montreal": 82 * ms, "sao-paulo": 190 * ms}, truth,
 		},
 	} {
 		var filter DistanceFilter
@@ -89,11 +89,11 @@ func TestDistanceFilterPublishesOnceForUnreachableRegion(t *testing.T) {
 
 func TestDistanceFilterIsStableForSameMeasurements(t *testing.T) {
 	names := []string{"a", "b", "c", "d", "e"}
-	ways := rapid.MapOfN(rapid.SampledFrom(names), rapid.Map(rapid.IntRange(1, 50_000), func(us int) time.Duration {
+	latencies := rapid.MapOfN(rapid.SampledFrom(names), rapid.Map(rapid.IntRange(1, 50_000), func(us int) time.Duration {
 		return time.Duration(us) * time.Microsecond
 	}), 0, 5)
 	rapid.Check(t, func(t *rapid.T) {
-		before, measured := ways.Draw(t, "published"), ways.Draw(t, "measured")
+		before, measured := latencies.Draw(t, "published"), latencies.Draw(t, "measured")
 		first := rounded(before, measured, names)
 		if again := rounded(first, measured, names); differsClearly(first, again) {
 			t.Fatalf("measured again alike, %v would become %v", first, again)

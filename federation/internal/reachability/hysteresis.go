@@ -16,17 +16,17 @@ const noise = 2 * time.Millisecond
 // isClearlyNearer reports whether one round-trip time is shorter than another by more than noise.
 func isClearlyNearer(a, b time.Duration) bool { return b-a > noise }
 
-// steady adjusts measured round-trip times so that they keep the previous order, unless a change is clear. A
+// stabilize adjusts measured round-trip times so that they keep the previous order, unless a change is clear. A
 // region that keeps its rank behind a slightly more distant region gets that region's time. A new region is
 // ranked by its measurement.
-func steady(told, measured map[string]time.Duration) map[string]time.Duration {
+func stabilize(previous, measured map[string]time.Duration) map[string]time.Duration {
 	type distance struct {
 		region          string
 		place, measured time.Duration // place is the previously reported latency, or the measured one for a new region
 	}
 	left := make([]distance, 0, len(measured))
 	for region, d := range measured {
-		place, ok := told[region]
+		place, ok := previous[region]
 		if !ok {
 			place = d
 		}

@@ -14,32 +14,32 @@ import (
 )
 
 func TestHysteresisKeepsOrderUntilChangeIsClear(t *testing.T) {
-	type ways map[string]time.Duration
+	type latencies map[string]time.Duration
 	const ms, us = time.Millisecond, time.Microsecond
-	for name, c := range map[string]struct{ told, measured, want ways }{
-		"at first they are as measured":            {ways{}, ways{"a": 9 * ms, "b": 8 * ms}, ways{"a": 9 * ms, "b": 8 * ms}},
-		"noise in one place":                       {ways{"a": 300 * us, "b": 400 * us}, ways{"a": 700 * us, "b": 350 * us}, ways{"a": 700 * us, "b": 700*us + 1}},
-		"noise on a long way":                      {ways{"a": 100 * ms, "b": 110 * ms}, ways{"a": 102 * ms, "b": 100 * ms}, ways{"a": 102 * ms, "b": 102*ms + 1}},
-		"more than that":                           {ways{"a": 100 * ms, "b": 110 * ms}, ways{"a": 110 * ms, "b": 100 * ms}, ways{"a": 110 * ms, "b": 100 * ms}},
-		"both are farther than before":             {ways{"a": 10 * ms, "b": 11 * ms, "c": 20 * ms}, ways{"a": 40 * ms, "b": 39 * ms, "c": 20 * ms}, ways{"a": 40 * ms, "b": 40*ms + 1, "c": 20 * ms}},
-		"a row of which only the ends are far":     {ways{"a": 3 * ms, "b": 4 * ms, "c": 5 * ms}, ways{"a": 5 * ms, "b": 4 * ms, "c": 2500 * us}, ways{"b": 4 * ms, "c": 4*ms + 1, "a": 5 * ms}},
-		"one that was not measured before":         {ways{"a": 10 * ms}, ways{"a": 10 * ms, "b": 9 * ms}, ways{"b": 9 * ms, "a": 10 * ms}},
-		"one that is not measured any more":        {ways{"a": 10 * ms, "b": 11 * ms}, ways{"b": 12 * ms}, ways{"b": 12 * ms}},
-		"their order is kept, their times are not": {ways{"a": 10 * ms, "b": 30 * ms}, ways{"a": 12 * ms, "b": 60 * ms}, ways{"a": 12 * ms, "b": 60 * ms}},
+	for name, c := range map[string]struct{ previous, measured, want latencies }{
+		"at first they are as measured":            {latencies{}, latencies{"a": 9 * ms, "b": 8 * ms}, latencies{"a": 9 * ms, "b": 8 * ms}},
+		"noise in one place":                       {latencies{"a": 300 * us, "b": 400 * us}, latencies{"a": 700 * us, "b": 350 * us}, latencies{"a": 700 * us, "b": 700*us + 1}},
+		"noise on a long way":                      {latencies{"a": 100 * ms, "b": 110 * ms}, latencies{"a": 102 * ms, "b": 100 * ms}, latencies{"a": 102 * ms, "b": 102*ms + 1}},
+		"more than that":                           {latencies{"a": 100 * ms, "b": 110 * ms}, latencies{"a": 110 * ms, "b": 100 * ms}, latencies{"a": 110 * ms, "b": 100 * ms}},
+		"both are farther than before":             {latencies{"a": 10 * ms, "b": 11 * ms, "c": 20 * ms}, latencies{"a": 40 * ms, "b": 39 * ms, "c": 20 * ms}, latencies{"a": 40 * ms, "b": 40*ms + 1, "c": 20 * ms}},
+		"a row of which only the ends are far":     {latencies{"a": 3 * ms, "b": 4 * ms, "c": 5 * ms}, latencies{"a": 5 * ms, "b": 4 * ms, "c": 2500 * us}, latencies{"b": 4 * ms, "c": 4*ms + 1, "a": 5 * ms}},
+		"one that was not measured before":         {latencies{"a": 10 * ms}, latencies{"a": 10 * ms, "b": 9 * ms}, latencies{"b": 9 * ms, "a": 10 * ms}},
+		"one that is not measured any more":        {latencies{"a": 10 * ms, "b": 11 * ms}, latencies{"b": 12 * ms}, latencies{"b": 12 * ms}},
+		"their order is kept, their times are not": {latencies{"a": 10 * ms, "b": 30 * ms}, latencies{"a": 12 * ms, "b": 60 * ms}, latencies{"a": 12 * ms, "b": 60 * ms}},
 	} {
-		if diff := cmp.Diff(map[string]time.Duration(c.want), steady(c.told, c.measured)); diff != "" {
+		if diff := cmp.Diff(map[string]time.Duration(c.want), stabilize(c.previous, c.measured)); diff != "" {
 			t.Errorf("%s: (-want +got):\n%s", name, diff)
 		}
 	}
 }
 
 func TestHysteresisStaysCloseToMeasurements(t *testing.T) {
-	ways := rapid.MapOfN(rapid.SampledFrom([]string{"a", "b", "c", "d", "e"}), rapid.Map(rapid.IntRange(1, 50_000), func(us int) time.Duration {
+	latencies := rapid.MapOfN(rapid.SampledFrom([]string{"a", "b", "c", "d", "e"}), rapid.Map(rapid.IntRange(1, 50_000), func(us int) time.Duration {
 		return time.Duration(us) * time.Microsecond
 	}), 0, 5)
 	rapid.Check(t, func(t *rapid.T) {
-		told, measured := ways.Draw(t, "told"), ways.Draw(t, "measured")
-		got := steady(told, measured)
+		previous, measured := latencies.Draw(t, "told"), latencies.Draw(t, "measured")
+		got := stabilize(previous, measured)
 		for region, m := range measured {
 			if over := got[region] - m; over < 0 || isClearlyNearer(m, got[region]-5) {
 				t.Fatalf("%s is %s away and told to be %s", region, m, got[region])
@@ -53,18 +53,18 @@ func TestHysteresisStaysCloseToMeasurements(t *testing.T) {
 		if len(got) != len(measured) {
 			t.Fatalf("told of %d regions, expected %d", len(got), len(measured))
 		}
-		if again := steady(got, measured); !maps.Equal(again, got) {
+		if again := stabilize(got, measured); !maps.Equal(again, got) {
 			t.Fatalf("measured again alike, %v becomes %v", got, again)
 		}
 	})
 }
 
-// swaying is a Gossip with two regions that take turns at being nearer.
-type swaying struct{ times int }
+// alternatingGossip is a Gossip with two regions that take turns at being nearer.
+type alternatingGossip struct{ times int }
 
-func (*swaying) Reach() (map[string]bool, bool) { return nil, false }
+func (*alternatingGossip) Reach() (map[string]bool, bool) { return nil, false }
 
-func (s *swaying) RTTs() map[string]time.Duration {
+func (s *alternatingGossip) RTTs() map[string]time.Duration {
 	s.times++
 	near, far := time.Millisecond, 1500*time.Microsecond
 	if s.times%2 == 0 {
@@ -77,11 +77,11 @@ func (s *swaying) RTTs() map[string]time.Duration {
 // not change every second.
 func TestObserverKeepsOrderOfEquidistantRegions(t *testing.T) {
 	c := catalog.New("home", "home")
-	o := New(c, &swaying{}, nil, slog.New(slog.DiscardHandler))
-	o.tell(false, time.Now())
+	o := New(c, &alternatingGossip{}, nil, slog.New(slog.DiscardHandler))
+	o.publish(false, time.Now())
 	first := c.Conditions()
 	for range 10 {
-		o.tell(false, time.Now())
+		o.publish(false, time.Now())
 		if now := c.Conditions(); !locality.Equivalent(first, now) {
 			t.Fatalf("after %v services resolve otherwise with %v", first.RTT, now.RTT)
 		}

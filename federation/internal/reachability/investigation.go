@@ -309,13 +309,13 @@ func (q *investigation) anyAnswers(ctx context.Context, via *route, targets []pr
 	return len(answered) > 0
 }
 
-// ask probes the targets until ctx ends, and calls tell concurrently with each result. A local error is not a
+// ask probes the targets until ctx ends, and calls report concurrently with each result. A local error is not a
 // result.
-func (q *investigation) ask(ctx context.Context, via *route, targets []probe.Target, tell func(probe.Target, bool)) {
+func (q *investigation) ask(ctx context.Context, via *route, targets []probe.Target, report func(probe.Target, bool)) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	slots := make(chan struct{}, sweepWidth)
-	way := q.extraTimeout()
+	rtt := q.extraTimeout()
 	for _, t := range targets {
 		select {
 		case <-ctx.Done():
@@ -324,7 +324,7 @@ func (q *investigation) ask(ctx context.Context, via *route, targets []probe.Tar
 		}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			t.Check.Timeout = min(t.Check.Timeout, probeTimeout) + way
+			t.Check.Timeout = min(t.Check.Timeout, probeTimeout) + rtt
 			switch err := via.once(ctx, t); {
 			case ctx.Err() != nil:
 			case probe.IsInconclusive(err):
@@ -333,7 +333,7 @@ func (q *investigation) ask(ctx context.Context, via *route, targets []probe.Tar
 					q.log.Error("the endpoints of an unreachable region cannot be checked because of a problem on this machine; they keep their last state", "peer", q.region, "error", err)
 				})
 			default:
-				tell(t, err == nil)
+				report(t, err == nil)
 			}
 		})
 	}
@@ -349,12 +349,12 @@ func (q *investigation) extraTimeout() time.Duration {
 
 // reportSets passes the states of the targets' sets to the catalog.
 func (q *investigation) reportSets(part []probe.Target) {
-	told := map[catalog.SetKey]bool{}
+	reported := map[catalog.SetKey]bool{}
 	for _, t := range part {
-		if told[t.Set] {
+		if reported[t.Set] {
 			continue
 		}
-		told[t.Set] = true
+		reported[t.Set] = true
 		health := map[string]catalog.Health{}
 		for endpoint, s := range q.states[t.Set] {
 			if s.Health != catalog.Unknown {

@@ -15,19 +15,19 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// distant is a Gossip that reports this round-trip time to region r, or none if it is 0.
-type distant time.Duration
+// fixedRTTGossip is a Gossip that reports this round-trip time to region r, or none if it is 0.
+type fixedRTTGossip time.Duration
 
-func (d distant) Reach() (map[string]bool, bool) { return nil, false }
+func (d fixedRTTGossip) Reach() (map[string]bool, bool) { return nil, false }
 
-func (d distant) RTTs() map[string]time.Duration {
+func (d fixedRTTGossip) RTTs() map[string]time.Duration {
 	return map[string]time.Duration{"r": time.Duration(d)}
 }
 
-// far answers probes after three round trips, as over TLS.
-type far time.Duration
+// distantProber answers probes after three round trips, as over TLS.
+type distantProber time.Duration
 
-func (f far) once(ctx context.Context, t probe.Target) error {
+func (f distantProber) once(ctx context.Context, t probe.Target) error {
 	if time.Duration(f)*3 > t.Check.Timeout {
 		return errors.New("no answer")
 	}
@@ -46,7 +46,7 @@ func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name     string
-		rtt, way time.Duration
+		rtt, rtt time.Duration
 		answers  bool
 	}{
 		{"150 ms, measured", 150 * time.Millisecond, 150 * time.Millisecond, true},
@@ -55,7 +55,7 @@ func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 		{"so far that waiting would hold up the verdict", 5 * time.Second, 5 * time.Second, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			o := New(c, distant(tt.rtt), far(tt.way).once, slog.New(slog.DiscardHandler))
+			o := New(c, fixedRTTGossip(tt.rtt), distantProber(tt.rtt).once, slog.New(slog.DiscardHandler))
 			q := investigation{Observer: o, region: "r"}
 			if got := q.anyAnswers(t.Context(), &route{o.once, always}, quick(o)); got != tt.answers {
 				t.Errorf("expected that it answers: %v, found %v", tt.answers, got)
@@ -64,10 +64,10 @@ func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 	}
 }
 
-// stoppable answers probes while it is up, and else lets them time out.
-type stoppable struct{ down atomic.Bool }
+// stoppableProber answers probes while it is up, and else lets them time out.
+type stoppableProber struct{ down atomic.Bool }
 
-func (s *stoppable) once(ctx context.Context, t probe.Target) error {
+func (s *stoppableProber) once(ctx context.Context, t probe.Target) error {
 	if !s.down.Load() {
 		return nil
 	}
@@ -81,8 +81,8 @@ func (s *stoppable) once(ctx context.Context, t probe.Target) error {
 func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcatalog.Region(t, 500, 10)
-		workloads := &stoppable{}
-		o := New(c, distant(0), workloads.once, slog.New(slog.DiscardHandler))
+		workloads := &stoppableProber{}
+		o := New(c, fixedRTTGossip(0), workloads.once, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); o.investigate(ctx, ctx, "r") }()
@@ -112,7 +112,7 @@ func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
 
 func TestExtraTimeoutUsesPublishedLatency(t *testing.T) {
 	c := catalog.New("own", "own")
-	q := investigation{Observer: New(c, distant(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
+	q := investigation{Observer: New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
 	if found := q.extraTimeout(); found != trips*unknownTravelTime {
 		t.Errorf("expected a guess where nobody measured, found %v", found)
 	}
@@ -126,7 +126,7 @@ func TestExtraTimeoutUsesPublishedLatency(t *testing.T) {
 	if found := q.extraTimeout(); found != trips*90*time.Millisecond {
 		t.Errorf("expected what the region published, found %v", found)
 	}
-	q.gossip = distant(100 * time.Millisecond)
+	q.gossip = fixedRTTGossip(100 * time.Millisecond)
 	if found := q.extraTimeout(); found != trips*100*time.Millisecond {
 		t.Errorf("expected what was measured here, found %v", found)
 	}
@@ -134,7 +134,7 @@ func TestExtraTimeoutUsesPublishedLatency(t *testing.T) {
 
 func TestSweepsCoverEveryEndpoint(t *testing.T) {
 	c := testcatalog.Region(t, 130, 10)
-	q := investigation{Observer: New(c, distant(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
+	q := investigation{Observer: New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
 	for round := range 2 {
 		seen := map[probe.Key]bool{}
 		for len(seen) < 1300 {
@@ -168,10 +168,10 @@ func TestProbeSampleIgnoresPausedRounds(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := testcatalog.Region(t, 1, 1)
-				var stood, stalls atomic.Int64
+				var paused, stalls atomic.Int64
 				once := func(ctx context.Context, _ probe.Target) error {
 					if stalls.Add(1) <= tt.stalls {
-						stood.Add(int64(time.Second))
+						paused.Add(int64(time.Second))
 						return context.DeadlineExceeded
 					}
 					if tt.down {
@@ -179,8 +179,8 @@ func TestProbeSampleIgnoresPausedRounds(t *testing.T) {
 					}
 					return nil
 				}
-				o := New(c, distant(0), once, slog.New(slog.DiscardHandler))
-				o.clock = func() time.Time { return time.Now().Add(time.Duration(stood.Load())) }
+				o := New(c, fixedRTTGossip(0), once, slog.New(slog.DiscardHandler))
+				o.clock = func() time.Time { return time.Now().Add(time.Duration(paused.Load())) }
 				q := investigation{Observer: o, region: "r"}
 				if found := q.probeSample(t.Context()); found != tt.reach {
 					t.Errorf("expected %s, found %s", tt.reach, found)
@@ -192,7 +192,7 @@ func TestProbeSampleIgnoresPausedRounds(t *testing.T) {
 
 func BenchmarkInvestigation(b *testing.B) {
 	c := testcatalog.Region(b, 10_000, 10)
-	q := investigation{Observer: New(c, distant(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
+	q := investigation{Observer: New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
 	b.ReportAllocs()
 	for b.Loop() {
 		q.sample()
@@ -213,7 +213,7 @@ func TestInvestigationKeepsAFailedEndpointWithdrawnAfterTheRegionReturns(t *test
 					return nil
 				}
 				ctx, regionReturns := context.WithCancel(t.Context())
-				go New(c, distant(0), once, slog.New(slog.DiscardHandler)).investigate(ctx, t.Context(), "r")
+				go New(c, fixedRTTGossip(0), once, slog.New(slog.DiscardHandler)).investigate(ctx, t.Context(), "r")
 				health := func() catalog.Health { return c.Services()[0].Backends[0].Health[0] }
 				time.Sleep(5 * time.Second)
 				regionReturns()

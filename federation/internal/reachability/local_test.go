@@ -23,7 +23,7 @@ func TestLocalErrorsDoNotTakeARegionOrItsEndpointsOut(t *testing.T) {
 			}
 			return nil
 		}
-		o := New(testcatalog.Region(t, 2, 2), distant(0), once, slog.New(slog.DiscardHandler))
+		o := New(testcatalog.Region(t, 2, 2), fixedRTTGossip(0), once, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go o.investigate(ctx, ctx, "r")

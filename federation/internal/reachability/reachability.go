@@ -41,7 +41,7 @@ type Observer struct {
 	verdicts       map[string]catalog.Reach
 	since          map[string]time.Time
 	investigations map[string]context.CancelFunc
-	told           catalog.Reachability
+	published      catalog.Reachability
 }
 
 // New returns an observer that reports to the catalog. It calls once to probe an endpoint.
@@ -63,7 +63,7 @@ func (o *Observer) Run(ctx context.Context) error {
 			}
 		}
 		o.closeAnswered(silent)
-		o.tell(isolated, time.Now())
+		o.publish(isolated, time.Now())
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (o *Observer) Knows(regions []string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return !slices.ContainsFunc(regions, func(region string) bool {
-		return o.told.RTT[region] == 0 && o.told.Regions[region] < catalog.ControlPlaneLost
+		return o.published.RTT[region] == 0 && o.published.Regions[region] < catalog.ControlPlaneLost
 	})
 }
 
@@ -115,14 +115,14 @@ func (o *Observer) closeAnswered(silent map[string]bool) {
 	}
 }
 
-// tell passes the regions' states to the catalog when they or the latencies have changed.
-func (o *Observer) tell(isolated bool, now time.Time) {
+// publish passes the regions' states to the catalog when they or the latencies have changed.
+func (o *Observer) publish(isolated bool, now time.Time) {
 	o.mu.Lock()
 	// If the workloads of an unreachable region answer, this replica's network works.
 	isolated = isolated && !slices.Contains(slices.Collect(maps.Values(o.verdicts)), catalog.ControlPlaneLost) && !mayBeAlive(o.catalog.Conditions(), o.verdicts)
-	r := catalog.Reachability{Regions: maps.Clone(o.verdicts), RTT: steady(o.told.RTT, o.gossip.RTTs()), Isolated: isolated}
-	same := r.Isolated == o.told.Isolated && maps.Equal(r.Regions, o.told.Regions) && maps.Equal(r.RTT, o.told.RTT)
-	o.told = r
+	r := catalog.Reachability{Regions: maps.Clone(o.verdicts), RTT: stabilize(o.published.RTT, o.gossip.RTTs()), Isolated: isolated}
+	same := r.Isolated == o.published.Isolated && maps.Equal(r.Regions, o.published.Regions) && maps.Equal(r.RTT, o.published.RTT)
+	o.published = r
 	o.mu.Unlock()
 	if !same {
 		o.catalog.SetReachability(r, now)

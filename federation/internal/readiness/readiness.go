@@ -123,11 +123,11 @@ func (r *Readiness) warnings() []string {
 
 // Report calls waiting with the conditions that keep the replica from being ready, at once and at every change.
 func (r *Readiness) Report(ctx context.Context, waiting func([]string)) error {
-	told := []string{"to be told"}
+	previous := []string{"to be told"}
 	for {
-		if now := r.WaitingFor(); !slices.Equal(now, told) {
+		if now := r.WaitingFor(); !slices.Equal(now, previous) {
 			waiting(now)
-			told = now
+			previous = now
 		}
 		if !wait.Poll(ctx, 100*time.Millisecond) {
 			return nil

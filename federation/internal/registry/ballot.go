@@ -22,8 +22,8 @@ const (
 
 // ballot has the votes of all regions except the one being removed.
 type ballot struct {
-	going, authority string
-	votes            map[string]vote
+	target, authority string
+	votes             map[string]vote
 	// withoutSilent is true if an operator of the authority region has confirmed, and excludes unreachable
 	// regions from the vote. Otherwise no region could be removed once half of the regions are lost.
 	withoutSilent bool
@@ -51,15 +51,15 @@ func (b ballot) carried() bool { return 2*len(b.with(agrees)) > b.voters() }
 
 // refusal explains which votes are missing, and what to do.
 func (b ballot) refusal() string {
-	said := fmt.Sprintf("expected %d of %d other regions to agree that %s is removed, found %d", b.voters()/2+1, b.voters(), b.going, len(b.with(agrees)))
+	message := fmt.Sprintf("expected %d of %d other regions to agree that %s is removed, found %d", b.voters()/2+1, b.voters(), b.target, len(b.with(agrees)))
 	if hear := b.with(declines); len(hear) > 0 {
-		said += fmt.Sprintf("; it is still reachable from %s: stop its replicas, or run this with --force there within an hour", strings.Join(hear, ", "))
+		message += fmt.Sprintf("; it is still reachable from %s: stop its replicas, or run this with --force there within an hour", strings.Join(hear, ", "))
 	}
 	if slow := b.with(unanswered); len(slow) > 0 {
-		said += fmt.Sprintf("; no vote came from %s: try again, and see federator check", strings.Join(slow, ", "))
+		message += fmt.Sprintf("; no vote came from %s: try again, and see federator check", strings.Join(slow, ", "))
 	}
 	if lost := b.with(silent); len(lost) > 0 && !b.withoutSilent {
-		said += fmt.Sprintf("; %s cannot be reached: fix that, or pass --force in the authority region %s to continue anyway", strings.Join(lost, ", "), b.authority)
+		message += fmt.Sprintf("; %s cannot be reached: fix that, or pass --force in the authority region %s to continue anyway", strings.Join(lost, ", "), b.authority)
 	}
-	return said
+	return message
 }

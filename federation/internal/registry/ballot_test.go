@@ -20,7 +20,7 @@ func TestRemovalRequiresMajorityOfOtherRegions(t *testing.T) {
 		"an older build has none":  {votes: []vote{agrees, outdated}},
 		"nor does it agree":        {votes: []vote{declines, outdated, outdated}, refusal: "expected 1 of 1"},
 	} {
-		b := ballot{going: "x", authority: "a", votes: map[string]vote{}, withoutSilent: c.withoutSilent}
+		b := ballot{target: "x", authority: "a", votes: map[string]vote{}, withoutSilent: c.withoutSilent}
 		for i, v := range c.votes {
 			b.votes[string(rune('a'+i))] = v
 		}

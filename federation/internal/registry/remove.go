@@ -86,15 +86,15 @@ func (a *Registry) removeHere(ctx context.Context, region string, meta state.Met
 		return nil, err
 	}
 	var removal state.Command = &state.RemoveRegion{Region: region}
-	going := a.Region.Record(region)
-	if going == nil {
-		if going = a.unregisteredRecord(region); going == nil {
+	target := a.Region.Record(region)
+	if target == nil {
+		if target = a.unregisteredRecord(region); target == nil {
 			return nil, state.FromCode(state.ErrNotFound.Code, fmt.Sprintf("region %.64q is not registered", region))
 		}
-		removal = &state.RegisterRegion{Region: region, Founder: going.Founder, Epoch: going.Epoch, Removed: true}
+		removal = &state.RegisterRegion{Region: region, Founder: target.Founder, Epoch: target.Epoch, Removed: true}
 	}
-	if !going.Removed && !going.Authority { // no vote is needed otherwise, because Raft ignores or refuses the command
-		if err := a.collectVotes(ctx, going); err != nil {
+	if !target.Removed && !target.Authority { // no vote is needed otherwise, because Raft ignores or refuses the command
+		if err := a.collectVotes(ctx, target); err != nil {
 			return nil, err
 		}
 	}
@@ -124,26 +124,26 @@ func (a *Registry) unregisteredRecord(region string) (record *catalog.Region) {
 }
 
 // collectVotes asks the other regions, and returns as soon as most of them agree.
-func (a *Registry) collectVotes(ctx context.Context, going *catalog.Region) error {
+func (a *Registry) collectVotes(ctx context.Context, target *catalog.Region) error {
 	type answer struct {
 		region string
 		vote   vote
 	}
 	ctx, cancel := context.WithTimeout(ctx, voteWithin)
 	defer cancel()
-	b := ballot{going: going.Name, authority: a.Members.Self.Region, votes: map[string]vote{}}
+	b := ballot{target: target.Name, authority: a.Members.Self.Region, votes: map[string]vote{}}
 	answers, asked := make(chan answer), 0
 	for _, region := range a.Members.Regions() {
-		if region != going.Name {
+		if region != target.Name {
 			b.votes[region] = unanswered
 			asked++
-			go func() { answers <- answer{region, a.voteOf(ctx, region, going)} }()
+			go func() { answers <- answer{region, a.voteOf(ctx, region, target)} }()
 		}
 	}
 	for range asked {
 		one := <-answers
 		if !b.carried() {
-			b.votes[one.region], b.withoutSilent = one.vote, a.confirmed(going.Name, going.Epoch)
+			b.votes[one.region], b.withoutSilent = one.vote, a.confirmed(target.Name, target.Epoch)
 		}
 		if b.carried() {
 			cancel()
@@ -152,14 +152,14 @@ func (a *Registry) collectVotes(ctx context.Context, going *catalog.Region) erro
 	if !b.carried() {
 		return rpc.Error(codes.FailedPrecondition, notAgreed, b.refusal())
 	}
-	a.Log.Info("a majority of regions agreed to remove a region", "peer", going.Name, "agreed", b.with(agrees))
+	a.Log.Info("a majority of regions agreed to remove a region", "peer", target.Name, "agreed", b.with(agrees))
 	return nil
 }
 
-func (a *Registry) voteOf(ctx context.Context, region string, going *catalog.Region) vote {
+func (a *Registry) voteOf(ctx context.Context, region string, target *catalog.Region) vote {
 	of := map[bool]vote{true: agrees, false: declines}
 	if region == a.Members.Self.Region {
-		return of[!slices.Contains(a.Members.Regions(), going.Name) || a.Agrees(ctx, going.Name, going.Epoch)]
+		return of[!slices.Contains(a.Members.Regions(), target.Name) || a.Agrees(ctx, target.Name, target.Epoch)]
 	}
 	known := a.Members.Of(region)
 	able := slices.DeleteFunc(slices.Clone(known), func(r catalog.Replica) bool { return r.MaxProtocol < state.TrustProtocol })
@@ -170,7 +170,7 @@ func (a *Registry) voteOf(ctx context.Context, region string, going *catalog.Reg
 		return outdated
 	}
 	answer, err := membership.Ask(ctx, a.Peers, able, voteWithin/2, func(ctx context.Context, c *grpc.ClientConn) (*pb.VoteOnRemovalResponse, error) {
-		return pb.NewFederationClient(c).VoteOnRemoval(ctx, &pb.VoteOnRemovalRequest{Region: going.Name, Epoch: going.Epoch})
+		return pb.NewFederationClient(c).VoteOnRemoval(ctx, &pb.VoteOnRemovalRequest{Region: target.Name, Epoch: target.Epoch})
 	})
 	if err != nil {
 		return unanswered

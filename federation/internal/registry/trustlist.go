@@ -109,12 +109,12 @@ func newestList(a, b identity.List) identity.List {
 // entries have the epoch in which the region was created, which a recovery does not change.
 func listed(region string, registered *x509.Certificate, plan *rotation.Plan) (out []identity.ListedIntermediate) {
 	_, epoch, _ := identity.RegionOf(registered) // the federation's root issued this certificate, so it names a region
-	line := plan.Region(region)
-	if line == nil || line.Epoch < epoch {
+	history := plan.Region(region)
+	if history == nil || history.Epoch < epoch {
 		return []identity.ListedIntermediate{{Region: region, Epoch: epoch, KeyID: identity.CertKeyID(registered)}}
 	}
-	for _, k := range line.Listed() {
-		out = append(out, identity.ListedIntermediate{Region: region, Epoch: line.Epoch, KeyID: k.ID})
+	for _, k := range history.Listed() {
+		out = append(out, identity.ListedIntermediate{Region: region, Epoch: history.Epoch, KeyID: k.ID})
 	}
 	return out
 }

@@ -91,7 +91,7 @@ func (c *certificates) current(now time.Time) (out xdsclients.Certificates) {
 		out.Overdue = append(out.Overdue, *listed)
 	}
 	for from, a := range c.alerts {
-		if a.count >= minAlerts && a.goOn(now) {
+		if a.count >= minAlerts && a.ongoing(now) {
 			out.Distrusting = append(out.Distrusting, xdsclients.Distrusting{Address: from, Identity: c.identities[from]})
 		}
 	}

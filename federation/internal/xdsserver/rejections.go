@@ -39,8 +39,8 @@ func (a attempts) plus(now time.Time) attempts {
 
 func (a attempts) isForgotten(now time.Time) bool { return now.Sub(a.last) > rejectionValid }
 
-// goOn reports whether the client is probably still trying. One that was repaired may have connected to another replica.
-func (a attempts) goOn(now time.Time) bool {
+// ongoing reports whether the client is probably still trying. One that was repaired may have connected to another replica.
+func (a attempts) ongoing(now time.Time) bool {
 	return !a.isForgotten(now) && (a.count == 1 || now.Sub(a.last) <= max(4*a.longestPause, minRejectionValid))
 }
 
@@ -97,7 +97,7 @@ func (r *rejections) current(clients []*pb.XDSClient, now time.Time) []*pb.XDSRe
 	}
 	var out []*pb.XDSRejection
 	for key, one := range r.latest {
-		if one.goOn(now) {
+		if one.ongoing(now) {
 			out = append(out, &pb.XDSRejection{Identity: key.identity, Address: key.address,
 				Reason: one.reason, Time: timestamppb.New(one.last)})
 		}

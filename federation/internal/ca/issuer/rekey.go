@@ -19,16 +19,16 @@ const rekeyWithin = 3 * time.Second
 // followRekey replaces this replica's key when the plan says so. Each step can be repeated after a
 // crash: the next key is on disk before it is on record, and on record before it is used.
 func (c *Issuer) followRekey(ctx context.Context) error {
-	line := c.Plan().Region(c.Members.Self.Region)
-	if line == nil || line.Rekey <= c.rekeyed.Load() {
+	history := c.Plan().Region(c.Members.Self.Region)
+	if history == nil || history.Rekey <= c.rekeyed.Load() {
 		return nil
 	}
-	if noted, _ := c.Dir.Rekeyed(); noted.Round < line.Rekey {
-		if err := c.rekey(ctx, noted, line.Rekey); err != nil {
+	if noted, _ := c.Dir.Rekeyed(); noted.Round < history.Rekey {
+		if err := c.rekey(ctx, noted, history.Rekey); err != nil {
 			return fmt.Errorf("replace the key of this replica: %w", err)
 		}
 	}
-	c.rekeyed.Store(line.Rekey)
+	c.rekeyed.Store(history.Rekey)
 	return nil
 }
 

@@ -70,20 +70,22 @@ func FuzzUntag(f *testing.F) {
 
 func TestRevokerRequiresUntaintedQuorum(t *testing.T) {
 	for name, c := range map[string]struct {
-		voters, dependable, actor string
-		quorum                    bool
+		voters     []string // the first one leads
+		dependable []string // s is a standby
+		actor      string
+		quorum     bool
 	}{
-		"a tainted follower":           {voters: "bac", dependable: "ab", actor: "b", quorum: true},
-		"a tainted leader":             {voters: "acb", dependable: "bcs", actor: "b", quorum: true},
-		"two of three":                 {voters: "abc", dependable: "cs", actor: "c"},
-		"the only voter, which leads":  {voters: "a", dependable: "s", actor: "a"},
-		"one of two during a handover": {voters: "ab", dependable: "a", actor: "a"},
+		"a tainted follower":           {voters: []string{"b", "a", "c"}, dependable: []string{"a", "b"}, actor: "b", quorum: true},
+		"a tainted leader":             {voters: []string{"a", "c", "b"}, dependable: []string{"b", "c", "s"}, actor: "b", quorum: true},
+		"two of three":                 {voters: []string{"a", "b", "c"}, dependable: []string{"c", "s"}, actor: "c"},
+		"the only voter, which leads":  {voters: []string{"a"}, dependable: []string{"s"}, actor: "a"},
+		"one of two during a handover": {voters: []string{"a", "b"}, dependable: []string{"a"}, actor: "a"},
 	} {
 		servers := []state.Server{{ID: "s.disk"}}
-		for _, voter := range c.voters { // the first one leads
-			servers = append(servers, state.Server{ID: string(voter) + ".disk", Voter: true})
+		for _, voter := range c.voters {
+			servers = append(servers, state.Server{ID: voter + ".disk", Voter: true})
 		}
-		dependable := func(name string) bool { return strings.Contains(c.dependable, name) }
+		dependable := func(name string) bool { return slices.Contains(c.dependable, name) }
 		if who, quorum := actor(servers, servers[1].ID, dependable), hasQuorum(servers, dependable); who != c.actor || quorum != c.quorum {
 			t.Errorf("%s: expected %s to act and a quorum to be %t, found %s and %t", name, c.actor, c.quorum, who, quorum)
 		}

@@ -119,11 +119,11 @@ func (k *Key) upstreamCertificate() (issuer, serial string) {
 
 // toRevoke lists the upstream certificates through which programs that trust only the upstream CA still
 // accept a stolen key.
-func (p *Plan) toRevoke() (said []string) {
+func (p *Plan) toRevoke() (effects []string) {
 	for _, k := range p.Root.Listed() {
 		if issuer, serial := k.upstreamCertificate(); k.Tainted && serial != "" {
-			said = append(said, fmt.Sprintf("Ask %s to revoke its certificate with serial number %s.", issuer, serial))
+			effects = append(effects, fmt.Sprintf("Ask %s to revoke its certificate with serial number %s.", issuer, serial))
 		}
 	}
-	return said
+	return effects
 }

@@ -27,7 +27,7 @@ func (h *HeldJWT) lacks(k *Key) bool {
 }
 
 // JWTOf returns the history of a region's JWT keys, or nil.
-func (p *Plan) JWTOf(region string) *KeyHistory { return p.line(JWT, region) }
+func (p *Plan) JWTOf(region string) *KeyHistory { return p.history(JWT, region) }
 
 // JWTKeys returns the keys of all regions that verify tokens.
 func (p *Plan) JWTKeys() (keys []bundle.JWTKey) {
@@ -167,31 +167,31 @@ func (p *Plan) beginJWT(l *KeyHistory, o Order) {
 }
 
 // rotateJWT is [Plan.Rotate] for the regions of some CAs.
-func (p *Plan) rotateJWT(of []*KeyHistory, o Order) (said []string, err error) {
+func (p *Plan) rotateJWT(of []*KeyHistory, o Order) (effects []string, err error) {
 	changed := false
 	for _, ca := range of {
 		switch l := p.JWTOf(ca.Region); {
 		case l == nil:
-			said = append(said, "Region "+ca.Region+" has no JWT key yet.")
+			effects = append(effects, "Region "+ca.Region+" has no JWT key yet.")
 		case l.Round != 0 || len(o.Without) > 0 && !o.WithoutWorkloads && l.awaitsRetirement():
 			l.continueWithout(o)
-			said, changed = append(said, "The rotation of the "+name(JWT, l.Region)+" is already under way."), true
+			effects, changed = append(effects, "The rotation of the "+name(JWT, l.Region)+" is already under way."), true
 		case len(l.Listed()) >= maxListed:
-			said = append(said, fmt.Sprintf("Region %s keeps its JWT key, because %d older keys still verify tokens. The oldest is removed within an hour of its last token: try again then.", l.Region, len(l.Listed())-1))
+			effects = append(effects, fmt.Sprintf("Region %s keeps its JWT key, because %d older keys still verify tokens. The oldest is removed within an hour of its last token: try again then.", l.Region, len(l.Listed())-1))
 		default:
 			p.beginJWT(l, o)
-			said, changed = append(said, "The "+name(JWT, l.Region)+" is replaced."), true
+			effects, changed = append(effects, "The "+name(JWT, l.Region)+" is replaced."), true
 		}
 	}
 	if !changed {
-		return nil, fmt.Errorf("no key was replaced. %s", strings.Join(said, " "))
+		return nil, fmt.Errorf("no key was replaced. %s", strings.Join(effects, " "))
 	}
 	signs := "once it has been in every bundle for " + brief.Span(refreshesAhead*p.Policy.Lifetimes().Refresh)
 	if o.WithoutWorkloads {
 		signs = "as soon as every replica has it"
 	}
-	said = append(said, "A new key signs "+signs+". The old key verifies its tokens for another hour; only a taint of the region's CA removes it earlier.")
-	return append(said, p.pauseNotice()...), nil
+	effects = append(effects, "A new key signs "+signs+". The old key verifies its tokens for another hour; only a taint of the region's CA removes it earlier.")
+	return append(effects, p.pauseNotice()...), nil
 }
 
 // awaitsRetirement reports whether a replica may still sign with an old JWT key.

@@ -2,122 +2,122 @@ package rotation
 
 import (
 	"crypto/rsa"
-	"fmt"
 	"math/big"
 	"slices"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
 )
 
-// outside has two regions whose CAs never change, and whose replicas acknowledge immediately.
-type outside struct {
+// fixture has two regions whose CAs never change, and whose replicas acknowledge immediately.
+type fixture struct {
 	World
 	t    *testing.T
 	made int64
 }
 
-func newOutside(t *testing.T) *outside {
+func newFixture(t *testing.T) *fixture {
 	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
-	o := &outside{t: t, World: World{Now: now, Plan: New("east", Key{ID: identity.KeyID{1}, NotAfter: now.Add(usualRoot)}, now)}}
+	f := &fixture{t: t, World: World{Now: now, Plan: New("east", Key{ID: identity.KeyID{1}, NotAfter: now.Add(usualRoot)}, now)}}
 	for i, name := range []string{"east", "west"} {
-		o.Members = append(o.Members, Member{Name: name, Report: &Report{JWT: &HeldJWT{}, Acks: []Ack{{Replica: "a", Sequence: 1}}}})
-		o.Plan.Apply(Step{Action: Adopt, Level: Intermediate, Region: name, Key: Key{ID: identity.KeyID{2, byte(i)}}}, now)
+		f.Members = append(f.Members, Member{Name: name, Report: &Report{JWT: &HeldJWT{}, Acks: []Ack{{Replica: "a", Sequence: 1}}}})
+		f.Plan.Apply(Step{Action: Adopt, Level: Intermediate, Region: name, Key: Key{ID: identity.KeyID{2, byte(i)}}}, now)
 	}
-	o.pass(0)
-	return o
+	f.advance(0)
+	return f
 }
 
-// pass advances the time, and then applies all steps of JWT keys that are due.
-func (o *outside) pass(d time.Duration) {
-	o.Now = o.Now.Add(d)
+// advance advances the time, and then applies all steps of JWT keys that are due.
+func (f *fixture) advance(d time.Duration) {
+	f.Now = f.Now.Add(d)
 	for range 8 {
-		o.Plan = o.Plan.Successor()
-		for i := range o.Members {
-			m := &o.Members[i]
-			if step, _ := o.nextJWT(m); step != nil {
-				o.Plan.Apply(*step, o.Now)
+		f.Plan = f.Plan.Successor()
+		for i := range f.Members {
+			m := &f.Members[i]
+			if step, _ := f.nextJWT(m); step != nil {
+				f.Plan.Apply(*step, f.Now)
 			}
 			if m.Report == nil {
 				continue
 			}
-			m.Report.Acks[0].Plan = o.Plan.Version
-			if l := o.Plan.JWTOf(m.Name); l.Round > m.Report.JWT.Round {
-				o.made += 2
-				public, _ := identity.MarshalPublic(&rsa.PublicKey{N: new(big.Int).SetBit(big.NewInt(o.made+1), 2047, 1), E: 65537})
+			m.Report.Acks[0].Plan = f.Plan.Version
+			if l := f.Plan.JWTOf(m.Name); l.Round > m.Report.JWT.Round {
+				f.made += 2
+				public, _ := identity.MarshalPublic(&rsa.PublicKey{N: new(big.Int).SetBit(big.NewInt(f.made+1), 2047, 1), E: 65537})
 				m.Report.JWT = &HeldJWT{Keys: append(m.Report.JWT.Keys, public), Round: l.Round}
 			}
 		}
 	}
 }
 
-func (o *outside) has(phases string) {
-	o.t.Helper()
-	var found []string
-	for _, k := range o.Plan.JWTOf("west").Listed() {
-		found = append(found, string(k.Phase))
+func (f *fixture) expectJWTPhases(want ...Phase) {
+	f.t.Helper()
+	var got []Phase
+	for _, k := range f.Plan.JWTOf("west").Listed() {
+		got = append(got, k.Phase)
 	}
-	if got := strings.Join(found, " "); got != phases {
-		o.t.Fatalf("expected the keys of west to be %q, found %q", phases, got)
+	if diff := cmp.Diff(want, got); diff != "" {
+		f.t.Fatalf("phases of the JWT keys of west (-want +got):\n%s", diff)
 	}
 }
 
 func TestAJWTKeyIsPublishedADayAheadAndOutlastsItsTokens(t *testing.T) {
-	o := newOutside(t)
-	o.has("active")
-	o.pass(14 * brief.Day)
-	o.has("active published")
-	o.pass(brief.Day - time.Second)
-	o.has("active published")
-	o.pass(time.Second)
-	o.has("old active")
-	o.pass(time.Hour - time.Second)
-	o.has("old active")
-	o.pass(time.Second)
-	o.has("active")
-	if o.Plan.Begun || len(o.Plan.JWTKeys()) != 2 {
-		t.Errorf("expected the way back open, and a key of each region; found %t, %d", o.Plan.Begun, len(o.Plan.JWTKeys()))
+	f := newFixture(t)
+	f.expectJWTPhases(Active)
+	f.advance(14 * brief.Day)
+	f.expectJWTPhases(Active, Published)
+	f.advance(brief.Day - time.Second)
+	f.expectJWTPhases(Active, Published)
+	f.advance(time.Second)
+	f.expectJWTPhases(Old, Active)
+	f.advance(time.Hour - time.Second)
+	f.expectJWTPhases(Old, Active)
+	f.advance(time.Second)
+	f.expectJWTPhases(Active)
+	if f.Plan.Begun || len(f.Plan.JWTKeys()) != 2 {
+		t.Errorf("expected the way back open, and a key of each region; found %t, %d", f.Plan.Begun, len(f.Plan.JWTKeys()))
 	}
 }
 
 func TestAJWTKeyWaitsForASilentRegion(t *testing.T) {
-	o := newOutside(t)
-	east := o.Members[0].Report
-	o.Members[0].Report = nil
-	if _, err := o.Plan.Rotate(Order{Level: JWT, Region: "west"}); err != nil {
+	f := newFixture(t)
+	east := f.Members[0].Report
+	f.Members[0].Report = nil
+	if _, err := f.Plan.Rotate(Order{Level: JWT, Region: "west"}); err != nil {
 		t.Fatal(err)
 	}
-	o.pass(0)
-	o.pass(30 * brief.Day)
-	o.has("active published")
-	o.Members[0].Report = east
-	o.pass(0)
-	o.has("old active")
+	f.advance(0)
+	f.advance(30 * brief.Day)
+	f.expectJWTPhases(Active, Published)
+	f.Members[0].Report = east
+	f.advance(0)
+	f.expectJWTPhases(Old, Active)
 }
 
 func TestLostAndStolenJWTKeysAreReplacedAtOnce(t *testing.T) {
-	o := newOutside(t)
-	o.Members[1].Report.JWT = &HeldJWT{} // restored from a backup
-	o.pass(0)
-	o.has("old active")
+	f := newFixture(t)
+	f.Members[1].Report.JWT = &HeldJWT{} // restored from a backup
+	f.advance(0)
+	f.expectJWTPhases(Old, Active)
 
-	before := o.Plan.JWTOf("west").Active().ID
-	o.Plan = o.Plan.Successor()
-	o.Plan.Taint(Order{Level: Intermediate, Region: "west"}, o.Now)
-	o.has("")
-	if step, _ := o.nextJWT(&o.Members[1]); step != nil {
+	before := f.Plan.JWTOf("west").Active().ID
+	f.Plan = f.Plan.Successor()
+	f.Plan.Taint(Order{Level: Intermediate, Region: "west"}, f.Now)
+	f.expectJWTPhases()
+	if step, _ := f.nextJWT(&f.Members[1]); step != nil {
 		t.Errorf("expected no key from before the taint to be taken, found %v", step.Action)
 	}
-	if o.pass(0); o.Plan.JWTOf("west").Active().ID == before {
+	if f.advance(0); f.Plan.JWTOf("west").Active().ID == before {
 		t.Error("expected another key")
 	}
-	o.has("active")
+	f.expectJWTPhases(Active)
 
-	o.Plan.Apply(Step{Action: Forget, Level: Intermediate, Region: "west"}, o.Now)
-	if n := len(o.Plan.JWTKeys()); n != 1 {
+	f.Plan.Apply(Step{Action: Forget, Level: Intermediate, Region: "west"}, f.Now)
+	if n := len(f.Plan.JWTKeys()); n != 1 {
 		t.Errorf("expected no key of a removed region, found %d in all", n)
 	}
 }
@@ -133,16 +133,16 @@ func TestRootRotationWaitsForPartners(t *testing.T) {
 		"by an operator":            {fetched: true, order: Order{Level: Root}, want: 25 * time.Minute},
 		"who does not wait":         {fetched: true, order: Order{Level: Root, WithoutWorkloads: true}},
 	} {
-		o := newOutside(t)
-		o.Now = o.Plan.Due(Root, o.Plan.Root.Active())
+		f := newFixture(t)
+		f.Now = f.Plan.Due(Root, f.Plan.Root.Active())
 		if c.fetched { // a month ago
-			o.Members[1].Report.Holders = Holders{}.With(o.Now, Holder{Kind: Partners, Until: o.Now.Add(30 * brief.Day)})
+			f.Members[1].Report.Holders = Holders{}.With(f.Now, Holder{Kind: Partners, Until: f.Now.Add(30 * brief.Day)})
 		}
-		o.Plan.begin(&o.Plan.Root, c.order)
-		o.Plan.Root.Keys = append(o.Plan.Root.Keys, Key{ID: identity.KeyID{3}, Phase: Published, Since: o.Now, Listed: 1})
+		f.Plan.begin(&f.Plan.Root, c.order)
+		f.Plan.Root.Keys = append(f.Plan.Root.Keys, Key{ID: identity.KeyID{3}, Phase: Published, Since: f.Now, Listed: 1})
 		var got time.Duration
-		if step, waits := Advance(&o.Plan.Root, o.World); step == nil {
-			got = waits[0].Until.Sub(o.Now)
+		if step, waits := Advance(&f.Plan.Root, f.World); step == nil {
+			got = waits[0].Until.Sub(f.Now)
 		}
 		if got != c.want {
 			t.Errorf("%s: expected a wait of %s, found %s", name, c.want, got)
@@ -151,24 +151,24 @@ func TestRootRotationWaitsForPartners(t *testing.T) {
 }
 
 func TestRootRotationWaitsForUpstreamCertificate(t *testing.T) {
-	o := newOutside(t)
-	root, end := &o.Plan.Root, o.Now.Add(3*usualRoot)
-	if _, err := o.Plan.Import(Step{Action: Prepare, Level: Root, Key: Key{ID: identity.KeyID{3}, Upstream: &identity.Upstream{NotAfter: end}}}, o.Now); err != nil {
+	f := newFixture(t)
+	root, end := &f.Plan.Root, f.Now.Add(3*usualRoot)
+	if _, err := f.Plan.Import(Step{Action: Prepare, Level: Root, Key: Key{ID: identity.KeyID{3}, Upstream: &identity.Upstream{NotAfter: end}}}, f.Now); err != nil {
 		t.Fatal(err)
 	}
-	o.Plan.Apply(Step{Action: Activate, Level: Root, Key: Key{ID: identity.KeyID{3}}}, o.Now)
-	o.Now = end.Add(-askAhead - time.Second)
-	if fmt.Sprint(o.prepare(root)) != "<nil> []" {
+	f.Plan.Apply(Step{Action: Activate, Level: Root, Key: Key{ID: identity.KeyID{3}}}, f.Now)
+	f.Now = end.Add(-askAhead - time.Second)
+	if step, waits := f.prepare(root); step != nil || len(waits) > 0 {
 		t.Fatal("expected nothing to be due before the last 90 days")
 	}
-	o.Now = end.Add(-askAhead)
-	step, _ := o.prepare(root)
-	o.Plan.Apply(*step, o.Now)
-	if step, waits := o.prepare(root); step != nil || !slices.Equal(waits, []Wait{{Why: Unsigned, Until: end}}) {
+	f.Now = end.Add(-askAhead)
+	step, _ := f.prepare(root)
+	f.Plan.Apply(*step, f.Now)
+	if step, waits := f.prepare(root); step != nil || !slices.Equal(waits, []Wait{{Why: Unsigned, Until: end}}) {
 		t.Errorf("expected a wait for the certificate, found %v, %v", step, waits)
 	}
-	o.Plan.Detach()
-	if step, _ := o.prepare(root); step == nil || step.Action != Prepare {
+	f.Plan.Detach()
+	if step, _ := f.prepare(root); step == nil || step.Action != Prepare {
 		t.Errorf("expected a root of its own, found %v", step)
 	}
 }

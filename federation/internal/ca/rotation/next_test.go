@@ -63,7 +63,7 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 
 func TestCertificatesAreRenewedWhileRegionIsUnreachable(t *testing.T) {
 	f := newFederation(t, 1, Policy{})
-	if err := f.live(30, func() {}); err != nil || f.trust.plan.Root.Active().NotAfter.After(f.now.AddDate(1, 0, 0)) {
+	if err := f.simulate(30, func() {}); err != nil || f.trust.plan.Root.Active().NotAfter.After(f.now.AddDate(1, 0, 0)) {
 		t.Fatalf("expected a root of one year within a month, found %v, %v", f.trust.plan.Root, err)
 	}
 	f.regions[2].cutUntil = f.now.AddDate(5, 0, 0)
@@ -80,7 +80,7 @@ func TestTaintedCAIsEventuallyRejected(t *testing.T) {
 	thief, plan := &party{Chain: f.regions[1].parties[0].Chain, ends: f.now.AddDate(1, 0, 0)}, f.trust.plan.Successor()
 	plan.Taint(Order{Level: Intermediate, Region: "south"}, f.now)
 	f.publish(plan)
-	if err := f.live(14, func() {}); err != nil {
+	if err := f.simulate(14, func() {}); err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range f.regions {

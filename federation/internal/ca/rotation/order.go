@@ -28,22 +28,22 @@ type Order struct {
 func (o Order) Forces() bool { return len(o.Without) > 0 || o.WithoutWorkloads }
 
 // Risks describes the consequences of skipping them.
-func (o Order) Risks() (said []string) {
+func (o Order) Risks() (effects []string) {
 	if len(o.Without) > 0 {
-		said = append(said, fmt.Sprintf("The rotation skips unreachable and outdated replicas in %s. An unreachable replica catches up when it returns, and an outdated one when it is upgraded. Workloads there may be rejected until they renew.", strings.Join(o.Without, ", ")))
+		effects = append(effects, fmt.Sprintf("The rotation skips unreachable and outdated replicas in %s. An unreachable replica catches up when it returns, and an outdated one when it is upgraded. Workloads there may be rejected until they renew.", strings.Join(o.Without, ", ")))
 	}
 	switch {
 	case o.WithoutWorkloads && o.Level == JWT:
-		said = append(said, "The rotation does not wait for cached bundles. Workloads, clouds and other trust domains reject the new key's tokens until they fetch the keys again.")
+		effects = append(effects, "The rotation does not wait for cached bundles. Workloads, clouds and other trust domains reject the new key's tokens until they fetch the keys again.")
 	case o.WithoutWorkloads && o.Level != Leaf:
-		said = append(said, "The rotation does not wait for workloads and operators. Their connections may fail until they have new certificates.")
+		effects = append(effects, "The rotation does not wait for workloads and operators. Their connections may fail until they have new certificates.")
 	}
-	return said
+	return effects
 }
 
 // Rotate starts a rotation, or tells a running rotation what to skip.
 func (p *Plan) Rotate(o Order) ([]string, error) {
-	lines, err := p.ordered(o)
+	histories, err := p.ordered(o)
 	switch {
 	case err != nil:
 		return nil, err
@@ -51,9 +51,9 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 		p.GossipWanted, p.GossipWithout = true, o.Without
 		return []string{"The gossip key is replaced."}, nil
 	case o.Level == JWT:
-		return p.rotateJWT(lines, o)
+		return p.rotateJWT(histories, o)
 	case o.Level == Leaf:
-		for _, l := range lines {
+		for _, l := range histories {
 			l.Rekey, p.Begun = p.Version, true
 		}
 		return []string{"Each replica of " + cmp.Or(o.Region, "every region") + " creates a new key and gets a certificate for it. Workloads do so at each renewal."}, nil
@@ -63,31 +63,31 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 	if o.Level == Root && len(o.Without) > 0 {
 		p.Version += SkipLead
 	}
-	p.skipForTaint(lines, o.Without)
-	var said []string
-	goesOn := o.Forces() && slices.ContainsFunc(lines, func(l *KeyHistory) bool { return !l.Settled() })
-	for _, l := range lines {
+	p.skipForTaint(histories, o.Without)
+	var effects []string
+	goesOn := o.Forces() && slices.ContainsFunc(histories, func(l *KeyHistory) bool { return !l.Settled() })
+	for _, l := range histories {
 		switch {
 		case goesOn && l.Settled():
 		case goesOn || l.Round != 0:
 			l.continueWithout(o)
-			said = append(said, "The rotation of the "+name(l.Level, l.Region)+" is already under way.")
+			effects = append(effects, "The rotation of the "+name(l.Level, l.Region)+" is already under way.")
 		default:
 			p.begin(l, o)
-			said = append(said, fmt.Sprintf("The %s (%s) is replaced.", name(l.Level, l.Region), l.Active().ID.Short()))
+			effects = append(effects, fmt.Sprintf("The %s (%s) is replaced.", name(l.Level, l.Region), l.Active().ID.Short()))
 		}
 	}
 	if o.Level == Root && p.AwaitsUpstream() {
-		said = append(said, p.needsUpstream())
+		effects = append(effects, p.needsUpstream())
 	}
-	said = append(said, "A new key starts signing once it is trusted everywhere. The old key is removed once nothing that it signed is in use.")
+	effects = append(effects, "A new key starts signing once it is trusted everywhere. The old key is removed once nothing that it signed is in use.")
 	if o.Level == Root {
-		said = append(said, "federator cannot tell whether a program has loaded the new bundle. Restart programs that read it only at startup.")
+		effects = append(effects, "federator cannot tell whether a program has loaded the new bundle. Restart programs that read it only at startup.")
 	}
-	if slices.ContainsFunc(lines, (*KeyHistory).urgent) { // a pause does not delay the replacement of a tainted key
-		return said, nil
+	if slices.ContainsFunc(histories, (*KeyHistory).urgent) { // a pause does not delay the replacement of a tainted key
+		return effects, nil
 	}
-	return append(said, p.pauseNotice()...), nil
+	return append(effects, p.pauseNotice()...), nil
 }
 
 func (p *Plan) pauseNotice() []string {
@@ -145,22 +145,22 @@ func (p *Plan) TakeOver(region string, o Order, stolen bool, now time.Time) ([]s
 		return nil, fmt.Errorf("%d roots are still in use, and the trust list has no room for more; to remove the old ones, run in the authority region %s: federator ca rotate root --without-workloads", n, p.Authority)
 	}
 	spare := *p.ReadySpare()
-	said := []string{fmt.Sprintf("The spare root (%s) signs from now on in place of %s, and certifies the regions' CAs again. A new spare is sealed to the same recovery key.", spare.ID.Short(), p.Root.Active().ID.Short())}
+	effects := []string{fmt.Sprintf("The spare root (%s) signs from now on in place of %s, and certifies the regions' CAs again. A new spare is sealed to the same recovery key.", spare.ID.Short(), p.Root.Active().ID.Short())}
 	if p.HasUpstream {
-		said = append(said, "The upstream CA has not certified the spare root. Programs that trust only that CA reject the workloads until it has certified the next root: federator ca csr.")
+		effects = append(effects, "The upstream CA has not certified the spare root. Programs that trust only that CA reject the workloads until it has certified the next root: federator ca csr.")
 	}
 	if spare.Phase != Active {
-		said = append(said, "The spare root is not acknowledged everywhere yet. Workloads that lack it reject other workloads until they renew.")
+		effects = append(effects, "The spare root is not acknowledged everywhere yet. Workloads that lack it reject other workloads until they renew.")
 	}
 	if region != p.Authority {
-		said = append(said, fmt.Sprintf("Region %s becomes the authority. If %s returns it is an ordinary region; until then rotations wait for it, or for federator region remove %[2]s.", region, p.Authority))
+		effects = append(effects, fmt.Sprintf("Region %s becomes the authority. If %s returns it is an ordinary region; until then rotations wait for it, or for federator region remove %[2]s.", region, p.Authority))
 	}
 	for _, k := range p.Root.In(Prepared, Published) {
 		k.Phase, k.Since = Old, now
 	}
 	if stolen {
 		p.Root.taint(Active, Old)
-		said = append(append(said, "The old root leaves the bundles. A workload accepts it until its next renewal."), p.invalidatePins(o, now)...)
+		effects = append(append(effects, "The old root leaves the bundles. A workload accepts it until its next renewal."), p.invalidatePins(o, now)...)
 	}
 	p.Spare = KeyHistory{Level: Spare, Keys: slices.DeleteFunc(p.Spare.Keys, func(k Key) bool { return k.ID == spare.ID })}
 	p.Spare.taint(Prepared, Published)
@@ -169,7 +169,7 @@ func (p *Plan) TakeOver(region string, o Order, stolen bool, now time.Time) ([]s
 	p.begin(&p.Root, o)
 	p.Spare.continueWithout(o)
 	p.activate(&p.Root, p.Root.Key(spare.ID), now)
-	return said, nil
+	return effects, nil
 }
 
 // shortestPod is the shortest lifetime that Kubernetes accepts for a pod certificate.
@@ -183,31 +183,31 @@ func (p *Plan) SetPolicy(policy Policy) ([]string, error) {
 	before := p.Policy
 	p.Policy = policy
 	l := policy.Lifetimes()
-	said := []string{fmt.Sprintf("Roots live %s. Regions' CAs live %s and are replaced every %s. Replicas' certificates live %s, workloads' %s.",
+	effects := []string{fmt.Sprintf("Roots live %s. Regions' CAs live %s and are replaced every %s. Replicas' certificates live %s, workloads' %s.",
 		brief.Span(l.Root), brief.Span(l.Intermediate), brief.Span(l.Every), brief.Span(l.Leaf), brief.Span(l.Workload))}
 	switch set := policy.Set.Workload; {
 	case set != 0 && set < shortestPod:
-		said = append(said, "Pods with a certificate from the kubelet still get "+brief.Span(shortestPod)+", because Kubernetes accepts no shorter lifetime.")
+		effects = append(effects, "Pods with a certificate from the kubelet still get "+brief.Span(shortestPod)+", because Kubernetes accepts no shorter lifetime.")
 	case set > identity.PodTTL:
-		said = append(said, "Pods with a certificate from the kubelet still get at most "+brief.Span(identity.PodTTL)+".")
+		effects = append(effects, "Pods with a certificate from the kubelet still get at most "+brief.Span(identity.PodTTL)+".")
 	}
 	if policy.Set.Refresh != before.Set.Refresh {
-		said = append(said, "Clients are asked to fetch the bundle every "+brief.Span(l.Refresh)+".")
+		effects = append(effects, "Clients are asked to fetch the bundle every "+brief.Span(l.Refresh)+".")
 	}
 	if policy.Issuer != before.Issuer {
-		said = append(said, fmt.Sprintf("The issuer of JWT SVIDs is %s from now on. Relying parties must use exactly this URL.", cmp.Or(policy.Issuer, "none")))
+		effects = append(effects, fmt.Sprintf("The issuer of JWT SVIDs is %s from now on. Relying parties must use exactly this URL.", cmp.Or(policy.Issuer, "none")))
 	}
 	for _, w := range policy.Blocked {
-		said = append(said, "Scheduled rotations are blocked at "+FormatWindow(w)+".")
+		effects = append(effects, "Scheduled rotations are blocked at "+FormatWindow(w)+".")
 	}
 	if policy.Paused {
-		said = append(said, "Rotations are paused, except those of a key that is tainted or in the last third of its life.")
+		effects = append(effects, "Rotations are paused, except those of a key that is tainted or in the last third of its life.")
 	}
 	if l.Workload < 2*time.Minute {
-		said = append(said, "That is too short for gRPC with the printed bootstrap, which reads its files every 30s.")
+		effects = append(effects, "That is too short for gRPC with the printed bootstrap, which reads its files every 30s.")
 	}
 	if l.Intermediate < ratio*time.Hour {
-		said = append(said, "That is too short for certificates from the kubelet, which live an hour at least.")
+		effects = append(effects, "That is too short for certificates from the kubelet, which live an hour at least.")
 	}
-	return said, nil
+	return effects, nil
 }

@@ -7,27 +7,27 @@ import (
 )
 
 // rotate gives an order and takes the steps that follow at once. It returns what the operator is told.
-func (o *outside) rotate(order Order) string {
-	o.t.Helper()
-	o.Plan = o.Plan.Successor()
-	said, err := o.Plan.Rotate(order)
+func (f *fixture) rotate(order Order) string {
+	f.t.Helper()
+	f.Plan = f.Plan.Successor()
+	output, err := f.Plan.Rotate(order)
 	if err != nil {
-		o.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	o.pass(0)
-	return strings.Join(append(said, order.Risks()...), " ")
+	f.advance(0)
+	return strings.Join(append(output, order.Risks()...), " ")
 }
 
 func TestAForcedJWTRotationKeepsTheOldKeyForItsTokens(t *testing.T) {
-	o := newOutside(t)
-	said := o.rotate(Order{Level: JWT, Region: "west", WithoutWorkloads: true})
-	if strings.Contains(said, "certificate") || !strings.Contains(said, "tokens") {
-		t.Errorf("expected a warning about tokens, found %q", said)
+	f := newFixture(t)
+	output := f.rotate(Order{Level: JWT, Region: "west", WithoutWorkloads: true})
+	if strings.Contains(output, "certificate") || !strings.Contains(output, "tokens") {
+		t.Errorf("expected a warning about tokens, found %q", output)
 	}
-	o.pass(time.Hour - time.Second)
-	o.has("old active")
-	o.pass(time.Second)
-	o.has("active")
+	f.advance(time.Hour - time.Second)
+	f.expectJWTPhases(Old, Active)
+	f.advance(time.Second)
+	f.expectJWTPhases(Active)
 }
 
 func TestAForcedJWTRotationCreatesAKeyWhileAnOldOneIsListed(t *testing.T) {
@@ -36,46 +36,46 @@ func TestAForcedJWTRotationCreatesAKeyWhileAnOldOneIsListed(t *testing.T) {
 		"without a region":  {Without: []string{"east"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := newOutside(t)
-			o.rotate(Order{Level: JWT, Region: "west"})
-			o.pass(25 * time.Minute)
-			o.has("old active")
+			f := newFixture(t)
+			f.rotate(Order{Level: JWT, Region: "west"})
+			f.advance(25 * time.Minute)
+			f.expectJWTPhases(Old, Active)
 			order.Level, order.Region = JWT, "west"
-			o.rotate(order)
-			o.pass(25 * time.Minute)
-			o.has("old old active")
+			f.rotate(order)
+			f.advance(25 * time.Minute)
+			f.expectJWTPhases(Old, Old, Active)
 		})
 	}
 }
 
 func TestAJWTRotationThatCreatesNoKeyIsAnError(t *testing.T) {
-	o := newOutside(t)
+	f := newFixture(t)
 	order := Order{Level: JWT, Region: "west", WithoutWorkloads: true}
 	for range maxListed - 1 {
-		o.rotate(order)
+		f.rotate(order)
 	}
-	if said, err := o.Plan.Rotate(order); err == nil || !strings.Contains(err.Error(), "within an hour") {
-		t.Errorf("expected an error that says when to try again, found %q, %v", said, err)
+	if output, err := f.Plan.Rotate(order); err == nil || !strings.Contains(err.Error(), "within an hour") {
+		t.Errorf("expected an error that says when to try again, found %q, %v", output, err)
 	}
 }
 
 func TestSetPolicyReportsPodLifetime(t *testing.T) {
 	for lifetime, want := range map[time.Duration]string{10 * time.Minute: "still get 1h", 2 * time.Hour: "", 12 * time.Hour: "still get at most 8h"} {
-		said, err := newOutside(t).Plan.SetPolicy(Policy{Set: Lifetimes{Workload: lifetime}})
-		if text := strings.Join(said, " "); err != nil || !strings.Contains(text, want) || want == "" && strings.Contains(text, "kubelet") {
+		output, err := newFixture(t).Plan.SetPolicy(Policy{Set: Lifetimes{Workload: lifetime}})
+		if text := strings.Join(output, " "); err != nil || !strings.Contains(text, want) || want == "" && strings.Contains(text, "kubelet") {
 			t.Errorf("--workload %s: expected %q, found %q, %v", lifetime, want, text, err)
 		}
 	}
 }
 
 func TestSkippedRegionAppliesToWholeTaint(t *testing.T) {
-	o := newOutside(t)
-	o.Plan.Taint(Order{Level: Intermediate, Region: "west"}, o.Now)
-	if _, err := o.Plan.Rotate(Order{Level: Intermediate, Region: "west", Without: []string{"east"}}); err != nil {
+	f := newFixture(t)
+	f.Plan.Taint(Order{Level: Intermediate, Region: "west"}, f.Now)
+	if _, err := f.Plan.Rotate(Order{Level: Intermediate, Region: "west", Without: []string{"east"}}); err != nil {
 		t.Fatal(err)
 	}
-	o.Plan.Taint(Order{Level: Intermediate, Region: "west"}, o.Now) // as the removal of a compromised voter does
-	for name, without := range map[string][]string{"CA": o.Plan.Region("west").Without, "root": o.Plan.Root.Without, "gossip key": o.Plan.GossipWithout} {
+	f.Plan.Taint(Order{Level: Intermediate, Region: "west"}, f.Now) // as the removal of a compromised voter does
+	for name, without := range map[string][]string{"CA": f.Plan.Region("west").Without, "root": f.Plan.Root.Without, "gossip key": f.Plan.GossipWithout} {
 		if strings.Join(without, ",") != "east" {
 			t.Errorf("expected the %s to go on without east, found %q", name, without)
 		}

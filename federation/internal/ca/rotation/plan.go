@@ -185,9 +185,9 @@ func Read(l identity.Lineage) (*Plan, error) {
 	if err := json.Unmarshal(l.Plan, p); err != nil {
 		return nil, fmt.Errorf("rotation plan: %w", err)
 	}
-	for _, line := range p.Histories() {
-		if line != &p.Spare && line.Active() == nil {
-			return nil, fmt.Errorf("rotation plan: expected an active %s, found none", name(line.Level, line.Region))
+	for _, history := range p.Histories() {
+		if history != &p.Spare && history.Active() == nil {
+			return nil, fmt.Errorf("rotation plan: expected an active %s, found none", name(history.Level, history.Region))
 		}
 	}
 	return p, nil
@@ -235,26 +235,26 @@ func (p *Plan) Roots() []*Key { return append(p.Root.Listed(), p.Spare.Listed().
 
 // Histories returns the key histories of the root, the spare root and the regions, in that order.
 func (p *Plan) Histories() []*KeyHistory {
-	lines := []*KeyHistory{&p.Root, &p.Spare}
+	histories := []*KeyHistory{&p.Root, &p.Spare}
 	for i := range p.Regions {
-		lines = append(lines, &p.Regions[i])
+		histories = append(histories, &p.Regions[i])
 	}
-	return lines
+	return histories
 }
 
 // All returns [Plan.Histories], and then those of the JWT keys.
 func (p *Plan) All() []*KeyHistory {
-	lines := p.Histories()
+	histories := p.Histories()
 	for i := range p.JWT {
-		lines = append(lines, &p.JWT[i])
+		histories = append(histories, &p.JWT[i])
 	}
-	return lines
+	return histories
 }
 
 // Region returns the history of a region's CAs, or nil.
-func (p *Plan) Region(name string) *KeyHistory { return p.line(Intermediate, name) }
+func (p *Plan) Region(name string) *KeyHistory { return p.history(Intermediate, name) }
 
-func (p *Plan) line(level Level, region string) *KeyHistory {
+func (p *Plan) history(level Level, region string) *KeyHistory {
 	for _, l := range p.All() {
 		if l.Level == level && l.Region == region {
 			return l

@@ -9,7 +9,7 @@ import (
 
 func TestSignersExcludeOnlyTaintedCAs(t *testing.T) {
 	now := time.Now()
-	first, second, anew := Key{ID: identity.KeyID{1}}, Key{ID: identity.KeyID{2}}, Key{ID: identity.KeyID{3}}
+	first, second, recreated := Key{ID: identity.KeyID{1}}, Key{ID: identity.KeyID{2}}, Key{ID: identity.KeyID{3}}
 	p := New("west", Key{ID: identity.KeyID{9}}, now)
 	do := func(action Action, k Key) {
 		p = p.Successor()
@@ -30,9 +30,9 @@ func TestSignersExcludeOnlyTaintedCAs(t *testing.T) {
 	counts("removed", second, true, false)
 	p.Taint(Order{Level: Intermediate, Region: "east"}, now)
 	counts("tainted afterwards", second, false, true)
-	do(Adopt, anew)
-	counts("founded anew", anew, true, true)
+	do(Adopt, recreated)
+	counts("founded anew", recreated, true, true)
 	do(Forget, Key{})
-	counts("and removed again", anew, true, true)
+	counts("and removed again", recreated, true, true)
 	counts("and removed again", first, false, true)
 }

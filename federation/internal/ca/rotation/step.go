@@ -61,7 +61,7 @@ func (p *Plan) Apply(s Step, now time.Time) {
 		p.applyJWT(s, now)
 		return
 	}
-	l := p.line(s.Level, s.Region)
+	l := p.history(s.Level, s.Region)
 	k := l.Key(s.Key.ID)
 	switch s.Action {
 	case Begin:

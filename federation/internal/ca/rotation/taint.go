@@ -38,14 +38,14 @@ func (p *Plan) recordTheft(o Order, now time.Time) {
 	if o.StolenFor > 0 {
 		theft.Since = now.Add(-o.StolenFor)
 	}
-	line := p.Region(o.Region)
-	for _, k := range line.In(Prepared, Published, Active, Old, Removed) {
+	history := p.Region(o.Region)
+	for _, k := range history.In(Prepared, Published, Active, Old, Removed) {
 		if k.Phase != Removed || o.StolenFor > 0 {
 			theft.CAs = append(theft.CAs, k.ID)
 		}
 	}
 	for _, f := range p.Former {
-		if f.Region == o.Region && (line == nil || o.StolenFor > 0) {
+		if f.Region == o.Region && (history == nil || o.StolenFor > 0) {
 			theft.CAs = append(theft.CAs, f.CAs...)
 		}
 	}
@@ -59,9 +59,9 @@ func (p *Plan) Taint(o Order, now time.Time) []string {
 		o.Without = union(o.Without, l.Without)
 	}
 	p.recordTheft(o, now)
-	var said []string
+	var effects []string
 	if l := p.Region(o.Region); l != nil {
-		said = []string{
+		effects = []string{
 			fmt.Sprintf("The CA of %s (%s) is replaced, and then revoked together with its predecessors.", l.Region, l.Active().ID.Short()),
 			fmt.Sprintf("Workloads and operators of %s need new certificates; federator check names them. Its backups can no longer be restored: take a new one afterwards.", l.Region),
 			"Envoys and gRPC clients with a certificate of that CA get no xDS updates, such as endpoints and removed callers, until they have a new certificate.",
@@ -70,18 +70,18 @@ func (p *Plan) Taint(o Order, now time.Time) []string {
 		l.taint(Prepared, Published, Active, Old, Removed)
 		p.begin(l, o)
 	}
-	said = append(said, p.taintSignatures(o.Region))
-	said = append(said, p.taintJWT(o.Region)...)
+	effects = append(effects, p.taintSignatures(o.Region))
+	effects = append(effects, p.taintJWT(o.Region)...)
 	p.Root.taint(Active, Old)
 	if o.Region == p.Authority { // its voters hold the next root too
 		p.Root.taint(Prepared, Published)
 	}
 	p.begin(&p.Root, o)
-	said = append(said, fmt.Sprintf("The root (%s) is replaced too, once the workloads have the new one. Until then gRPC, Envoy and nginx still accept the stolen CA. Workloads of other regions keep their certificates.", p.Root.Active().ID.Short()))
+	effects = append(effects, fmt.Sprintf("The root (%s) is replaced too, once the workloads have the new one. Until then gRPC, Envoy and nginx still accept the stolen CA. Workloads of other regions keep their certificates.", p.Root.Active().ID.Short()))
 	if p.AwaitsUpstream() {
-		said = append(said, p.needsUpstream())
+		effects = append(effects, p.needsUpstream())
 	}
-	return append(said, p.invalidatePins(o, now)...)
+	return append(effects, p.invalidatePins(o, now)...)
 }
 
 func (l *KeyHistory) taint(phases ...Phase) {
@@ -102,13 +102,13 @@ func (p *Plan) invalidatePins(o Order, now time.Time) []string {
 }
 
 // stillTrusted returns the key histories through which a stolen CA is still accepted.
-func (p *Plan) stillTrusted() (lines []*KeyHistory) {
+func (p *Plan) stillTrusted() (histories []*KeyHistory) {
 	for _, l := range p.Histories() {
 		if l.Level == Intermediate && l.urgent() || l.Level == Root && l.Active().Tainted {
-			lines = append(lines, l)
+			histories = append(histories, l)
 		}
 	}
-	return lines
+	return histories
 }
 
 // skipForTaint extends an order to skip regions to everything that a pending taint replaces, so that
@@ -145,13 +145,13 @@ func (w World) TaintRisk(region string) []string {
 			}
 		}
 	}
-	said := []string{"Replicas still trust the stolen CA until every replica has acknowledged the new one. Until then, the holder of the stolen key can act as any operator, and as a replica of " + region + "."}
+	effects := []string{"Replicas still trust the stolen CA until every replica has acknowledged the new one. Until then, the holder of the stolen key can act as any operator, and as a replica of " + region + "."}
 	skip := fmt.Sprintf("run in the authority region %s: federator ca rotate intermediate --region %s --without %s", w.Plan.Authority, region, cmp.Or(strings.Join(regions, ","), "REGION"))
 	if w.Report(region) == nil {
-		said = append(said, "Region "+region+" must create its new key, and has not reported recently. If it is lost, revoke its CA with: federator region remove "+region)
+		effects = append(effects, "Region "+region+" must create its new key, and has not reported recently. If it is lost, revoke its CA with: federator region remove "+region)
 	}
 	if len(absent) == 0 {
-		return append(said, "That takes seconds if all replicas answer. If federator check names one that does not, "+skip)
+		return append(effects, "That takes seconds if all replicas answer. If federator check names one that does not, "+skip)
 	}
-	return append(said, "WARNING: the taint will wait, because "+strings.Join(absent[:min(len(absent), maxNames)], "; ")+". To revoke the stolen CA without waiting, "+skip)
+	return append(effects, "WARNING: the taint will wait, because "+strings.Join(absent[:min(len(absent), maxNames)], "; ")+". To revoke the stolen CA without waiting, "+skip)
 }

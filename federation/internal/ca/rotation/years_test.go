@@ -20,7 +20,7 @@ import (
 // federation is a model of regions that follow a plan in virtual time. Its keys are numbers.
 type federation struct {
 	t       rapid.TB
-	luck    *rand.Rand
+	random  *rand.Rand
 	now     time.Time
 	trust   *trust
 	regions []*region
@@ -56,7 +56,7 @@ type party struct {
 }
 
 func newFederation(t rapid.TB, seed uint64, policy Policy) *federation {
-	f := &federation{t: t, luck: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), trust: &trust{}, steps: map[Level]int{}}
+	f := &federation{t: t, random: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), trust: &trust{}, steps: map[Level]int{}}
 	// Start from the state of a release without rotation.
 	root := Key{ID: f.newKey(), NotAfter: f.now.Add(identity.RootTTL)}
 	plan := New("east", root, f.now)
@@ -78,7 +78,7 @@ func newFederation(t rapid.TB, seed uint64, policy Policy) *federation {
 
 func (f *federation) newKey() (id identity.KeyID) {
 	for i := range 8 {
-		id[i] = byte(f.luck.Uint32())
+		id[i] = byte(f.random.Uint32())
 	}
 	return id
 }
@@ -97,18 +97,18 @@ func (f *federation) publish(plan *Plan) {
 
 // tick advances the time by up to a day. Updates are delivered or lost at random, and certificates are renewed.
 func (f *federation) tick() {
-	f.now = f.now.Add(time.Duration(f.luck.Int64N(int64(brief.Day))))
+	f.now = f.now.Add(time.Duration(f.random.Int64N(int64(brief.Day))))
 	for _, r := range f.regions {
 		cut := f.now.Before(r.cutUntil)
 		for _, replica := range r.parties[:2] {
-			if !cut && (f.luck.IntN(3) > 0 || f.now.After(replica.due)) {
+			if !cut && (f.random.IntN(3) > 0 || f.now.After(replica.due)) {
 				replica.knows = f.trust
 			}
 		}
 		f.renew(r)
 		if cut {
 			r.report = nil
-		} else if f.luck.IntN(4) > 0 { // otherwise the previous report stays valid
+		} else if f.random.IntN(4) > 0 { // otherwise the previous report stays valid
 			r.report = f.reportOf(r)
 		}
 	}
@@ -119,7 +119,7 @@ func (f *federation) renew(r *region) {
 	for _, p := range r.parties {
 		from := p
 		if p.kind != Replicas {
-			from = r.parties[f.luck.IntN(2)]
+			from = r.parties[f.random.IntN(2)]
 		}
 		ca := from.knows.plan.Region(r.name).Active()
 		chain := Chain{ca.ID, ca.Issuer}
@@ -195,7 +195,7 @@ func (f *federation) certify(s *Step, root *Key) {
 
 // disturb occasionally cuts off a region, or issues an operator's order.
 func (f *federation) disturb() {
-	n, r := f.luck.IntN(400), f.regions[f.luck.IntN(len(f.regions))]
+	n, r := f.random.IntN(400), f.regions[f.random.IntN(len(f.regions))]
 	if n > 7 {
 		return
 	}
@@ -206,7 +206,7 @@ func (f *federation) disturb() {
 		for _, p := range r.parties[:2] {
 			left = min(left, p.knows.ends[p.CA].Sub(f.now)-4*brief.Day)
 		}
-		r.cutUntil = f.now.Add(min(left, time.Duration(f.luck.IntN(40))*brief.Day))
+		r.cutUntil = f.now.Add(min(left, time.Duration(f.random.IntN(40))*brief.Day))
 	case 2:
 		_, _ = plan.Rotate(Order{Level: Root})
 	case 3:
@@ -227,9 +227,9 @@ func (f *federation) refusal() error {
 				continue
 			}
 			for _, other := range f.regions {
-				for _, judge := range other.parties[:3] { // operators fetch the newest list
-					if !judge.accepts(holder, f.now) {
-						return fmt.Errorf("at %s %s in %s refuse %s in %s", f.now, judge.kind, other.name, holder.kind, r.name)
+				for _, verifier := range other.parties[:3] { // operators fetch the newest list
+					if !verifier.accepts(holder, f.now) {
+						return fmt.Errorf("at %s %s in %s refuse %s in %s", f.now, verifier.kind, other.name, holder.kind, r.name)
 					}
 				}
 			}
@@ -251,8 +251,8 @@ func (p *party) accepts(holder *party, now time.Time) bool {
 	return slices.ContainsFunc(p.knows.plan.Bridges(), func(k *Key) bool { return k.ID == holder.CA && now.Before(k.NotAfter) })
 }
 
-// live simulates the given number of days, and returns the first wrongly rejected certificate as an error.
-func (f *federation) live(days int, each func()) error {
+// simulate simulates the given number of days, and returns the first wrongly rejected certificate as an error.
+func (f *federation) simulate(days int, each func()) error {
 	for end := f.now.AddDate(0, 0, days); f.now.Before(end); each() {
 		f.tick()
 		if err := f.refusal(); err != nil {
@@ -275,7 +275,7 @@ func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 			policy.Blocked = []catalog.Window{ParseWindow("fri,sat,sun 00:00-00:00")}
 		}
 		f := newFederation(t, rapid.Uint64().Draw(t, "seed"), policy)
-		if err := f.live(3653, f.disturb); err != nil {
+		if err := f.simulate(3653, f.disturb); err != nil {
 			t.Fatal(err)
 		}
 		if f.steps[Root] < 7 || f.steps[Spare] < 2 || f.steps[Intermediate] < 90 || f.steps[Gossip] < 20 {
@@ -292,7 +292,7 @@ func TestTheModelNoticesFalseAcknowledgements(t *testing.T) {
 	} {
 		f := newFederation(t, 1, Policy{})
 		f.tamper = tamper
-		if f.live(3653, func() {}) == nil {
+		if f.simulate(3653, func() {}) == nil {
 			t.Errorf("a false acknowledgement %s broke nothing", name)
 		}
 	}

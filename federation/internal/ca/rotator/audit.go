@@ -18,10 +18,10 @@ type auditEntry struct {
 }
 
 // entriesOf describes an operator's change. effects is empty if the change has no effect.
-func entriesOf(req *pb.ForwardCAChangeRequest, said []string) []auditEntry {
+func entriesOf(req *pb.ForwardCAChangeRequest, effects []string) []auditEntry {
 	c := req.GetChange()
-	said = slices.Concat(said, orderOf(c).Risks())
-	if len(said) == 0 {
+	effects = slices.Concat(effects, orderOf(c).Risks())
+	if len(effects) == 0 {
 		return nil
 	}
 	return []auditEntry{{
@@ -29,7 +29,7 @@ func entriesOf(req *pb.ForwardCAChangeRequest, said []string) []auditEntry {
 		Audit: state.Audit{
 			Action: "ca-" + c.GetAction(),
 			Target: cmp.Or(strings.TrimSpace(c.GetLevel()+" "+c.GetRegion()), "rotations"),
-			Detail: strings.Join(said, " "),
+			Detail: strings.Join(effects, " "),
 		},
 	}}
 }

@@ -153,24 +153,24 @@ func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest
 	if c.GetAction() == csr && !c.GetDryRun() {
 		return r.request(ctx, req, rev)
 	}
-	said, err := rev.apply(c)
+	effects, err := rev.apply(c)
 	if err != nil {
 		return nil, nil, rpc.Error(codes.InvalidArgument, refusal, err.Error())
 	}
 	if c.GetAction() == taint {
-		said = slices.Concat(said, r.DescribeRevocations(rev.plan), r.world(rev.plan, rev.now).TaintRisk(c.GetRegion()))
+		effects = slices.Concat(effects, r.DescribeRevocations(rev.plan), r.world(rev.plan, rev.now).TaintRisk(c.GetRegion()))
 	}
 	if c.GetDryRun() {
-		return &pb.ChangeCAResponse{Plan: said}, rev.plan, nil
+		return &pb.ChangeCAResponse{Plan: effects}, rev.plan, nil
 	}
-	rev.entries = entriesOf(req, said)
+	rev.entries = entriesOf(req, effects)
 	err = r.commit(ctx, rev)
 	if c.GetAction() == taint { // the last report may come from the attacker
 		r.mu.Lock()
 		delete(r.reports, c.GetRegion())
 		r.mu.Unlock()
 	}
-	return &pb.ChangeCAResponse{Plan: said}, rev.plan, err
+	return &pb.ChangeCAResponse{Plan: effects}, rev.plan, err
 }
 
 func (d *draft) apply(c *pb.ChangeCARequest) ([]string, error) {

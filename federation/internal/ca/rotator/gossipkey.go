@@ -46,11 +46,11 @@ func (r *Rotator) KeepKeyring(ctx context.Context) error {
 	if own.Stage == keystore.Settled {
 		return nil
 	}
-	line := &rotation.KeyHistory{Level: rotation.Gossip, Without: own.Without, Keys: []rotation.Key{{Phase: rotation.Old}, {Phase: rotation.Active}}}
+	history := &rotation.KeyHistory{Level: rotation.Gossip, Without: own.Without, Keys: []rotation.Key{{Phase: rotation.Old}, {Phase: rotation.Active}}}
 	if own.Stage == keystore.Installing {
-		line.Keys = []rotation.Key{{Phase: rotation.Active}, {Phase: rotation.Published}}
+		history.Keys = []rotation.Key{{Phase: rotation.Active}, {Phase: rotation.Published}}
 	}
-	step, waits := rotation.Advance(line, r.lacking(ctx, w, line, own))
+	step, waits := rotation.Advance(history, r.lacking(ctx, w, history, own))
 	r.mu.Lock()
 	r.gossipWaits = waits
 	r.mu.Unlock()
@@ -66,21 +66,21 @@ type lacking []rotation.Wait
 func (l lacking) Unaware(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
 func (l lacking) Relying(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
 
-func (r *Rotator) lacking(ctx context.Context, w rotation.World, line *rotation.KeyHistory, own keystore.Keyring) (waits lacking) {
-	var mute []string // regions that have the keyring, but whose replicas send no acknowledgements
+func (r *Rotator) lacking(ctx context.Context, w rotation.World, history *rotation.KeyHistory, own keystore.Keyring) (waits lacking) {
+	var unacknowledged []string // regions that have the keyring, but whose replicas send no acknowledgements
 	laggards := r.LaggingRegions(ctx, own)
 	for _, m := range w.Members {
 		switch {
 		case w.Plan.Version > 0 && len(m.Outdated) == 0:
-			waits = append(waits, m.Lagging(line, func(a rotation.Ack) bool { return a.Keyring < own.Version })...)
+			waits = append(waits, m.Lagging(history, func(a rotation.Ack) bool { return a.Keyring < own.Version })...)
 		case slices.Contains(laggards, m.Name):
 			waits = append(waits, rotation.Wait{Region: m.Name, Why: rotation.Behind})
 		default:
-			mute = append(mute, m.Name)
+			unacknowledged = append(unacknowledged, m.Name)
 		}
 	}
-	if len(waits) == 0 && len(mute) > 0 && !r.spread.since(own.Version, time.Now(), keyringGrace) {
-		waits = lacking{{Region: mute[0], Why: rotation.Behind}}
+	if len(waits) == 0 && len(unacknowledged) > 0 && !r.spread.since(own.Version, time.Now(), keyringGrace) {
+		waits = lacking{{Region: unacknowledged[0], Why: rotation.Behind}}
 	}
 	for i := range waits {
 		waits[i].Level = rotation.Gossip

@@ -11,27 +11,27 @@ import (
 
 // keepJWT creates the JWT key that the plan requires, and drops the keys that the plan has removed.
 func (r *Rotator) keepJWT(ctx context.Context, plan *rotation.Plan) error {
-	line := plan.JWTOf(r.Members.Self.Region)
+	history := plan.JWTOf(r.Members.Self.Region)
 	signers, held, generation := r.Keystore.JWT()
-	if line == nil || held.Key == nil || generation != r.secret(keystore.SecretIntermediate).Generation {
+	if history == nil || held.Key == nil || generation != r.secret(keystore.SecretIntermediate).Generation {
 		return nil
 	}
 	next, offered := held, false
 	next.JWT = nil
 	for i, signer := range signers {
-		k := line.Key(identity.SPKIKeyID(signer.Public))
-		waiting := k == nil && i == len(signers)-1 && held.JWTRound >= line.Round // a new leader's plan may be behind
+		k := history.Key(identity.SPKIKeyID(signer.Public))
+		waiting := k == nil && i == len(signers)-1 && held.JWTRound >= history.Round // a new leader's plan may be behind
 		offered = waiting
 		if waiting || k != nil && k.Phase != rotation.Removed {
 			next.JWT = append(next.JWT, held.JWT[i])
 		}
 	}
-	if line.Round != 0 && line.Pending() == nil && !offered {
+	if history.Round != 0 && history.Pending() == nil && !offered {
 		key, err := jwtsvid.NewKey()
 		if err != nil {
 			return err
 		}
-		next.JWT, next.JWTRound = append(next.JWT, key), line.Round
+		next.JWT, next.JWTRound = append(next.JWT, key), history.Round
 	} else if len(next.JWT) == len(held.JWT) {
 		return nil
 	}

@@ -29,20 +29,20 @@ func (r *Rotator) Lead() func(context.Context) error {
 
 // keepCA writes the region's signing CA to Raft, and creates the next key when the plan requires one.
 func (r *Rotator) keepCA(ctx context.Context, plan *rotation.Plan) error {
-	line := plan.Region(r.Members.Self.Region)
+	history := plan.Region(r.Members.Self.Region)
 	held, generation, _ := r.Keystore.CA(keystore.SecretIntermediate)
 	signer, ok := r.Keystore.Signer()
-	if !ok || line == nil || !bytes.Equal(signer.Certificate.Raw, line.Active().Certificate) || generation != r.secret(keystore.SecretIntermediate).Generation {
+	if !ok || history == nil || !bytes.Equal(signer.Certificate.Raw, history.Active().Certificate) || generation != r.secret(keystore.SecretIntermediate).Generation {
 		return nil
 	}
 	next := held
 	if next.Certificate, next.Root, next.Key = signer.Certificate.Raw, signer.Root.Raw, held.KeyFor(signer.KeyID()); next.Key == nil {
 		return nil // the secret has just changed
 	}
-	if slices.ContainsFunc(line.In(rotation.Active, rotation.Old, rotation.Removed), isKey(held.Next)) {
+	if slices.ContainsFunc(history.In(rotation.Active, rotation.Old, rotation.Removed), isKey(held.Next)) {
 		next.Next, next.Round = nil, 0
 	}
-	if line.Round != 0 && line.Pending() == nil && next.Round < line.Round && r.Region.Understands(state.RotationProtocol) {
+	if history.Round != 0 && history.Pending() == nil && next.Round < history.Round && r.Region.Understands(state.RotationProtocol) {
 		key, err := identity.NewKey()
 		if err == nil {
 			next.Next, err = identity.MarshalKey(key)
@@ -50,7 +50,7 @@ func (r *Rotator) keepCA(ctx context.Context, plan *rotation.Plan) error {
 		if err = cmp.Or(err, r.preventDowngrade(ctx)); err != nil {
 			return err
 		}
-		next.Round = line.Round
+		next.Round = history.Round
 	}
 	if reflect.DeepEqual(next, held) {
 		return nil

@@ -140,7 +140,7 @@ func (r *Rotator) Reported(ctx context.Context, req *pb.ReportRequest) (*pb.Repo
 	}
 	report, err := verify(req, r.Certs.Clock.Now())
 	if err == nil {
-		r.noteStranger(report)
+		r.noteUnregistered(report)
 		err = r.storeReport(report, req)
 	}
 	if err != nil {
@@ -184,8 +184,8 @@ func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) er
 	replicas := r.Members.Of(report.Region)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	line := r.Certs.Plan().Region(report.Region)
-	key, current := line.Key(report.Key), report.Holds(line.Active())
+	history := r.Certs.Plan().Region(report.Region)
+	key, current := history.Key(report.Key), report.Holds(history.Active())
 	_, heard := r.reports.get(report.Region)
 	switch {
 	case key == nil && r.Certs.Verifier.List().Lists(report.Key) && r.Certs.Plan().Key(report.Key) == nil:

@@ -51,7 +51,7 @@ func (r *Rotator) holders() []string {
 // Reseal seals each secret again if its recipients have changed.
 func (r *Rotator) Reseal(ctx context.Context) error {
 	secrets := r.Region.Secrets() // read once, so that each write replaces exactly the generation that was unsealed
-	shut := r.Keystore.Refresh(secrets)
+	unsealErr := r.Keystore.Refresh(secrets)
 	holders := r.holders()
 	everyone := make([]string, 0, 8)
 	for _, replica := range r.Region.Replicas() {
@@ -66,7 +66,7 @@ func (r *Rotator) Reseal(ctx context.Context) error {
 		}
 		blob, err := r.Keystore.SealFor(s, want)
 		if err != nil {
-			return errors.Join(shut, err)
+			return errors.Join(unsealErr, err)
 		}
 		if blob == nil {
 			continue // not unsealed here yet, because this replica has just started or become a voter
@@ -74,13 +74,13 @@ func (r *Rotator) Reseal(ctx context.Context) error {
 		writes = append(writes, state.SecretWrite{Name: s.Name, Blob: blob, Recipients: want, Expect: s.Generation})
 	}
 	if len(writes) == 0 {
-		return shut
+		return unsealErr
 	}
 	err := r.Region.Write(ctx, &state.PutSecrets{Secrets: writes})
 	if errors.Is(err, state.ErrConflict) {
-		return shut // a concurrent write has changed the secrets; the next run checks them again
+		return unsealErr // a concurrent write has changed the secrets; the next run checks them again
 	}
-	return errors.Join(shut, err)
+	return errors.Join(unsealErr, err)
 }
 
 // CouldOpen reports whether a replica may ever have held one of the region's CAs. A stolen voter has usually

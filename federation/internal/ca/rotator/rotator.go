@@ -50,13 +50,13 @@ type Rotator struct {
 
 	mu sync.Mutex
 	// candidates are the recipients of replicas that are about to become voters.
-	candidates  map[string]time.Time
-	acks        recent[rotation.Ack]     // by replica
-	reports     recent[*rotation.Report] // by region
-	strangers   recent[bool]             // by region
-	leadsSince  time.Time
-	gossipWaits []rotation.Wait
-	spread      spreadKeyring // used only by KeepKeyring
+	candidates   map[string]time.Time
+	acks         recent[rotation.Ack]     // by replica
+	reports      recent[*rotation.Report] // by region
+	unregistered recent[bool]             // by region
+	leadsSince   time.Time
+	gossipWaits  []rotation.Wait
+	spread       spreadKeyring // used only by KeepKeyring
 }
 
 const (
@@ -86,12 +86,12 @@ func (p *pace) due(t *pb.SignedTrust, now time.Time) bool {
 }
 
 // paced runs a task at its pace, and returns its last error at the other ticks.
-func (r *Rotator) paced(duty func(context.Context) error) func(context.Context) error {
+func (r *Rotator) paced(task func(context.Context) error) func(context.Context) error {
 	var p pace
 	var err error
 	return func(ctx context.Context) error {
 		if p.due(r.Certs.TrustFor(nil), time.Now()) {
-			err = duty(ctx)
+			err = task(ctx)
 		}
 		return err
 	}

@@ -58,12 +58,12 @@ func (r *Rotator) Status() *pb.CAStatusResponse {
 	for _, w := range plan.Policy.Blocked {
 		out.Settings.Blocked = append(out.Settings.Blocked, rotation.FormatWindow(w))
 	}
-	for _, line := range plan.All() {
-		for _, k := range line.Listed() {
-			key := keyToPB(line.Level, line.Region, k)
+	for _, history := range plan.All() {
+		for _, k := range history.Listed() {
+			key := keyToPB(history.Level, history.Region, k)
 			key.UpstreamWarning = r.upstreamWarning(k)
-			if k.Phase == rotation.Active && line.Round == 0 {
-				key.ReplaceAt = timestamppb.New(plan.Due(line.Level, k))
+			if k.Phase == rotation.Active && history.Round == 0 {
+				key.ReplaceAt = timestamppb.New(plan.Due(history.Level, k))
 			}
 			out.Keys = append(out.Keys, key)
 		}

@@ -32,7 +32,7 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 	}
 	o := orderOf(c)
 	o.Level = rotation.Root
-	said, err := rev.plan.TakeOver(self, o, stolen, rev.now)
+	effects, err := rev.plan.TakeOver(self, o, stolen, rev.now)
 	switch {
 	case err != nil:
 		return nil, nil, failedPrecondition("%v", err)
@@ -41,18 +41,18 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 	}
 	for _, region := range r.Members.Others() {
 		if len(r.outdated(region)) > 0 {
-			said = append(said, "Region "+region+" runs a release that does not support all of this change: upgrade it.")
+			effects = append(effects, "Region "+region+" runs a release that does not support all of this change: upgrade it.")
 		}
 	}
 	if c.GetDryRun() {
-		return &pb.ChangeCAResponse{Plan: said, SealedSpare: sealed}, rev.plan, nil
+		return &pb.ChangeCAResponse{Plan: effects, SealedSpare: sealed}, rev.plan, nil
 	}
 	// Omit the underlying errors, because they may quote the key.
 	if json.Unmarshal(c.GetSpareKey(), &rev.held) != nil || rev.useRoot(rev.plan.Root.Active()) != nil {
 		return nil, nil, failedPrecondition("expected the key of the spare root %s, found another; run the command again", rev.plan.Root.Active().ID.Short())
 	}
-	rev.entries = entriesOf(req, said)
-	return &pb.ChangeCAResponse{Plan: said}, rev.plan, r.moveAuthority(ctx, rev)
+	rev.entries = entriesOf(req, effects)
+	return &pb.ChangeCAResponse{Plan: effects}, rev.plan, r.moveAuthority(ctx, rev)
 }
 
 func (r *Rotator) moveAuthority(ctx context.Context, rev *revision) (err error) {

@@ -50,11 +50,11 @@ func (d *draft) importRoot(certificates [][]byte) ([]string, error) {
 		return nil, err
 	}
 	step.Key.Upstream, step.Key.UpstreamWarning, d.held.Requested = checked.Upstream, checked.Warning, nil
-	said, err := d.plan.Import(step, d.now)
+	effects, err := d.plan.Import(step, d.now)
 	if err == nil && checked.Warning != "" {
-		said = append(said, constraintsNote(checked.Warning))
+		effects = append(effects, constraintsNote(checked.Warning))
 	}
-	return said, err
+	return effects, err
 }
 
 // upstreamWarning describes the name constraints above a root that make verifiers reject workloads.

@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// noteStranger remembers a region that is not in the registry, although a root has certified its CA.
-func (r *Rotator) noteStranger(report *rotation.Report) {
+// noteUnregistered remembers a region that is not in the registry, although a root has certified its CA.
+func (r *Rotator) noteUnregistered(report *rotation.Report) {
 	ca, err := identity.ParseCertificate(report.Signer)
 	if err != nil || r.Region.Record(report.Region) != nil {
 		return
@@ -22,15 +22,15 @@ func (r *Rotator) noteStranger(report *rotation.Report) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.strangers.put(region, true)
+	r.unregistered.put(region, true)
 }
 
 // Strangers returns the regions that send reports to this leader and are not in its registry. They joined
 // after the backup from which the authority region was restored.
 func (r *Rotator) Strangers() []string {
 	r.mu.Lock()
-	regions := slices.DeleteFunc(slices.Sorted(maps.Keys(r.strangers)), func(region string) bool {
-		_, recent := r.strangers.get(region)
+	regions := slices.DeleteFunc(slices.Sorted(maps.Keys(r.unregistered)), func(region string) bool {
+		_, recent := r.unregistered.get(region)
 		return !recent
 	})
 	r.mu.Unlock()
