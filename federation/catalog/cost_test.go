@@ -87,7 +87,7 @@ func TestAllocationsDoNotGrowWithTheCatalog(t *testing.T) {
 	}
 }
 
-func TestAChangeInOneClusterReusesTheOtherBackends(t *testing.T) {
+func TestChangeInOneClusterReusesTheOtherBackends(t *testing.T) {
 	single, shared := newSizedCatalog(t, 1, 1, 0), newSizedCatalog(t, 100, 1, 0)
 	for _, name := range []string{"health change", "set change"} {
 		base := testing.AllocsPerRun(20, func() { sizedOperations[name](single) })
@@ -115,7 +115,7 @@ func TestResetReportsOnlyTheServicesThatChanged(t *testing.T) {
 	}
 }
 
-func TestAWatchListsUpToHalfOfALargeCatalog(t *testing.T) {
+func TestWatchListsUpToHalfOfALargeCatalog(t *testing.T) {
 	c := newSizedCatalog(t, 1, 2*maxNoted+100, 0)
 	w := c.Watch()
 	defer w.Close()

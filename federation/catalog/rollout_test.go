@@ -24,7 +24,7 @@ func activeRecord() Record {
 	return jsonRecord(canary.KindActive, "shop/checkout@west", canary.Active{Service: traffic.Name(checkout), Backend: traffic.Name(canaryName), Rollout: "r", Sequence: 1})
 }
 
-func TestARolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
+func TestRolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	c := New("west", "west")
 	_ = resetWest(c, 1, append(rolloutRecords(canary.Ballot{}), namedSet("w1", checkout, false), namedSet("w1", canaryName, false))...)
 	share := func(region string) uint32 {
@@ -55,7 +55,7 @@ func TestARolloutSplitsByClientRegionAndRebuildsOnlyItsService(t *testing.T) {
 	}
 }
 
-func TestTheActiveBackendAnswersForItsService(t *testing.T) {
+func TestActiveBackendAnswersForItsService(t *testing.T) {
 	other := ServiceName{"shop", "other"}
 	old, next := namedSet("w1", checkout, false), namedSet("w2", canaryName, false)
 	for name, tt := range map[string]struct {
@@ -86,7 +86,7 @@ func TestTheActiveBackendAnswersForItsService(t *testing.T) {
 	}
 }
 
-func TestARouteAndARolloutNeverGovernOneService(t *testing.T) {
+func TestRouteAndARolloutNeverGovernOneService(t *testing.T) {
 	for want, b := range map[traffic.Reason]canary.Ballot{traffic.Accepted: {}, traffic.Conflicted: {Granted: t0}} {
 		c := New("west", "west")
 		_ = resetWest(c, 1, append(rolloutRecords(b), namedSet("w1", checkout, false), namedSet("w1", canaryName, false), routeRecord("", checkout, canaryName))...)

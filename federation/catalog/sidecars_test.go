@@ -33,7 +33,7 @@ func TestClientsAcceptSidecarsButPoliciesDoNotClaimTheirAccounts(t *testing.T) {
 	}
 }
 
-func TestAStrictPortOffersOnlyEndpointsWithAnIdentity(t *testing.T) {
+func TestStrictPortOffersOnlyEndpointsWithAnIdentity(t *testing.T) {
 	version := traffic.Target{Service: traffic.Name{Namespace: "shop", Name: "cart-v2"}}
 	s := &Service{Backends: []Backend{
 		backendWithSidecars("mixed", nil, "", "cart", "cart"),

@@ -39,7 +39,7 @@ func TestTopologyIsNilWithoutNetworks(t *testing.T) {
 	}
 }
 
-func TestThePathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
+func TestPathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
 	local := []Record{gatewayOf("west", "a", "10.0.0.1"), gatewayOf("west", "b", "10.0.0.2")}
 	remote := []Record{gatewayOf("east", "a", "10.0.0.1", "lb.example:7445")}
 	connected, cut := GatewayHealth{GatewayReady, map[string]bool{"east": true}}, GatewayHealth{State: GatewayReady}
@@ -86,7 +86,7 @@ func laneRecord(region string, lanes ...Lane) Record {
 	return objectOf(region, LanePageKey(region, 0), LanePage{lanes})
 }
 
-func TestARegionWithoutGatewaysUsesTheLanesOfItsNetwork(t *testing.T) {
+func TestRegionWithoutGatewaysUsesTheLanesOfItsNetwork(t *testing.T) {
 	c := New("west", "west")
 	lane := Lane{Number: FirstLanePort + 2, LaneTarget: LaneTarget{SetKey{"east", checkout}, 80, 1}, State: LaneOpen}
 	publishIn(t, c, "west", "")

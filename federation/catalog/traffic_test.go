@@ -61,7 +61,7 @@ func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 	}
 }
 
-func TestAnUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
+func TestUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
 	c := New("west", "west")
 	_ = resetWest(c, 1, namedSet("w1", checkout, false), namedSet("w2", canaryName, true), routeRecord("", checkout, canaryName))
 	if got := c.TrafficStatuses()[0].Backends.Reason; got != traffic.BackendNotFound || len(c.Service(checkout).Versions) != 0 {
@@ -69,7 +69,7 @@ func TestAnUnexportedBackendNeedsItsClusterToExportTheParent(t *testing.T) {
 	}
 }
 
-func TestARouteChangeRebuildsOnlyItsParent(t *testing.T) {
+func TestRouteChangeRebuildsOnlyItsParent(t *testing.T) {
 	c := New("west", "west")
 	records := []Record{namedSet("w1", checkout, false), namedSet("w1", canaryName, false)}
 	for i := range 50 {

@@ -2,7 +2,7 @@ package catalog
 
 import "testing"
 
-func TestARouteChangeIsReportedWithoutRebuildingTheConditions(t *testing.T) {
+func TestRouteChangeIsReportedWithoutRebuildingTheConditions(t *testing.T) {
 	c := New("west", "west")
 	_ = resetWest(c, 1, namedSet("w1", checkout, false), namedSet("w1", canaryName, false))
 	w, before := c.Watch(), c.Conditions()

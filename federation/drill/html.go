@@ -42,7 +42,7 @@ type legend struct{ Name, Class, Note string }
 
 type regionRow struct {
 	*RegionReport
-	Shift, P50, P99, Because, Said string
+	Shift, P50, P99, Because, VoteReason string
 }
 
 type eventRow struct{ Time, Offset, Region, What string }

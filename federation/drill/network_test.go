@@ -23,7 +23,7 @@ func tunnelledService(name string) *catalog.Service {
 	return s
 }
 
-func TestADrillAcrossNetworksNeedsAPathAndSkipsHeadlessServices(t *testing.T) {
+func TestDrillAcrossNetworksNeedsAPathAndSkipsHeadlessServices(t *testing.T) {
 	headless, withoutLanes := tunnelledService("db"), tunnelledService("new")
 	headless.Headless, withoutLanes.Backends[0].Lanes = true, nil
 	for name, tt := range map[string]struct {

@@ -388,7 +388,7 @@ func TestScheduledDrillDoesNotBlockOperator(t *testing.T) {
 	}
 }
 
-func TestAPlanNamesABoundedNumberOfServices(t *testing.T) {
+func TestPlanNamesABoundedNumberOfServices(t *testing.T) {
 	for _, unlike := range []bool{false, true} {
 		w := largeWorld(3*MaxListed, 3, unlike)
 		start := time.Now()

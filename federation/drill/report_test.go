@@ -104,7 +104,7 @@ func golden(t *testing.T, name string, got []byte) {
 	}
 }
 
-func TestAReportIsWrittenAsTextAndJSON(t *testing.T) {
+func TestReportIsWrittenAsTextAndJSON(t *testing.T) {
 	for name, s := range map[string]Story{"passed": passedDrill(), "failed": failedDrill()} {
 		r := MakeReport(s)
 		var text bytes.Buffer
@@ -224,7 +224,7 @@ func TestReportWithSparseData(t *testing.T) {
 	}
 }
 
-func TestTheChartsOfAShortDrillShowTheDrill(t *testing.T) {
+func TestChartsOfAShortDrillShowTheDrill(t *testing.T) {
 	s := passedDrill() // the drill covers 50 s of the 90 s with samples
 	r := MakeReport(s)
 	a := r.span()

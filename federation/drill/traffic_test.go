@@ -123,7 +123,7 @@ func TestReportJudgesXDSRequests(t *testing.T) {
 	}
 }
 
-func TestAFaultDrillHasNoLateAnswers(t *testing.T) {
+func TestFaultDrillHasNoLateAnswers(t *testing.T) {
 	s := passedDrill()
 	asFaultDrill(&s.Drill.Drill)
 	for _, samples := range s.Samples {

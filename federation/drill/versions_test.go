@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-func TestAPlanIncludesTheVersionsOfAService(t *testing.T) {
+func TestPlanIncludesTheVersionsOfAService(t *testing.T) {
 	// The parent is only in asia-east. All of its traffic goes to a version with another port.
 	parent, version := serviceIn("checkout", "asia-east"), serviceIn("v2", "eu-central", "us-west")
 	for number, s := range map[uint16]*catalog.Service{80: parent, 81: version} {

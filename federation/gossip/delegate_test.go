@@ -105,7 +105,7 @@ func TestConfigReportsEverythingMissingAtOnce(t *testing.T) {
 	}
 }
 
-func TestAResyncIsAnnouncedOncePerVersion(t *testing.T) {
+func TestResyncIsAnnouncedOncePerVersion(t *testing.T) {
 	p := newPuller()
 	m := resync{Cluster: testCluster, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 5}}
 	if !p.announce(m) || p.announce(m) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAKeyringRotates(t *testing.T) {
+func TestKeyringRotates(t *testing.T) {
 	old, next := []byte("0123456789abcdef"), []byte("fedcba9876543210")
 	ring, err := NewKeyring(old)
 	if err != nil {
@@ -40,7 +40,7 @@ func TestAKeyringRotates(t *testing.T) {
 	}
 }
 
-func TestAKeyringRefusesBadAndTooManyKeys(t *testing.T) {
+func TestKeyringRefusesBadAndTooManyKeys(t *testing.T) {
 	if _, err := NewKeyring([]byte("short")); err == nil {
 		t.Error("a short key is accepted")
 	}

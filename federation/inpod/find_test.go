@@ -126,7 +126,7 @@ func TestMemberFollowsLoadBalancerAddresses(t *testing.T) {
 	at(c.block + "202")
 }
 
-func TestANewPodDoesNotJoinBeforeItsZoneIsKnown(t *testing.T) {
+func TestNewPodDoesNotJoinBeforeItsZoneIsKnown(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs real replicas; run without -short")
@@ -141,7 +141,7 @@ func TestANewPodDoesNotJoinBeforeItsZoneIsKnown(t *testing.T) {
 	first.awaitMembers(first) // also checks the zone
 }
 
-func TestANewPodThatMayNotReadItsNodeJoinsWithoutAZone(t *testing.T) {
+func TestNewPodThatMayNotReadItsNodeJoinsWithoutAZone(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs real replicas; run without -short")

@@ -373,7 +373,7 @@ func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
 
 // The first pod waits for nothing external while it creates the trust domain. It must still not be ready, or Kubernetes would send
 // it queries.
-func TestAPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
+func TestPodIsNotReadyBeforeItsReplicaRuns(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs real replicas; run without -short")

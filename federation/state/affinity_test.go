@@ -21,17 +21,17 @@ func TestAffinityRequiresProtocol(t *testing.T) {
 }
 
 func TestAffinityIsRefusedWithOlderReplica(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.refuse(putWithAffinity(60), ErrProtocol)
-	r.accept(putWithAffinity(0))
+	f := newFoundedFixture(t)
+	f.refuse(putWithAffinity(60), ErrProtocol)
+	f.accept(putWithAffinity(0))
 	all := replica("a", "west-1")
 	all.MaxProtocol = AffinityProtocol
-	r.accept(&UpdateReplica{all})
-	r.accept(putWithAffinity(60))
-	if set := r.s.Set(putWithAffinity(0).Upserts[0].SetKey); set.AffinitySeconds != 60 || r.s.About().Protocol != AffinityProtocol {
-		t.Fatalf("affinity %d, protocol %d", set.AffinitySeconds, r.s.About().Protocol)
+	f.accept(&UpdateReplica{all})
+	f.accept(putWithAffinity(60))
+	if set := f.s.Set(putWithAffinity(0).Upserts[0].SetKey); set.AffinitySeconds != 60 || f.s.About().Protocol != AffinityProtocol {
+		t.Fatalf("affinity %d, protocol %d", set.AffinitySeconds, f.s.About().Protocol)
 	}
-	r.refuse(putWithAffinity(86401), ErrInvalid)
+	f.refuse(putWithAffinity(86401), ErrInvalid)
 }
 
 func TestEnvelopeRejectsNewFieldWithOldProtocol(t *testing.T) {

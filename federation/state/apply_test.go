@@ -13,63 +13,63 @@ import (
 )
 
 func TestApplyRequiresFoundedRegion(t *testing.T) {
-	r := newFixture(t)
-	r.refuse(&AddCluster{Cluster: "west-1"}, ErrNotFounded)
-	if _, ok := r.s.Export(); ok {
+	f := newFixture(t)
+	f.refuse(&AddCluster{Cluster: "west-1"}, ErrNotFounded)
+	if _, ok := f.s.Export(); ok {
 		t.Fatal("an unfounded region exports")
 	}
 }
 
 func TestFoundingIsIdempotentForTheFounderOnly(t *testing.T) {
-	r := newFoundedFixture(t)
-	if _, delta := r.accept(foundUSWest()); delta != nil {
+	f := newFoundedFixture(t)
+	if _, delta := f.accept(foundUSWest()); delta != nil {
 		t.Fatal("repeating it changed something")
 	}
 	other := foundUSWest()
 	other.Founder = "someone else"
-	r.refuse(other, ErrFounded)
+	f.refuse(other, ErrFounded)
 }
 
 func TestApplyProducesOneDeltaPerChange(t *testing.T) {
-	r := newFoundedFixture(t)
-	before := r.s.Version()
-	_, delta := r.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
+	f := newFoundedFixture(t)
+	before := f.s.Version()
+	_, delta := f.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
 	if delta == nil || delta.Version.Seq != before.Seq+1 || len(delta.Upserts) != 1 {
 		t.Fatalf("delta %+v after %v", delta, before)
 	}
-	if _, delta := r.accept(putSet("west-1", "file", "checkout", "e1", "e2")); delta != nil {
+	if _, delta := f.accept(putSet("west-1", "file", "checkout", "e1", "e2")); delta != nil {
 		t.Fatal("an identical write made a delta")
 	}
-	if _, delta := r.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "replica", Expires: epoch0.Add(time.Hour)}); delta != nil {
+	if _, delta := f.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "replica", Expires: epoch0.Add(time.Hour)}); delta != nil {
 		t.Fatal("a token, which is not exported, made a delta")
 	}
-	if got := r.s.Version().Seq; got != before.Seq+1 {
+	if got := f.s.Version().Seq; got != before.Seq+1 {
 		t.Fatalf("seq %d, expected %d", got, before.Seq+1)
 	}
 }
 
 func TestApplyDeduplicatesCommandIDs(t *testing.T) {
-	r := newFoundedFixture(t)
-	first, _, err := r.doID("same", &GrantLease{Cluster: "west-1", Owner: "a"})
+	f := newFoundedFixture(t)
+	first, _, err := f.doID("same", &GrantLease{Cluster: "west-1", Owner: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, delta, _ := r.doID("same", &GrantLease{Cluster: "west-1", Owner: "a"})
+	again, delta, _ := f.doID("same", &GrantLease{Cluster: "west-1", Owner: "a"})
 	if diff := cmp.Diff(first, again); diff != "" || delta != nil {
 		t.Fatalf("a retry ran again: %s", diff)
 	}
-	if got := r.s.Cluster("west-1").HealthTerm; got != 256 {
+	if got := f.s.Cluster("west-1").HealthTerm; got != 256 {
 		t.Fatalf("term %d, expected 256", got)
 	}
 }
 
 func TestDedupeIsBounded(t *testing.T) {
-	r := newFoundedFixture(t)
+	f := newFoundedFixture(t)
 	for range dedupeLimit + 10 {
-		r.accept(&Audit{Action: "x", Target: "y"})
+		f.accept(&Audit{Action: "x", Target: "y"})
 	}
-	if len(r.s.seen.items) != dedupeLimit || len(r.s.seen.order) != dedupeLimit {
-		t.Fatalf("%d ids remembered", len(r.s.seen.items))
+	if len(f.s.seen.items) != dedupeLimit || len(f.s.seen.order) != dedupeLimit {
+		t.Fatalf("%d ids remembered", len(f.s.seen.items))
 	}
 }
 
@@ -84,190 +84,190 @@ func TestAdmitsOnlyRegisteredServers(t *testing.T) {
 }
 
 func TestReplicaNames(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(&AdmitReplica{replica("b", "west-2")})
-	if r.s.Cluster("west-2") == nil {
+	f := newFoundedFixture(t)
+	f.accept(&AdmitReplica{replica("b", "west-2")})
+	if f.s.Cluster("west-2") == nil {
 		t.Fatal("the replica's cluster is not known")
 	}
-	if _, delta := r.accept(&AdmitReplica{replica("b", "west-2")}); delta != nil {
+	if _, delta := f.accept(&AdmitReplica{replica("b", "west-2")}); delta != nil {
 		t.Fatal("admitting the same key twice changed something")
 	}
 	other := replica("b", "west-2")
 	other.PublicKey = []byte("another")
-	r.refuse(&AdmitReplica{other}, ErrNameTaken)
+	f.refuse(&AdmitReplica{other}, ErrNameTaken)
 	foreign := replica("c", "west-2")
 	foreign.Region = "eu-central"
-	r.refuse(&AdmitReplica{foreign}, ErrInvalid)
-	r.accept(&GrantLease{Cluster: "west-2", Owner: "b"})
-	r.accept(&RemoveReplica{Name: "b"})
-	if c := r.s.Cluster("west-2"); c.HealthOwner != "" || c.HealthTerm != 256 {
+	f.refuse(&AdmitReplica{foreign}, ErrInvalid)
+	f.accept(&GrantLease{Cluster: "west-2", Owner: "b"})
+	f.accept(&RemoveReplica{Name: "b"})
+	if c := f.s.Cluster("west-2"); c.HealthOwner != "" || c.HealthTerm != 256 {
 		t.Fatalf("the lease of a removed replica stays: %+v", c)
 	}
-	r.accept(&RemoveReplica{Name: "b"})
-	r.refuse(&UpdateReplica{replica("b", "west-2")}, ErrNotFound)
-	r.accept(&AdmitReplica{other})
+	f.accept(&RemoveReplica{Name: "b"})
+	f.refuse(&UpdateReplica{replica("b", "west-2")}, ErrNotFound)
+	f.accept(&AdmitReplica{other})
 }
 
 func TestUpdateReplicaKeepsImmutableFields(t *testing.T) {
-	r := newFoundedFixture(t)
+	f := newFoundedFixture(t)
 	next := replica("a", "elsewhere")
 	next.PeerAddress, next.PublicKey, next.Recipient = "127.0.0.1:9", nil, ""
-	r.accept(&UpdateReplica{next})
-	got := r.s.Replica("a")
+	f.accept(&UpdateReplica{next})
+	got := f.s.Replica("a")
 	if got.Cluster != "west-1" || got.PeerAddress != "127.0.0.1:9" || string(got.PublicKey) != "key-a" || got.Recipient != "age1a" || !got.JoinedAt.Equal(epoch0) {
 		t.Fatalf("%+v", got)
 	}
 }
 
 func TestPutSetsEnforcesSourceOwnership(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(putSet("west-1", "file", "checkout", "e1"))
-	r.refuse(putSet("west-1", "api", "checkout", "e9"), ErrSourceTaken)
-	r.refuse(&PutSets{Cluster: "west-1", Source: "api", Deletes: []catalog.ServiceName{service("checkout")}}, ErrSourceTaken)
-	r.refuse(putSet("nowhere", "file", "checkout", "e1"), ErrNotFound)
+	f := newFoundedFixture(t)
+	f.accept(putSet("west-1", "file", "checkout", "e1"))
+	f.refuse(putSet("west-1", "api", "checkout", "e9"), ErrSourceTaken)
+	f.refuse(&PutSets{Cluster: "west-1", Source: "api", Deletes: []catalog.ServiceName{service("checkout")}}, ErrSourceTaken)
+	f.refuse(putSet("nowhere", "file", "checkout", "e1"), ErrNotFound)
 	// One refused set refuses the whole command.
 	both := putSet("west-1", "api", "cart", "e1")
 	both.Upserts = append(both.Upserts, set("west-1", "api", "checkout", "e1"))
-	r.refuse(both, ErrSourceTaken)
-	_, delta := r.accept(&PutSets{Cluster: "west-1", Source: "file", Deletes: []catalog.ServiceName{service("checkout"), service("never-there")}})
+	f.refuse(both, ErrSourceTaken)
+	_, delta := f.accept(&PutSets{Cluster: "west-1", Source: "file", Deletes: []catalog.ServiceName{service("checkout"), service("never-there")}})
 	if len(delta.Deletes) != 1 {
 		t.Fatalf("%+v", delta)
 	}
-	r.accept(putSet("west-1", "api", "checkout", "e9"))
+	f.accept(putSet("west-1", "api", "checkout", "e9"))
 }
 
 func TestLeaseFencesOldTerm(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
-	r.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
+	f := newFoundedFixture(t)
+	f.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
+	f.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
 	stale := putSet("west-1", "file", "checkout", "e1")
 	stale.Term = 256
-	r.refuse(stale, ErrStale)
+	f.refuse(stale, ErrStale)
 	stale.Term = 512
-	r.accept(stale)
-	r.refuse(&SetClusterStatus{Cluster: "west-1", SourceError: "gone", Term: 256}, ErrStale)
-	r.refuse(&GrantLease{Cluster: "west-1", Owner: "stranger"}, ErrNotFound)
-	r.refuse(&GrantLease{Cluster: "west-1", Owner: "a", Expect: ptr(uint64(256))}, ErrConflict)
+	f.accept(stale)
+	f.refuse(&SetClusterStatus{Cluster: "west-1", SourceError: "gone", Term: 256}, ErrStale)
+	f.refuse(&GrantLease{Cluster: "west-1", Owner: "stranger"}, ErrNotFound)
+	f.refuse(&GrantLease{Cluster: "west-1", Owner: "a", Expect: ptr(uint64(256))}, ErrConflict)
 }
 
 func TestFoldedHealth(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
-	r.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
+	f := newFoundedFixture(t)
+	f.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
+	f.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
 	key := catalog.SetKey{Cluster: "west-1", Service: service("checkout")}
 	fold := func(term, seq uint64, endpoint string) *FoldHealth {
 		v := catalog.HealthVersion{Epoch: 1, Term: term, Seq: seq}
 		return &FoldHealth{Cluster: "west-1", Owner: "a", UpTo: v, Changes: []catalog.HealthChange{
 			{Service: service("checkout"), Endpoint: endpoint, Health: catalog.Unhealthy, Version: v}}}
 	}
-	_, delta := r.accept(fold(256, 1, "e1"))
-	if len(delta.Upserts) != 2 || r.s.Health(key).Health["e1"] != catalog.Unhealthy {
+	_, delta := f.accept(fold(256, 1, "e1"))
+	if len(delta.Upserts) != 2 || f.s.Health(key).Health["e1"] != catalog.Unhealthy {
 		t.Fatalf("%+v", delta)
 	}
-	r.accept(fold(256, 2, "unknown-endpoint"))
-	if len(r.s.Health(key).Health) != 1 {
+	f.accept(fold(256, 2, "unknown-endpoint"))
+	if len(f.s.Health(key).Health) != 1 {
 		t.Fatal("an unknown endpoint has health")
 	}
-	r.refuse(fold(256, 1, "e2"), ErrStale) // already committed up to sequence 2
-	r.refuse(fold(255, 9, "e2"), ErrStale) // an earlier lease
-	r.refuse(fold(600, 1, "e2"), ErrInvalid)
-	r.accept(fold(258, 1, "e2")) // a takeover of this lease
-	if c := r.s.Cluster("west-1"); c.HealthTerm != 258 || c.Confirmed.Seq != 1 {
+	f.refuse(fold(256, 1, "e2"), ErrStale) // already committed up to sequence 2
+	f.refuse(fold(255, 9, "e2"), ErrStale) // an earlier lease
+	f.refuse(fold(600, 1, "e2"), ErrInvalid)
+	f.accept(fold(258, 1, "e2")) // a takeover of this lease
+	if c := f.s.Cluster("west-1"); c.HealthTerm != 258 || c.Confirmed.Seq != 1 {
 		t.Fatalf("%+v", c)
 	}
-	r.refuse(fold(257, 5, "e2"), ErrStale) // the lower-ranked takeover
+	f.refuse(fold(257, 5, "e2"), ErrStale) // the lower-ranked takeover
 	other := fold(258, 2, "e1")
 	other.UpTo.Epoch, other.Changes[0].Version.Epoch = 2, 2
-	r.refuse(other, ErrStale)
+	f.refuse(other, ErrStale)
 	// The next lease is above every takeover.
-	r.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
-	if got := r.s.Cluster("west-1").HealthTerm; got != 512 {
+	f.accept(&GrantLease{Cluster: "west-1", Owner: "a"})
+	if got := f.s.Cluster("west-1").HealthTerm; got != 512 {
 		t.Fatalf("term %d", got)
 	}
 	// An endpoint that moves or goes starts over, one that stays keeps its health.
 	moved := putSet("west-1", "file", "checkout", "e2", "e1")
 	moved.Upserts[0].Endpoints = moved.Upserts[0].Endpoints[1:] // e1 alone, at e2's address
-	r.accept(moved)
-	if r.s.Health(key) != nil {
-		t.Fatalf("%+v", r.s.Health(key))
+	f.accept(moved)
+	if f.s.Health(key) != nil {
+		t.Fatalf("%+v", f.s.Health(key))
 	}
 }
 
 func TestClusterStatusAndRemoval(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(&SetClusterStatus{Cluster: "west-1", SourceError: "API server unreachable"})
-	r.now = r.now.Add(time.Minute)
-	r.accept(&SetClusterStatus{Cluster: "west-1", SourceError: "still unreachable"})
-	if c := r.s.Cluster("west-1"); !c.StaleSince.Equal(epoch0) {
+	f := newFoundedFixture(t)
+	f.accept(&SetClusterStatus{Cluster: "west-1", SourceError: "API server unreachable"})
+	f.now = f.now.Add(time.Minute)
+	f.accept(&SetClusterStatus{Cluster: "west-1", SourceError: "still unreachable"})
+	if c := f.s.Cluster("west-1"); !c.StaleSince.Equal(epoch0) {
 		t.Fatalf("stale since %v, expected the first loss", c.StaleSince)
 	}
-	r.accept(&SetClusterStatus{Cluster: "west-1"})
-	if c := r.s.Cluster("west-1"); !c.StaleSince.IsZero() || c.SourceError != "" {
+	f.accept(&SetClusterStatus{Cluster: "west-1"})
+	if c := f.s.Cluster("west-1"); !c.StaleSince.IsZero() || c.SourceError != "" {
 		t.Fatalf("%+v", c)
 	}
-	r.refuse(&RemoveCluster{Cluster: "west-1"}, ErrConflict)
-	r.accept(&AddCluster{Cluster: "west-9"})
-	r.accept(putSet("west-9", "api", "checkout", "e1"))
-	_, delta := r.accept(&RemoveCluster{Cluster: "west-9"})
+	f.refuse(&RemoveCluster{Cluster: "west-1"}, ErrConflict)
+	f.accept(&AddCluster{Cluster: "west-9"})
+	f.accept(putSet("west-9", "api", "checkout", "e1"))
+	_, delta := f.accept(&RemoveCluster{Cluster: "west-9"})
 	if len(delta.Deletes) != 2 {
 		t.Fatalf("%+v", delta)
 	}
 }
 
 func TestPutSecretsCompareAndSet(t *testing.T) {
-	r := newFoundedFixture(t)
+	f := newFoundedFixture(t)
 	write := func(expect uint64) *PutSecrets {
 		return &PutSecrets{Secrets: []SecretWrite{{Name: "keyring", Blob: []byte("sealed"), Recipients: []string{"age1a"}, Expect: expect}}}
 	}
-	r.accept(write(0))
-	r.refuse(write(0), ErrConflict)
+	f.accept(write(0))
+	f.refuse(write(0), ErrConflict)
 	two := write(1)
 	two.Secrets = append(two.Secrets, SecretWrite{Name: "ca", Blob: []byte("x"), Recipients: []string{"y"}, Expect: 7})
-	r.refuse(two, ErrConflict)
-	r.accept(write(1))
-	if s, ok := r.s.Secret("keyring"); !ok || s.Generation != 2 {
+	f.refuse(two, ErrConflict)
+	f.accept(write(1))
+	if s, ok := f.s.Secret("keyring"); !ok || s.Generation != 2 {
 		t.Fatalf("%+v", s)
 	}
-	if snap, _ := r.s.Export(); bytes.Contains(encodeValue(snap), []byte("sealed")) {
+	if snap, _ := f.s.Export(); bytes.Contains(encodeValue(snap), []byte("sealed")) {
 		t.Fatal("secrets are exported")
 	}
 }
 
-func TestTheProtocolNeverRisesAboveTheOldestReplica(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.refuse(&RaiseProtocol{Protocol: 2}, ErrProtocol)
+func TestProtocolNeverRisesAboveTheOldestReplica(t *testing.T) {
+	f := newFoundedFixture(t)
+	f.refuse(&RaiseProtocol{Protocol: 2}, ErrProtocol)
 	newer := replica("a", "west-1")
 	newer.MaxProtocol = 2
-	r.accept(&UpdateReplica{newer})
-	r.accept(&RaiseProtocol{Protocol: 2})
-	r.refuse(&AdmitReplica{replica("b", "west-1")}, ErrProtocol)
-	r.refuse(&UpdateReplica{replica("a", "west-1")}, ErrProtocol)
-	r.refuse(&RaiseProtocol{Protocol: 1}, ErrProtocol)
+	f.accept(&UpdateReplica{newer})
+	f.accept(&RaiseProtocol{Protocol: 2})
+	f.refuse(&AdmitReplica{replica("b", "west-1")}, ErrProtocol)
+	f.refuse(&UpdateReplica{replica("a", "west-1")}, ErrProtocol)
+	f.refuse(&RaiseProtocol{Protocol: 1}, ErrProtocol)
 }
 
 func TestApplyFailsOnUnknownCommand(t *testing.T) {
-	r := newFoundedFixture(t)
-	before := snapshotOf(t, r.s)
+	f := newFoundedFixture(t)
+	before := snapshotOf(t, f.s)
 	for name, env := range map[string]Envelope{
 		"newer version": {Type: TypeAudit, Version: Protocol + 1, Meta: Meta{ID: "x"}, Body: []byte(`{}`)},
 		"unknown type":  {Type: "dance", Version: 1, Meta: Meta{ID: "x"}, Body: []byte(`{}`)},
 		"unknown field": {Type: TypeAudit, Version: 1, Meta: Meta{ID: "x"}, Body: []byte(`{"action":"a","target":"b","mood":1}`)},
 	} {
-		if _, _, err := r.s.Apply(env); !errors.Is(err, ErrHalted) {
+		if _, _, err := f.s.Apply(env); !errors.Is(err, ErrHalted) {
 			t.Errorf("%s: expected a halt, found %v", name, err)
 		}
 	}
-	if !bytes.Equal(before, snapshotOf(t, r.s)) {
+	if !bytes.Equal(before, snapshotOf(t, f.s)) {
 		t.Fatal("it was not left alone")
 	}
 }
 
 func TestAuditLogIsLimitedAndRecordsActor(t *testing.T) {
-	r := newFoundedFixture(t)
+	f := newFoundedFixture(t)
 	for i := range AuditLimit + 5 {
-		r.accept(&Audit{Action: "drill", Target: fmt.Sprint(i)})
+		f.accept(&Audit{Action: "drill", Target: fmt.Sprint(i)})
 	}
-	log := r.s.Audit(0)
+	log := f.s.Audit(0)
 	last := log[len(log)-1]
 	if len(log) != AuditLimit || last.Actor != "op" || last.From != "here" || last.Target != fmt.Sprint(AuditLimit+4) || last.Seq != AuditLimit+6 {
 		t.Fatalf("%d entries, last %+v", len(log), last)
@@ -275,8 +275,8 @@ func TestAuditLogIsLimitedAndRecordsActor(t *testing.T) {
 }
 
 func TestErrorsKeepTheirMeaningWhenForwarded(t *testing.T) {
-	r := newFoundedFixture(t)
-	result, _, err := r.do(&RevokeToken{ID: "nope"})
+	f := newFoundedFixture(t)
+	result, _, err := f.do(&RevokeToken{ID: "nope"})
 	if !errors.Is(err, ErrTokenUnknown) || !errors.Is(FromCode(result.Code, result.Message), ErrTokenUnknown) {
 		t.Fatalf("%v", err)
 	}
@@ -289,28 +289,28 @@ func TestErrorsKeepTheirMeaningWhenForwarded(t *testing.T) {
 }
 
 func TestSetEpochRestartsSequence(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(putSet("west-1", "file", "checkout", "e1"))
-	if err := r.s.resetForNewEpoch(OfflineOptions{RaftID: "a.da"}); err != nil {
+	f := newFoundedFixture(t)
+	f.accept(putSet("west-1", "file", "checkout", "e1"))
+	if err := f.s.resetForNewEpoch(OfflineOptions{RaftID: "a.da"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := r.s.Export(); ok {
+	if _, ok := f.s.Export(); ok {
 		t.Fatal("it publishes without its new epoch")
 	}
-	if len(r.s.Own().Records) == 0 {
+	if len(f.s.Own().Records) == 0 {
 		t.Fatal("its own replicas have nothing to serve")
 	}
-	r.refuse(&SetEpoch{Epoch: 1}, ErrStale)
-	old := r.s.Version()
-	r.accept(&SetEpoch{Epoch: 2})
-	snap, ok := r.s.Export()
+	f.refuse(&SetEpoch{Epoch: 1}, ErrStale)
+	old := f.s.Version()
+	f.accept(&SetEpoch{Epoch: 2})
+	snap, ok := f.s.Export()
 	if !ok || snap.Version != (catalog.Version{Epoch: 2}) {
 		t.Fatalf("%v %v", snap.Version, ok)
 	}
-	if _, ok := r.s.DeltasSince(old); ok {
+	if _, ok := f.s.DeltasSince(old); ok {
 		t.Fatal("a stream resumed across epochs")
 	}
-	if _, delta := r.accept(&AddCluster{Cluster: "west-3"}); delta.Version != (catalog.Version{Epoch: 2, Seq: 1}) {
+	if _, delta := f.accept(&AddCluster{Cluster: "west-3"}); delta.Version != (catalog.Version{Epoch: 2, Seq: 1}) {
 		t.Fatalf("%v", delta.Version)
 	}
 }

@@ -14,26 +14,26 @@ func TestBatchIsAtomic(t *testing.T) {
 	sets := &PutSets{Cluster: "west-1", Source: "api", Upserts: []catalog.EndpointSet{set}}
 	newFoundedFixture(t).refuse(Batch(put("n/z"), put("n/a")), ErrProtocol)
 
-	r := newFixture(t)
+	f := newFixture(t)
 	found := foundUSWest()
 	found.Replica.MaxProtocol = Protocol
-	r.accept(found)
-	r.refuse(Batch(put("n/z"), sets, &PutObject{ObjectKey: put("n/missing").ObjectKey, Deleted: true}), ErrNotFound)
-	r.refuse(Batch(put("n/z"), &RaiseProtocol{Protocol: 2}), ErrInvalid)
-	r.refuse(&batch{Steps: []step{{Object: put("n/z"), Sets: sets}}}, ErrInvalid)
-	r.refuse(Batch(put("n/z"), &PutObject{ObjectKey: put("n/large").ObjectKey, Spec: make([]byte, catalog.MaxSpec+1)}), ErrInvalid)
+	f.accept(found)
+	f.refuse(Batch(put("n/z"), sets, &PutObject{ObjectKey: put("n/missing").ObjectKey, Deleted: true}), ErrNotFound)
+	f.refuse(Batch(put("n/z"), &RaiseProtocol{Protocol: 2}), ErrInvalid)
+	f.refuse(&batch{Steps: []step{{Object: put("n/z"), Sets: sets}}}, ErrInvalid)
+	f.refuse(Batch(put("n/z"), &PutObject{ObjectKey: put("n/large").ObjectKey, Spec: make([]byte, catalog.MaxSpec+1)}), ErrInvalid)
 
-	entries := len(r.s.Audit(0))
-	if _, delta := r.accept(Batch(put("n/z"), sets, put("n/a"))); len(delta.Upserts) != 3 {
+	entries := len(f.s.Audit(0))
+	if _, delta := f.accept(Batch(put("n/z"), sets, put("n/a"))); len(delta.Upserts) != 3 {
 		t.Errorf("expected one delta with three records, found %+v", delta)
 	}
-	if first, second := r.s.Object(put("n/z").ObjectKey), r.s.Object(put("n/a").ObjectKey); first.Version.HLC >= second.Version.HLC {
+	if first, second := f.s.Object(put("n/z").ObjectKey), f.s.Object(put("n/a").ObjectKey); first.Version.HLC >= second.Version.HLC {
 		t.Errorf("expected the first object to be the older one, found %v and %v", first.Version, second.Version)
 	}
-	if added := r.s.Audit(0); len(added) != entries+2 {
+	if added := f.s.Audit(0); len(added) != entries+2 {
 		t.Errorf("expected an audit entry for each object, found %v", added)
 	}
-	if r.s.About().Protocol != batchProtocol {
-		t.Errorf("expected protocol %d in force, found %d", batchProtocol, r.s.About().Protocol)
+	if f.s.About().Protocol != batchProtocol {
+		t.Errorf("expected protocol %d in force, found %d", batchProtocol, f.s.About().Protocol)
 	}
 }

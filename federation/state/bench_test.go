@@ -12,8 +12,8 @@ import (
 
 // largeState is 100,000 endpoint sets of ten endpoints.
 func largeState(b *testing.B) *State {
-	r := &fixture{t: b, s: NewState(), now: epoch0}
-	r.accept(foundUSWest())
+	f := &fixture{t: b, s: NewState(), now: epoch0}
+	f.accept(foundUSWest())
 	ends := make([]string, 10)
 	for i := range ends {
 		ends[i] = fmt.Sprint("endpoint-", i)
@@ -23,9 +23,9 @@ func largeState(b *testing.B) *State {
 		for j := range 100 {
 			cmd.Upserts = append(cmd.Upserts, set("west-1", "file", fmt.Sprintf("s-%d-%d", i, j), ends...))
 		}
-		r.accept(cmd)
+		f.accept(cmd)
 	}
-	return r.s
+	return f.s
 }
 
 func BenchmarkLargeState(b *testing.B) {

@@ -33,25 +33,25 @@ func TestCheckDetailRequiresProtocol(t *testing.T) {
 }
 
 func TestCheckDetailIsRefusedWithOlderReplica(t *testing.T) {
-	r := newFoundedFixture(t)
+	f := newFoundedFixture(t)
 	all := replica("a", "west-1")
 	all.MaxProtocol = PropertiesProtocol
-	r.accept(&UpdateReplica{all})
+	f.accept(&UpdateReplica{all})
 	detail := catalog.CheckDetail{TLS: true, ServerName: "shop.example", Headers: "A: b\n"}
-	r.refuse(putWithCheck(detail), ErrProtocol)
-	r.accept(putWithCheck(catalog.CheckDetail{}))
+	f.refuse(putWithCheck(detail), ErrProtocol)
+	f.accept(putWithCheck(catalog.CheckDetail{}))
 	all.MaxProtocol = ChecksProtocol
-	r.accept(&UpdateReplica{all})
-	r.accept(putWithCheck(detail))
-	check := r.s.Set(putWithCheck(detail).Upserts[0].SetKey).Check
+	f.accept(&UpdateReplica{all})
+	f.accept(putWithCheck(detail))
+	check := f.s.Set(putWithCheck(detail).Upserts[0].SetKey).Check
 	detail.Kind = catalog.CheckHTTP
-	if check.Detail != detail || check.Kind != catalog.CheckTCP || r.s.About().Protocol != ChecksProtocol {
-		t.Fatalf("check %+v, protocol %d", check, r.s.About().Protocol)
+	if check.Detail != detail || check.Kind != catalog.CheckTCP || f.s.About().Protocol != ChecksProtocol {
+		t.Fatalf("check %+v, protocol %d", check, f.s.About().Protocol)
 	}
 	// An older release that reads the check from a snapshot or from another region must get one that it can run.
 	b, err := json.Marshal(check.Plain())
 	if err != nil || !strings.Contains(string(b), `"kind":"tcp"`) || strings.Contains(string(b), "detail") {
 		t.Fatalf("found %s, %v", b, err)
 	}
-	r.refuse(putWithCheck(catalog.CheckDetail{TLS: true, CA: strings.Repeat("x", catalog.MaxCheckCA+1)}), ErrInvalid)
+	f.refuse(putWithCheck(catalog.CheckDetail{TLS: true, CA: strings.Repeat("x", catalog.MaxCheckCA+1)}), ErrInvalid)
 }

@@ -35,7 +35,7 @@ func TestAcknowledgedWritesSurviveRestarts(t *testing.T) {
 	}
 }
 
-func TestALaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
+func TestLaggingFollowerIsRestoredFromASnapshot(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.TrailingLogs = 4 })
 	r.startThreeVoters()
 	lag := "b"
@@ -104,7 +104,7 @@ func TestLeaderLossIsShortAndLosesNothing(t *testing.T) {
 	r.awaitServices(l, 2)
 }
 
-func TestAFollowerNamesTheLeader(t *testing.T) {
+func TestFollowerNamesTheLeader(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
 	ctx := context.Background()
@@ -152,7 +152,7 @@ func TestAFollowerNamesTheLeader(t *testing.T) {
 	}
 }
 
-func TestARemovedReplicaLeavesTheVoters(t *testing.T) {
+func TestRemovedReplicaLeavesTheVoters(t *testing.T) {
 	r := newTestRegion(t, nil)
 	r.startThreeVoters()
 	r.start("d", false)
@@ -188,7 +188,7 @@ func TestMaintainVotersRequiresUnsealProof(t *testing.T) {
 	}
 }
 
-func TestAnUnknownCommandHaltsAndLosesNothing(t *testing.T) {
+func TestUnknownCommandHaltsAndLosesNothing(t *testing.T) {
 	halted := make(chan error, 1)
 	r := newTestRegion(t, func(o *Options) { o.OnHalt = func(err error) { halted <- err } })
 	n := r.start("a", true)

@@ -41,12 +41,12 @@ func TestShareSetsOnlyIfEqual(t *testing.T) {
 // Replicas of earlier releases compare the encodings, and must produce the same deltas.
 func TestSameRecordMatchesEncoding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := &fixture{t: t, s: NewState(), now: epoch0}
-		r.accept(foundUSWest())
+		f := &fixture{t: t, s: NewState(), now: epoch0}
+		f.accept(foundUSWest())
 		for range 30 {
-			before := r.s.clone()
-			_, _, _ = r.do(drawCommand(t, r.now)) // many are rejected
-			for _, now := range r.s.Own().Records {
+			before := f.s.clone()
+			_, _, _ = f.do(drawCommand(t, f.now)) // many are rejected
+			for _, now := range f.s.Own().Records {
 				old, _ := before.Record(now.Key())
 				if want := bytes.Equal(encodeValue(old), encodeValue(now)); sameRecord(old, now) != want {
 					t.Fatalf("%s and %s: expected the same: %v", encodeValue(old), encodeValue(now), want)

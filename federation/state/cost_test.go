@@ -150,7 +150,7 @@ func TestSnapshotsLimitTheReplayAndWriteAtMostTwiceTheLog(t *testing.T) {
 	}
 }
 
-func TestTheReplayCostCountsFromTheNewestSnapshot(t *testing.T) {
+func TestReplayCostCountsFromTheNewestSnapshot(t *testing.T) {
 	l := newLog(t)
 	snapshot, err := l.m.Snapshot()
 	if err != nil {

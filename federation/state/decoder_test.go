@@ -139,9 +139,9 @@ func FuzzDecoder(f *testing.F) {
 }
 
 func TestUnusualStringsAreDecodedByEncodingJSON(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(putSet("west-1", "file", "checkout", `<é>"`))
-	restored, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, r.s)))
+	f := newFoundedFixture(t)
+	f.accept(putSet("west-1", "file", "checkout", `<é>"`))
+	restored, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, f.s)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-func TestACallBudgetRequiresTheFailoverProtocol(t *testing.T) {
+func TestCallBudgetRequiresTheFailoverProtocol(t *testing.T) {
 	drill := versionOf(&StartDrill{Drill: catalog.Drill{Calls: catalog.CallBudget{RecordOnly: true}}})
 	schedule := catalog.KindSchedule.ProtocolFor(encodeValue(catalog.Schedule{Calls: catalog.CallBudget{RecordOnly: true}}))
 	plain := catalog.KindSchedule.ProtocolFor(encodeValue(catalog.Schedule{}))

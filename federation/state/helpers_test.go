@@ -36,9 +36,9 @@ func newFixture(t *testing.T) *fixture { return &fixture{t: t, s: NewState(), no
 
 // newFoundedFixture returns a rig whose region is us-west, the authority, with one replica.
 func newFoundedFixture(t *testing.T) *fixture {
-	r := newFixture(t)
-	r.accept(foundUSWest())
-	return r
+	f := newFixture(t)
+	f.accept(foundUSWest())
+	return f
 }
 
 func foundUSWest() *Found {
@@ -52,15 +52,15 @@ func replica(name, cluster string) catalog.Replica {
 	}
 }
 
-func (r *fixture) do(cmd Command) (Result, *catalog.Delta, error) {
-	r.t.Helper()
-	r.n++
-	return r.doID(fmt.Sprint("id-", r.n), cmd)
+func (f *fixture) do(cmd Command) (Result, *catalog.Delta, error) {
+	f.t.Helper()
+	f.n++
+	return f.doID(fmt.Sprint("id-", f.n), cmd)
 }
 
-func (r *fixture) doID(id string, cmd Command) (Result, *catalog.Delta, error) {
-	r.t.Helper()
-	env, err := NewEnvelope(Meta{ID: id, Time: r.now, Actor: "op", From: "here"}, cmd)
+func (f *fixture) doID(id string, cmd Command) (Result, *catalog.Delta, error) {
+	f.t.Helper()
+	env, err := NewEnvelope(Meta{ID: id, Time: f.now, Actor: "op", From: "here"}, cmd)
 	if err != nil {
 		return Result{}, nil, err
 	}
@@ -69,36 +69,36 @@ func (r *fixture) doID(id string, cmd Command) (Result, *catalog.Delta, error) {
 		return Result{}, nil, err
 	}
 	if env, err = DecodeEnvelope(encoded); err != nil {
-		r.t.Fatalf("decode what was encoded: %v", err)
+		f.t.Fatalf("decode what was encoded: %v", err)
 	}
-	result, delta, err := r.s.Apply(env)
+	result, delta, err := f.s.Apply(env)
 	if err != nil {
-		r.t.Fatalf("apply %T: %v", cmd, err)
+		f.t.Fatalf("apply %T: %v", cmd, err)
 	}
 	return result, delta, result.Err()
 }
 
 // accept runs a command that must be accepted.
-func (r *fixture) accept(cmd Command) (Result, *catalog.Delta) {
-	r.t.Helper()
-	result, delta, err := r.do(cmd)
+func (f *fixture) accept(cmd Command) (Result, *catalog.Delta) {
+	f.t.Helper()
+	result, delta, err := f.do(cmd)
 	if err != nil {
-		r.t.Fatalf("%T: %v", cmd, err)
+		f.t.Fatalf("%T: %v", cmd, err)
 	}
 	return result, delta
 }
 
 // refuse runs a command that must be refused with the sentinel's code and change
 // nothing.
-func (r *fixture) refuse(cmd Command, want *Error) {
-	r.t.Helper()
-	before := fingerprint(r.t, r.s)
-	_, delta, err := r.do(cmd)
+func (f *fixture) refuse(cmd Command, want *Error) {
+	f.t.Helper()
+	before := fingerprint(f.t, f.s)
+	_, delta, err := f.do(cmd)
 	if CodeOf(err) != want.Code {
-		r.t.Fatalf("%T: expected %q, found %v", cmd, want.Code, err)
+		f.t.Fatalf("%T: expected %q, found %v", cmd, want.Code, err)
 	}
-	if delta != nil || !bytes.Equal(before, fingerprint(r.t, r.s)) {
-		r.t.Fatalf("%T was refused and still changed the state", cmd)
+	if delta != nil || !bytes.Equal(before, fingerprint(f.t, f.s)) {
+		f.t.Fatalf("%T was refused and still changed the state", cmd)
 	}
 }
 

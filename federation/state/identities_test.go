@@ -15,17 +15,17 @@ func TestIdentitiesAreRefusedWithOlderReplica(t *testing.T) {
 		cmd.Upserts[1].Identities = ids
 		return cmd
 	}
-	r := newFoundedFixture(t)
+	f := newFoundedFixture(t)
 	only := replica("a", "west-1")
 	only.MaxProtocol = ChecksProtocol
-	r.accept(&UpdateReplica{only})
-	r.refuse(naming("shop/cart"), ErrProtocol)
-	r.accept(naming())
+	f.accept(&UpdateReplica{only})
+	f.refuse(naming("shop/cart"), ErrProtocol)
+	f.accept(naming())
 	only.MaxProtocol = IdentitiesProtocol
-	r.accept(&UpdateReplica{only})
-	r.accept(naming("shop/cart"))
-	if found := r.s.Set(naming().Upserts[1].SetKey).Identities; !slices.Equal(found, []string{"shop/cart"}) {
+	f.accept(&UpdateReplica{only})
+	f.accept(naming("shop/cart"))
+	if found := f.s.Set(naming().Upserts[1].SetKey).Identities; !slices.Equal(found, []string{"shop/cart"}) {
 		t.Errorf("expected shop/cart, found %v", found)
 	}
-	r.refuse(naming("shop/*"), ErrInvalid)
+	f.refuse(naming("shop/*"), ErrInvalid)
 }

@@ -98,7 +98,7 @@ func withIdlePair(t *testing.T, test func(idlePair)) {
 	})
 }
 
-func TestAnIdleLeaderSendsLittleMoreThanItsHeartbeats(t *testing.T) {
+func TestIdleLeaderSendsLittleMoreThanItsHeartbeats(t *testing.T) {
 	withIdlePair(t, func(p idlePair) {
 		before := p.sent.requests.Load()
 		time.Sleep(time.Minute)

@@ -24,115 +24,115 @@ func tombstone(o catalog.Object, acks ...string) catalog.Object {
 
 var three = []string{"asia-east", "eu-central", "us-west"}
 
-func (r *fixture) merge(regions []string, objects ...catalog.Object) MergeReport {
-	r.t.Helper()
-	result, _ := r.accept(&MergeObjects{Objects: objects, Regions: regions})
+func (f *fixture) merge(regions []string, objects ...catalog.Object) MergeReport {
+	f.t.Helper()
+	result, _ := f.accept(&MergeObjects{Objects: objects, Regions: regions})
 	report, err := Value[MergeReport](result)
 	if err != nil {
-		r.t.Fatalf("%v", err)
+		f.t.Fatalf("%v", err)
 	}
 	return report
 }
 
 func TestMergeObjectsLastWriterWins(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("mine")})
+	f := newFoundedFixture(t)
+	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("mine")})
 	theirs := object("default", "zz-later", 1, epoch0) // same generation and clock, later name
-	r.merge(three, theirs)
-	if got := r.s.Object(policy("default")); got.Version != theirs.Version {
+	f.merge(three, theirs)
+	if got := f.s.Object(policy("default")); got.Version != theirs.Version {
 		t.Fatalf("%+v", got)
 	}
-	lost := r.s.History(policy("default"))
+	lost := f.s.History(policy("default"))
 	if len(lost) != 1 || !lost[0].Conflict || lost[0].Object.Version.Region != "us-west" {
 		t.Fatalf("%+v", lost)
 	}
 	loser := object("default", "aa-earlier", 1, epoch0)
-	r.merge(three, loser)
-	r.merge(three, loser)
-	if got := r.s.Conflicts()[policy("default")]; len(got) != 2 {
+	f.merge(three, loser)
+	f.merge(three, loser)
+	if got := f.s.Conflicts()[policy("default")]; len(got) != 2 {
 		t.Fatalf("a concurrent write that lost on arrival is kept once; found %d", len(got))
 	}
-	result, _ := r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("next")})
+	result, _ := f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("next")})
 	if v, _ := Value[catalog.ObjectVersion](result); v.Generation != 2 || v.Region != "us-west" {
 		t.Fatalf("%+v", v)
 	}
 }
 
 func TestMergeObjectsRejectsFutureClock(t *testing.T) {
-	r := newFoundedFixture(t)
+	f := newFoundedFixture(t)
 	late := object("default", "eu-central", 1, epoch0.Add(MaxClockSkew+time.Second))
 	onTime := object("other", "eu-central", 1, epoch0.Add(MaxClockSkew))
 	broken := object("third", "eu-central", maxGeneration+1, epoch0)
-	report := r.merge(three, late, onTime, broken)
+	report := f.merge(three, late, onTime, broken)
 	if len(report.Refused) != 2 || time.Duration(report.Refused[0].Skew) != MaxClockSkew+time.Second || len(report.Adopted) != 1 {
 		t.Fatalf("%+v", report)
 	}
-	if adopt, refused := r.s.Adoptable([]catalog.Object{late, onTime, broken}, three, r.now); len(adopt) != 0 || len(refused) != 2 {
+	if adopt, refused := f.s.Adoptable([]catalog.Object{late, onTime, broken}, three, f.now); len(adopt) != 0 || len(refused) != 2 {
 		t.Fatalf("the leader would propose again: %v %v", adopt, refused)
 	}
-	r.now = epoch0.Add(-time.Minute) // the local clock steps back, so the skew exceeds the limit
-	r.refuse(&PutObject{ObjectKey: policy("other"), Spec: spec("x")}, ErrClock)
+	f.now = epoch0.Add(-time.Minute) // the local clock steps back, so the skew exceeds the limit
+	f.refuse(&PutObject{ObjectKey: policy("other"), Spec: spec("x")}, ErrClock)
 }
 
 func TestPutObjectCompareAndSet(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1"), Seen: &catalog.ObjectVersion{}})
-	r.refuse(&PutObject{ObjectKey: policy("default"), Spec: spec("2"), Seen: &catalog.ObjectVersion{}}, ErrConflict)
-	v := r.s.Object(policy("default")).Version
-	r.accept(&PutObject{ObjectKey: policy("default"), Deleted: true, Seen: &v})
-	r.refuse(&PutObject{ObjectKey: policy("default"), Deleted: true}, ErrNotFound)
+	f := newFoundedFixture(t)
+	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1"), Seen: &catalog.ObjectVersion{}})
+	f.refuse(&PutObject{ObjectKey: policy("default"), Spec: spec("2"), Seen: &catalog.ObjectVersion{}}, ErrConflict)
+	v := f.s.Object(policy("default")).Version
+	f.accept(&PutObject{ObjectKey: policy("default"), Deleted: true, Seen: &v})
+	f.refuse(&PutObject{ObjectKey: policy("default"), Deleted: true}, ErrNotFound)
 }
 
 func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
-	live := *r.s.Object(policy("default"))
-	r.accept(&PutObject{ObjectKey: policy("default"), Deleted: true})
-	dead := *r.s.Object(policy("default"))
+	f := newFoundedFixture(t)
+	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
+	live := *f.s.Object(policy("default"))
+	f.accept(&PutObject{ObjectKey: policy("default"), Deleted: true})
+	dead := *f.s.Object(policy("default"))
 	partly := dead
 	partly.Acks = []string{"eu-central"}
-	r.merge(three, partly)
-	if got := r.s.Object(policy("default")); !slices.Equal(got.Acks, []string{"eu-central", "us-west"}) {
+	f.merge(three, partly)
+	if got := f.s.Object(policy("default")); !slices.Equal(got.Acks, []string{"eu-central", "us-west"}) {
 		t.Fatalf("%v", got.Acks)
 	}
-	r.now = r.now.Add(time.Hour)
-	if r.s.SweepDue(three, r.now) {
+	f.now = f.now.Add(time.Hour)
+	if f.s.SweepDue(three, f.now) {
 		t.Fatal("asia-east has not acknowledged")
 	}
 	all := dead
 	all.Acks = three
-	r.merge(three, all)
-	r.merge(three) // still published during the grace period, so that other regions see the acknowledgements
-	if r.s.Object(policy("default")) == nil {
+	f.merge(three, all)
+	f.merge(three) // still published during the grace period, so that other regions see the acknowledgements
+	if f.s.Object(policy("default")) == nil {
 		t.Fatal("dropped before the others could know")
 	}
-	r.now = r.now.Add(tombstoneGrace)
-	if !r.s.SweepDue(three, r.now) {
+	f.now = f.now.Add(tombstoneGrace)
+	if !f.s.SweepDue(three, f.now) {
 		t.Fatal("no sweep is due")
 	}
-	if report := r.merge(three); len(report.Dropped) != 1 || r.s.Object(policy("default")) != nil {
+	if report := f.merge(three); len(report.Dropped) != 1 || f.s.Object(policy("default")) != nil {
 		t.Fatalf("%+v", report)
 	}
-	r.merge(three, all)
-	if r.s.Object(policy("default")) != nil {
+	f.merge(three, all)
+	if f.s.Object(policy("default")) != nil {
 		t.Fatal("a fully acknowledged tombstone came back")
 	}
-	r.merge(three, live)
-	if r.s.Object(policy("default")) != nil {
+	f.merge(three, live)
+	if f.s.Object(policy("default")) != nil {
 		t.Fatal("a deleted object came back to life")
 	}
-	r.merge(three, partly) // eu-central lacks some acknowledgements, so the tombstone is published again
-	if got := r.s.Object(policy("default")); got == nil || !slices.Equal(got.Acks, three) {
+	f.merge(three, partly) // eu-central lacks some acknowledgements, so the tombstone is published again
+	if got := f.s.Object(policy("default")); got == nil || !slices.Equal(got.Acks, three) {
 		t.Fatalf("%+v", got)
 	}
 }
 
 func TestReplaceRefillsASuspectState(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(&PutObject{ObjectKey: policy("old"), Spec: spec("1")})
-	r.s.about.ObjectsSuspect = true
-	r.accept(&MergeObjects{Objects: []catalog.Object{object("new", "eu-central", 1, epoch0)}, Replace: true})
-	if r.s.Object(policy("old")) != nil || r.s.Object(policy("new")) == nil || r.s.About().ObjectsSuspect {
+	f := newFoundedFixture(t)
+	f.accept(&PutObject{ObjectKey: policy("old"), Spec: spec("1")})
+	f.s.about.ObjectsSuspect = true
+	f.accept(&MergeObjects{Objects: []catalog.Object{object("new", "eu-central", 1, epoch0)}, Replace: true})
+	if f.s.Object(policy("old")) != nil || f.s.Object(policy("new")) == nil || f.s.About().ObjectsSuspect {
 		t.Fatal("not refilled")
 	}
 }
@@ -143,11 +143,11 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 		now := epoch0
 		regions := map[string]*fixture{}
 		for _, name := range three {
-			r := &fixture{t: t, s: NewState(), now: now}
+			fx := &fixture{t: t, s: NewState(), now: now}
 			f := foundUSWest()
 			f.Region, f.Replica.Region = name, name
-			r.accept(f)
-			regions[name] = r
+			fx.accept(f)
+			regions[name] = fx
 		}
 		exchange := func(from, to string) {
 			var held []catalog.Object
@@ -165,13 +165,13 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 			now = now.Add(time.Duration(rapid.IntRange(0, 50).Draw(t, "s")) * time.Second)
 			a := rapid.SampledFrom(three).Draw(t, "a")
 			if rapid.Bool().Draw(t, "write") {
-				r := regions[a]
-				r.now = now
+				fx := regions[a]
+				fx.now = now
 				put := &PutObject{ObjectKey: policy(fmt.Sprint(rapid.IntRange(0, 1).Draw(t, "key"))), Deleted: rapid.Bool().Draw(t, "delete")}
 				if !put.Deleted {
-					put.Spec = spec(fmt.Sprint(r.n))
+					put.Spec = spec(fmt.Sprint(fx.n))
 				}
-				r.do(put) // deleting a missing object is refused, which is fine here
+				fx.do(put) // deleting a missing object is refused, which is fine here
 				continue
 			}
 			exchange(a, rapid.SampledFrom(three).Draw(t, "b"))
@@ -200,16 +200,16 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 }
 
 func TestDropObjectsAllowsOlderVersion(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(&UpdateReplica{newerReplica("a")})
+	f := newFoundedFixture(t)
+	f.accept(&UpdateReplica{newerReplica("a")})
 	void, good := object("default", "eu-central", 9, epoch0), object("default", "asia-east", 1, epoch0)
-	r.merge(three, void)
-	r.accept(&DropObjects{Objects: []HeldObject{{good.ObjectKey, good.Version}}})
-	if r.s.Object(void.ObjectKey) == nil || r.s.About().Protocol != TrustProtocol {
-		t.Fatalf("expected another version than the named one to stay, and protocol %d; found %d", TrustProtocol, r.s.About().Protocol)
+	f.merge(three, void)
+	f.accept(&DropObjects{Objects: []HeldObject{{good.ObjectKey, good.Version}}})
+	if f.s.Object(void.ObjectKey) == nil || f.s.About().Protocol != TrustProtocol {
+		t.Fatalf("expected another version than the named one to stay, and protocol %d; found %d", TrustProtocol, f.s.About().Protocol)
 	}
-	r.accept(&DropObjects{Objects: []HeldObject{{void.ObjectKey, void.Version}}})
-	if r.merge(three, good); r.s.Object(good.ObjectKey).Version != good.Version {
-		t.Errorf("expected the older version, found %+v", r.s.Object(good.ObjectKey))
+	f.accept(&DropObjects{Objects: []HeldObject{{void.ObjectKey, void.Version}}})
+	if f.merge(three, good); f.s.Object(good.ObjectKey).Version != good.Version {
+		t.Errorf("expected the older version, found %+v", f.s.Object(good.ObjectKey))
 	}
 }

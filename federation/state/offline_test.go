@@ -116,7 +116,7 @@ func TestRecoveryNeedsAState(t *testing.T) {
 	r.write(0)
 }
 
-func TestABackupRestoresARegionOnANewMachine(t *testing.T) {
+func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
 	r := newTestRegion(t, nil)
 	startSingleReplica(t, r, 2)
 	var archive bytes.Buffer

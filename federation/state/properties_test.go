@@ -29,19 +29,19 @@ func TestPropertiesRequireProtocol(t *testing.T) {
 
 func TestPropertiesAreRefusedWithOlderReplica(t *testing.T) {
 	properties := &catalog.Properties{Labels: map[string]string{"team": "checkout"}, Annotations: map[string]string{"a": "<b>"}, TrafficDistribution: "PreferClose"}
-	r := newFoundedFixture(t)
+	f := newFoundedFixture(t)
 	all := replica("a", "west-1")
 	all.MaxProtocol = AffinityProtocol
-	r.accept(&UpdateReplica{all})
-	r.refuse(putWithProperties(properties), ErrProtocol)
-	r.accept(putWithProperties(nil))
+	f.accept(&UpdateReplica{all})
+	f.refuse(putWithProperties(properties), ErrProtocol)
+	f.accept(putWithProperties(nil))
 	all.MaxProtocol = PropertiesProtocol
-	r.accept(&UpdateReplica{all})
-	r.accept(putWithProperties(properties))
+	f.accept(&UpdateReplica{all})
+	f.accept(putWithProperties(properties))
 	key := putWithProperties(nil).Upserts[0].SetKey
-	if got := r.s.Set(key).Properties; !got.Equal(properties) || !maps.Equal(got.Labels, properties.Labels) || r.s.About().Protocol != PropertiesProtocol {
-		t.Fatalf("properties %+v, protocol %d", got, r.s.About().Protocol)
+	if got := f.s.Set(key).Properties; !got.Equal(properties) || !maps.Equal(got.Labels, properties.Labels) || f.s.About().Protocol != PropertiesProtocol {
+		t.Fatalf("properties %+v, protocol %d", got, f.s.About().Protocol)
 	}
-	r.refuse(putWithProperties(&catalog.Properties{Annotations: map[string]string{"a": strings.Repeat("x", catalog.MaxAnnotationBytes+1)}}), ErrInvalid)
-	r.refuse(putWithProperties(&catalog.Properties{Labels: map[string]string{"no key": "x"}}), ErrInvalid)
+	f.refuse(putWithProperties(&catalog.Properties{Annotations: map[string]string{"a": strings.Repeat("x", catalog.MaxAnnotationBytes+1)}}), ErrInvalid)
+	f.refuse(putWithProperties(&catalog.Properties{Labels: map[string]string{"no key": "x"}}), ErrInvalid)
 }

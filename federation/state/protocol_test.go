@@ -25,29 +25,29 @@ func audit(id string) Envelope {
 }
 
 func TestProtocolRisesWithAcceptedCommand(t *testing.T) {
-	r := newFoundedFixture(t)
-	before := r.s.About().Protocol
-	result, _, err := r.s.applyAs(audit("1"), nextProtocol)
-	if err != nil || !errors.Is(result.Err(), ErrProtocol) || r.s.About().Protocol != before {
-		t.Fatalf("expected it to be refused while an old replica is registered, and protocol %d: found %v, %v, protocol %d", before, result.Err(), err, r.s.About().Protocol)
+	f := newFoundedFixture(t)
+	before := f.s.About().Protocol
+	result, _, err := f.s.applyAs(audit("1"), nextProtocol)
+	if err != nil || !errors.Is(result.Err(), ErrProtocol) || f.s.About().Protocol != before {
+		t.Fatalf("expected it to be refused while an old replica is registered, and protocol %d: found %v, %v, protocol %d", before, result.Err(), err, f.s.About().Protocol)
 	}
-	r.accept(&UpdateReplica{newerReplica("a")})
-	if got := r.s.About().Protocol; got != before {
+	f.accept(&UpdateReplica{newerReplica("a")})
+	if got := f.s.About().Protocol; got != before {
 		t.Fatalf("a replica that understands more raised the protocol to %d", got)
 	}
-	if result, _, err = r.s.applyAs(audit("2"), nextProtocol); err != nil || result.Err() != nil {
+	if result, _, err = f.s.applyAs(audit("2"), nextProtocol); err != nil || result.Err() != nil {
 		t.Fatal(err, result.Err())
 	}
-	if got := r.s.About().Protocol; got != nextProtocol {
+	if got := f.s.About().Protocol; got != nextProtocol {
 		t.Fatalf("expected protocol %d in force, found %d", nextProtocol, got)
 	}
 	old := replica("b", "west-1")
 	old.MaxProtocol = Protocol
-	r.refuse(&AdmitReplica{old}, ErrProtocol) // an old replica could not replay the log
+	f.refuse(&AdmitReplica{old}, ErrProtocol) // an old replica could not replay the log
 	old.Name, old.DiskID = "a", "da"
-	r.refuse(&UpdateReplica{old}, ErrProtocol) // a replica cannot register a downgrade either
-	r.accept(putSet("west-1", "file", "checkout", "e1"))
-	if got := r.s.About().Protocol; got != nextProtocol {
+	f.refuse(&UpdateReplica{old}, ErrProtocol) // a replica cannot register a downgrade either
+	f.accept(putSet("west-1", "file", "checkout", "e1"))
+	if got := f.s.About().Protocol; got != nextProtocol {
 		t.Fatalf("an older command lowered the protocol to %d", got)
 	}
 }

@@ -151,52 +151,52 @@ func follow(t *rapid.T, s *State, m *mirror, delta *catalog.Delta) {
 }
 
 func TestDeltasSince(t *testing.T) {
-	r := newFoundedFixture(t)
-	start := r.s.Version()
+	f := newFoundedFixture(t)
+	start := f.s.Version()
 	for i := range ringDeltas + 1 {
-		r.accept(putSet("west-1", "file", "checkout", fmt.Sprint("e", i)))
+		f.accept(putSet("west-1", "file", "checkout", fmt.Sprint("e", i)))
 	}
-	if _, ok := r.s.DeltasSince(start); ok {
+	if _, ok := f.s.DeltasSince(start); ok {
 		t.Fatal("resumed past the ring")
 	}
 	next := catalog.Version{Epoch: start.Epoch, Seq: start.Seq + 1}
-	deltas, ok := r.s.DeltasSince(next)
+	deltas, ok := f.s.DeltasSince(next)
 	if !ok || len(deltas) != ringDeltas || deltas[0].Version.Seq != next.Seq+1 {
 		t.Fatalf("%d deltas, %v", len(deltas), ok)
 	}
-	if d, ok := r.s.DeltasSince(r.s.Version()); !ok || len(d) != 0 {
+	if d, ok := f.s.DeltasSince(f.s.Version()); !ok || len(d) != 0 {
 		t.Fatal("nothing is missing at the current version")
 	}
-	if _, ok := r.s.DeltasSince(catalog.Version{Epoch: start.Epoch, Seq: 1 << 40}); ok {
+	if _, ok := f.s.DeltasSince(catalog.Version{Epoch: start.Epoch, Seq: 1 << 40}); ok {
 		t.Fatal("a version from the future resumed")
 	}
 }
 
 func TestCloneIsIndependent(t *testing.T) {
-	r := newFoundedFixture(t)
-	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
-	copied := r.s.clone()
+	f := newFoundedFixture(t)
+	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
+	copied := f.s.clone()
 	before := snapshotOf(t, copied)
-	r.accept(putSet("west-1", "file", "checkout", "e1"))
-	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("2")})
-	r.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "p", Expires: epoch0.Add(time.Hour)})
-	r.accept(&RemoveReplica{Name: "a"})
+	f.accept(putSet("west-1", "file", "checkout", "e1"))
+	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("2")})
+	f.accept(&CreateToken{ID: "t", Hash: sha256Of("s"), Purpose: "p", Expires: epoch0.Add(time.Hour)})
+	f.accept(&RemoveReplica{Name: "a"})
 	if !bytes.Equal(before, snapshotOf(t, copied)) {
 		t.Fatal("the copy changed")
 	}
 }
 
 func fullState(t *testing.T) *State {
-	r := withToken(t)
+	f := withToken(t)
 	b := replica("b", "west-2")
-	r.accept(redeem("kb", &b))
-	r.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
-	r.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
-	r.accept(&PutObject{ObjectKey: policy("default"), Deleted: true})
-	r.merge([]string{"us-west"})
-	r.accept(&PutSecrets{Secrets: []SecretWrite{{Name: "ca", Blob: []byte{1}, Recipients: []string{"r"}}}})
-	r.accept(&RemoveRegion{Region: func() string { r.accept(register("eu", "f")); return "eu" }()})
-	return r.s
+	f.accept(redeem("kb", &b))
+	f.accept(putSet("west-1", "file", "checkout", "e1", "e2"))
+	f.accept(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
+	f.accept(&PutObject{ObjectKey: policy("default"), Deleted: true})
+	f.merge([]string{"us-west"})
+	f.accept(&PutSecrets{Secrets: []SecretWrite{{Name: "ca", Blob: []byte{1}, Recipients: []string{"r"}}}})
+	f.accept(&RemoveRegion{Region: func() string { f.accept(register("eu", "f")); return "eu" }()})
+	return f.s
 }
 
 func TestDamagedSnapshotsAreRefused(t *testing.T) {
@@ -252,10 +252,10 @@ func framed(lines []byte, magic string) []byte {
 }
 
 func FuzzReadSnapshot(f *testing.F) {
-	r := &fixture{t: f, s: NewState(), now: epoch0}
-	r.accept(foundUSWest())
-	r.accept(putSet("west-1", "file", "checkout", "e1"))
-	good := snapshotOf(f, r.s)
+	fx := &fixture{t: f, s: NewState(), now: epoch0}
+	fx.accept(foundUSWest())
+	fx.accept(putSet("west-1", "file", "checkout", "e1"))
+	good := snapshotOf(f, fx.s)
 	if !bytes.Equal(framed(unframed(good, magicSnapshot), magicSnapshot), good) {
 		f.Fatal("the harness frames otherwise")
 	}
@@ -277,10 +277,10 @@ func FuzzReadSnapshot(f *testing.F) {
 }
 
 func FuzzReadBackup(f *testing.F) {
-	r := &fixture{t: f, s: NewState(), now: epoch0}
-	r.accept(foundUSWest())
+	fx := &fixture{t: f, s: NewState(), now: epoch0}
+	fx.accept(foundUSWest())
 	var buf bytes.Buffer
-	if _, err := writeBackup(&buf, r.s, epoch0); err != nil {
+	if _, err := writeBackup(&buf, fx.s, epoch0); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(true, buf.Bytes())
@@ -322,8 +322,8 @@ func FuzzDecodeEnvelope(f *testing.F) {
 			return
 		}
 		s := NewState()
-		r := &fixture{t: t, s: s, now: epoch0}
-		r.accept(foundUSWest())
+		fx := &fixture{t: t, s: s, now: epoch0}
+		fx.accept(foundUSWest())
 		_, _, _ = s.Apply(env)
 		if _, err := ReadSnapshot(bytes.NewReader(snapshotOf(t, s))); err != nil {
 			t.Fatalf("command %s left a state that cannot be restored: %v", env.Type, err)

@@ -8,21 +8,21 @@ import (
 	"testing"
 )
 
-func TestTheRingKeepsFewChangesOfALargeService(t *testing.T) {
-	r := newFoundedFixture(t)
+func TestRingKeepsFewChangesOfALargeService(t *testing.T) {
+	f := newFoundedFixture(t)
 	ids := make([]string, 10_000)
 	for i := range ids {
 		ids[i] = fmt.Sprint("e", i)
 	}
-	start := r.s.Version()
+	start := f.s.Version()
 	for i := range 40 {
-		r.accept(putSet("west-1", "file", "checkout", ids[i:]...))
+		f.accept(putSet("west-1", "file", "checkout", ids[i:]...))
 	}
 	held := 0
-	for _, d := range r.s.ring {
+	for _, d := range f.s.ring {
 		held += d.Footprint()
 	}
-	if _, resumes := r.s.DeltasSince(start); resumes || held > ringBytes || held < ringBytes*9/10 {
-		t.Errorf("expected nearly %d bytes and the first change forgotten, found %d bytes in %d deltas", ringBytes, held, len(r.s.ring))
+	if _, resumes := f.s.DeltasSince(start); resumes || held > ringBytes || held < ringBytes*9/10 {
+		t.Errorf("expected nearly %d bytes and the first change forgotten, found %d bytes in %d deltas", ringBytes, held, len(f.s.ring))
 	}
 }

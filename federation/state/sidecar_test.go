@@ -10,19 +10,19 @@ func TestSidecarsAreRefusedWithOlderReplica(t *testing.T) {
 		cmd.Upserts[1].Endpoints[1].Sidecar = account
 		return cmd
 	}
-	r := newFoundedFixture(t)
+	f := newFoundedFixture(t)
 	only := replica("a", "west-1")
 	only.MaxProtocol = SidecarProtocol - 1
-	r.accept(&UpdateReplica{only})
-	r.refuse(marked("cart"), ErrProtocol)
-	r.accept(marked(""))
+	f.accept(&UpdateReplica{only})
+	f.refuse(marked("cart"), ErrProtocol)
+	f.accept(marked(""))
 	only.MaxProtocol = SidecarProtocol
-	r.accept(&UpdateReplica{only})
-	r.accept(marked("cart"))
-	if found := r.s.Set(marked("").Upserts[1].SetKey).Endpoints[1].Sidecar; found != "cart" {
+	f.accept(&UpdateReplica{only})
+	f.accept(marked("cart"))
+	if found := f.s.Set(marked("").Upserts[1].SetKey).Endpoints[1].Sidecar; found != "cart" {
 		t.Errorf("expected the account cart, found %q", found)
 	}
 	for _, account := range []string{"*", "bank/vault", "Cart"} {
-		r.refuse(marked(account), ErrInvalid)
+		f.refuse(marked(account), ErrInvalid)
 	}
 }

@@ -70,7 +70,7 @@ func Voters(candidates []Candidate) Plan {
 	return p
 }
 
-// ballot holds the candidates and the values derived from them.
+// voterPlan holds the candidates and the values derived from them.
 type voterPlan struct {
 	all      []Candidate
 	voters   []Candidate
@@ -316,7 +316,7 @@ func (b *voterPlan) registered() int {
 	return n
 }
 
-// failingLog names the cluster whose loss would lose the quorum.
+// spreadWarnings names the cluster whose loss would lose the quorum.
 func (b *voterPlan) spreadWarnings() []string {
 	per := map[string]int{}
 	for _, c := range b.voters {

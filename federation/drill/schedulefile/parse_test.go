@@ -40,7 +40,7 @@ name: plain
 spec: {at: ["03:00"], kind: isolate, scope: {region: us-west}, shape: {hold: 1m}}
 `
 
-func TestASchedulesFileIsRead(t *testing.T) {
+func TestSchedulesFileIsRead(t *testing.T) {
 	low, high := -1.0, 0.5
 	want := []Named{
 		{Name: "tuesdays", Line: 2, Spec: catalog.Schedule{
@@ -156,7 +156,7 @@ spec:
 	}
 }
 
-func TestASchedulesFileIsBounded(t *testing.T) {
+func TestSchedulesFileIsBounded(t *testing.T) {
 	var many, wrong strings.Builder
 	for i := range strictyaml.MaxDocuments + 1 {
 		fmt.Fprintf(&many, "---\nkind: DrillSchedule\nname: s%d\nspec: {at: [\"03:00\"], kind: evacuate, scope: {region: a}, shape: {hold: 1m}}\n", i)

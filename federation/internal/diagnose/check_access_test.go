@@ -45,34 +45,70 @@ func withDryRunCaller(v *View, caller access.Caller) {
 	snapshotOf[*policycheck.Ports](v).Calls = []Call{{Caller: caller.ID(v.TrustDomain), Service: s.Name, Cluster: "west-1"}}
 }
 
-var _ = provoke(
-	problemCase{"a governed server does not use xDS", func(v *View) { withGuardedService(v) }, "warning access-not-enforced service shop/guarded", "10.7.0.1:80"},
-	problemCase{"a governed server listens on all addresses", func(v *View) {
-		withGuardedService(v, &pb.XDSClient{Address: "10.7.0.1:51000", Targets: []*pb.XDSTarget{{Name: "[::]:80", Role: "server"}}})
-	}, "", ""},
-	problemCase{"a backend lacks its parent's mTLS", withCanary, "warning mtls-backend-direct-calls service shop/canary, a backend of shop/guarded", "federator mtls require shop/canary"},
-	problemCase{"a backend denies everyone", func(v *View) {
-		withCanary(v)
-		v.Conditions.MTLS["shop/canary"] = &catalog.MTLS{}
-		withAccessPolicy(v, `{"defaultDeny": true}`)
-	}, "error access-backend-denies service shop/canary, a backend of shop/guarded", "targetRefs"},
-	problemCase{"a backend is in another namespace", func(v *View) {
-		withCanary(v)
-		withAccessPolicy(v, `{"targetRefs": [{"kind": "Service", "name": "guarded"}], "defaultDeny": true}`)
-		server := &pb.XDSClient{Address: "10.7.0.1:51000", Targets: []*pb.XDSTarget{{Name: "[::]:80", Role: "server"}}}
-		snapshotOf[*policycheck.Ports](v).Replicas = []*pb.XDSServer{{Clients: []*pb.XDSClient{server}}}
-		for _, backend := range v.Services[len(v.Services)-1].Versions {
-			backend.Name.Namespace = "other"
-		}
-	}, "warning access-foreign-backend service other/canary, a backend of shop/guarded", "owners of namespace other"},
-	problemCase{"a dry run would deny a caller", func(v *View) { withDryRunCaller(v, "shop/batch") }, "warning access-dry-run caller spiffe://acme.example/ns/shop/sa/batch of shop/guarded", "port 80"},
-	problemCase{"a dry run allows a caller some requests", func(v *View) { withDryRunCaller(v, "shop/web") }, "", ""},
+var _ = registerCases(
+	problemCase{
+		name:     "a governed server does not use xDS",
+		setup:    func(v *View) { withGuardedService(v) },
+		want:     []finding{{Severity: "warning", Code: "access-not-enforced", Subject: "service shop/guarded"}},
+		wantText: "10.7.0.1:80",
+	},
+	problemCase{
+		name: "a governed server listens on all addresses",
+		setup: func(v *View) {
+			withGuardedService(v, &pb.XDSClient{Address: "10.7.0.1:51000", Targets: []*pb.XDSTarget{{Name: "[::]:80", Role: "server"}}})
+		},
+	},
+	problemCase{
+		name:     "a backend lacks its parent's mTLS",
+		setup:    withCanary,
+		want:     []finding{{Severity: "warning", Code: "mtls-backend-direct-calls", Subject: "service shop/canary, a backend of shop/guarded"}},
+		wantText: "federator mtls require shop/canary",
+	},
+	problemCase{
+		name: "a backend denies everyone",
+		setup: func(v *View) {
+			withCanary(v)
+			v.Conditions.MTLS["shop/canary"] = &catalog.MTLS{}
+			withAccessPolicy(v, `{"defaultDeny": true}`)
+		},
+		want:     []finding{{Severity: "error", Code: "access-backend-denies", Subject: "service shop/canary, a backend of shop/guarded"}},
+		wantText: "targetRefs",
+	},
+	problemCase{
+		name: "a backend is in another namespace",
+		setup: func(v *View) {
+			withCanary(v)
+			withAccessPolicy(v, `{"targetRefs": [{"kind": "Service", "name": "guarded"}], "defaultDeny": true}`)
+			server := &pb.XDSClient{Address: "10.7.0.1:51000", Targets: []*pb.XDSTarget{{Name: "[::]:80", Role: "server"}}}
+			snapshotOf[*policycheck.Ports](v).Replicas = []*pb.XDSServer{{Clients: []*pb.XDSClient{server}}}
+			for _, backend := range v.Services[len(v.Services)-1].Versions {
+				backend.Name.Namespace = "other"
+			}
+		},
+		want:     []finding{{Severity: "warning", Code: "access-foreign-backend", Subject: "service other/canary, a backend of shop/guarded"}},
+		wantText: "owners of namespace other",
+	},
+	problemCase{
+		name:     "a dry run would deny a caller",
+		setup:    func(v *View) { withDryRunCaller(v, "shop/batch") },
+		want:     []finding{{Severity: "warning", Code: "access-dry-run", Subject: "caller spiffe://acme.example/ns/shop/sa/batch of shop/guarded"}},
+		wantText: "port 80",
+	},
+	problemCase{
+		name:  "a dry run allows a caller some requests",
+		setup: func(v *View) { withDryRunCaller(v, "shop/web") },
+	},
 )
 
-var _ = provoke(problemCase{"an mTLS port accepts plaintext", func(v *View) {
-	port := policycheck.ClusterPort{Set: set("us-west-0", "file", "checkout").SetKey, Port: 80}
-	snapshotOf[*policycheck.Ports](v).Handshakes = []policycheck.Handshake{
-		{ClusterPort: port, Address: netip.MustParseAddrPort("10.1.0.1:8080"), Answer: policycheck.Plaintext},
-		{ClusterPort: port, Address: netip.MustParseAddrPort("10.1.0.2:8443"), Answer: policycheck.AsksForCertificate},
-	}
-}, "error mtls-not-enforced port 80 of service shop/checkout in cluster us-west-0", "targetPort"})
+var _ = registerCases(problemCase{
+	name: "an mTLS port accepts plaintext",
+	setup: func(v *View) {
+		port := policycheck.ClusterPort{Set: set("us-west-0", "file", "checkout").SetKey, Port: 80}
+		snapshotOf[*policycheck.Ports](v).Handshakes = []policycheck.Handshake{
+			{ClusterPort: port, Address: netip.MustParseAddrPort("10.1.0.1:8080"), Answer: policycheck.Plaintext},
+			{ClusterPort: port, Address: netip.MustParseAddrPort("10.1.0.2:8443"), Answer: policycheck.AsksForCertificate},
+		}
+	},
+	want:     []finding{{Severity: "error", Code: "mtls-not-enforced", Subject: "port 80 of service shop/checkout in cluster us-west-0"}},
+	wantText: "targetPort",
+})

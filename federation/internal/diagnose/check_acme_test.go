@@ -19,12 +19,27 @@ func withRecordButNoZone(v *View) {
 
 var certbotKey = zonerecords.KeyName{Name: "certbot", Namespace: "shop", Cluster: "us-west"}
 
-var _ = provoke(
-	problemCase{"ACME updates are accepted", withACME(acme.Snapshot{}), "", ""},
-	problemCase{"the port for ACME updates is taken", withACME(acme.Snapshot{Obstacles: []string{"address already in use"}}),
-		"error acme-not-listening replica us-west-0", "address already in use"},
-	problemCase{"an ACME update was refused",
-		withACME(acme.Snapshot{Refusals: map[zonerecords.KeyName]acme.Refusal{certbotKey: {Reason: "the signature is wrong"}}}),
-		"warning acme-update-refused ACME key certbot.shop.us-west", "the signature is wrong"},
-	problemCase{"a DNSRecord has no zone", withRecordButNoZone, "warning public-record-refused dnsrecord/caa", "publicDNS.zone"},
+var _ = registerCases(
+	problemCase{
+		name:  "ACME updates are accepted",
+		setup: withACME(acme.Snapshot{}),
+	},
+	problemCase{
+		name:     "the port for ACME updates is taken",
+		setup:    withACME(acme.Snapshot{Obstacles: []string{"address already in use"}}),
+		want:     []finding{{Severity: "error", Code: "acme-not-listening", Subject: "replica us-west-0"}},
+		wantText: "address already in use",
+	},
+	problemCase{
+		name:     "an ACME update was refused",
+		setup:    withACME(acme.Snapshot{Refusals: map[zonerecords.KeyName]acme.Refusal{certbotKey: {Reason: "the signature is wrong"}}}),
+		want:     []finding{{Severity: "warning", Code: "acme-update-refused", Subject: "ACME key certbot.shop.us-west"}},
+		wantText: "the signature is wrong",
+	},
+	problemCase{
+		name:     "a DNSRecord has no zone",
+		setup:    withRecordButNoZone,
+		want:     []finding{{Severity: "warning", Code: "public-record-refused", Subject: "dnsrecord/caa"}},
+		wantText: "publicDNS.zone",
+	},
 )

@@ -8,13 +8,18 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-var _ = provoke(problemCase{"two clusters have the same pod CIDR", func(v *View) {
-	v.Services = append(v.Services, &catalog.Service{
-		Name:     catalog.ServiceName{Namespace: "shop", Name: "cart"},
-		Backends: []catalog.Backend{healthy(part("us/a kube 80 10.42.0.1")), healthy(part("eu/b kube 80 10.42.0.2"))},
-	})
-	v.Clusters = []ClusterView{clusterWith("us/a", "10.42.0.0/24"), clusterWith("eu/b", "10.42.0.0/24")}
-}, "warning address-overlap clusters a of us and b of eu", "--network"})
+var _ = registerCases(problemCase{
+	name: "two clusters have the same pod CIDR",
+	setup: func(v *View) {
+		v.Services = append(v.Services, &catalog.Service{
+			Name:     catalog.ServiceName{Namespace: "shop", Name: "cart"},
+			Backends: []catalog.Backend{healthy(backendOf("us", "a", "kube", 80, "10.42.0.1")), healthy(backendOf("eu", "b", "kube", 80, "10.42.0.2"))},
+		})
+		v.Clusters = []ClusterView{clusterWith("us/a", "10.42.0.0/24"), clusterWith("eu/b", "10.42.0.0/24")}
+	},
+	want:     []finding{{Severity: "warning", Code: "address-overlap", Subject: "clusters a of us and b of eu"}},
+	wantText: "--network",
+})
 
 func healthy(b catalog.Backend) catalog.Backend {
 	for range b.Set.Endpoints {
@@ -46,9 +51,9 @@ func TestOverlappingPodCIDRsAreReportedOncePerPairOfClusters(t *testing.T) {
 		"a wide prefix of a cluster that may not be Kubernetes": {"", "10.1.0.0/24", "10.0.0.0/8", ""},
 		"a wide prefix in a services file":                      {"file", "10.1.0.0/24", "10.0.0.0/8", ""},
 	} {
-		s := &catalog.Service{Backends: []catalog.Backend{part("us/a kube 80 10.1.0.1")}}
+		s := &catalog.Service{Backends: []catalog.Backend{backendOf("us", "a", "kube", 80, "10.1.0.1")}}
 		if tt.source != "" {
-			s.Backends = append(s.Backends, part("eu/b "+tt.source+" 80 10.2.0.1"))
+			s.Backends = append(s.Backends, backendOf("eu", "b", tt.source, 80, "10.2.0.1"))
 		}
 		v := &View{Services: []*catalog.Service{s}, Clusters: []ClusterView{clusterWith("us/a", tt.a), clusterWith("eu/b", tt.b)}}
 		var got []string
@@ -66,7 +71,7 @@ func TestClustersInDifferentNetworksMayUseTheSameAddresses(t *testing.T) {
 		for network, want := range map[string]int{"aws": 2, "gcp": 0} {
 			v := &View{
 				Conditions: &catalog.Conditions{Topology: &catalog.Topology{Region: "us", Networks: map[string]string{"us": "aws", "eu": network}}},
-				Services:   []*catalog.Service{{Backends: []catalog.Backend{part("us/a " + source + " 80 10.1.0.1"), part("eu/b " + source + " 80 10.1.0.1")}}},
+				Services:   []*catalog.Service{{Backends: []catalog.Backend{backendOf("us", "a", source, 80, "10.1.0.1"), backendOf("eu", "b", source, 80, "10.1.0.1")}}},
 				Clusters:   []ClusterView{clusterWith("us/a", "10.1.0.0/24"), clusterWith("eu/b", "10.1.0.0/24")},
 			}
 			if found := v.checkEndpointAddresses(); len(found) != want {

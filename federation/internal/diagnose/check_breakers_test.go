@@ -19,13 +19,26 @@ func withSilentClient(v *View) {
 	v.XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", LoadReports: "no"}, {Id: "a/2", LoadReports: "yes"}}}
 }
 
-var _ = provoke(
-	problemCase{"a breaker is open", func(v *View) {
-		withErrorFailover(v, catalog.Breaker{
-			Locality: catalog.Locality{Region: "us-west", Zone: "a"}, State: catalog.BreakerOpen, Since: noon, RetryAt: noon.Add(time.Minute),
-			Observed: catalog.ErrorRate{Requests: 40, Errors: 30, PerMillion: 750_000}, Elsewhere: catalog.ErrorRate{Requests: 100},
-		})
-	}, "warning error-failover service shop/guarded in us-west/a, for clients in us-west", "75.0% errors (30 of 40 requests), against 0.0% errors (0 of 100 requests) elsewhere"},
-	problemCase{"a client does not report", func(v *View) { withErrorFailover(v); withSilentClient(v) }, "info xds-no-load-reports xDS client a/1 (ID at AT)", "xds bootstrap --envoy"},
-	problemCase{"a client need not report without failover on errors", withSilentClient, "", ""},
+var _ = registerCases(
+	problemCase{
+		name: "a breaker is open",
+		setup: func(v *View) {
+			withErrorFailover(v, catalog.Breaker{
+				Locality: catalog.Locality{Region: "us-west", Zone: "a"}, State: catalog.BreakerOpen, Since: noon, RetryAt: noon.Add(time.Minute),
+				Observed: catalog.ErrorRate{Requests: 40, Errors: 30, PerMillion: 750_000}, Elsewhere: catalog.ErrorRate{Requests: 100},
+			})
+		},
+		want:     []finding{{Severity: "warning", Code: "error-failover", Subject: "service shop/guarded in us-west/a, for clients in us-west"}},
+		wantText: "75.0% errors (30 of 40 requests), against 0.0% errors (0 of 100 requests) elsewhere",
+	},
+	problemCase{
+		name:     "a client does not report",
+		setup:    func(v *View) { withErrorFailover(v); withSilentClient(v) },
+		want:     []finding{{Severity: "info", Code: "xds-no-load-reports", Subject: "xDS client a/1 (ID at AT)"}},
+		wantText: "xds bootstrap --envoy",
+	},
+	problemCase{
+		name:  "a client need not report without failover on errors",
+		setup: withSilentClient,
+	},
 )

@@ -26,16 +26,37 @@ func withLostSidecar(inPod bool, age time.Duration) func(*View) {
 	}
 }
 
-var _ = provoke(
-	problemCase{"a caller has a wrong port", withCallerFault("checkout", signals.UnknownPort, "port 81", 5),
-		"warning caller-fault calls from shop/web to shop/checkout", "(port 81)"},
-	problemCase{"a caller has tried a wrong port twice", withCallerFault("checkout", signals.UnknownPort, "port 81", 2), "", ""},
-	problemCase{"a caller has a wrong name", withCallerFault(signals.UnknownNames, signals.UnknownName, "chekout.shop.svc.clusterset.local", 5),
-		"warning caller-fault calls from shop/web to shop/unknown-names", "did you mean shop/checkout"},
-	problemCase{"a caller was up before its service",
-		withCallerFault(signals.UnknownNames, signals.UnknownName, "checkout.shop.svc.clusterset.local", 5), "", ""},
-	problemCase{"the sidecar of a pod is cut off", withLostSidecar(true, 2*time.Hour),
-		`warning xds-client-lost sidecar of workload web at 10.0.0.7 in pod "web-0"`, "its pod has not ended"},
-	problemCase{"the machine of a caller may be off", withLostSidecar(false, 2*time.Hour),
-		`info xds-client-lost sidecar of workload web at 10.0.0.7 on machine "web-0"`, "do nothing"},
+var _ = registerCases(
+	problemCase{
+		name:     "a caller has a wrong port",
+		setup:    withCallerFault("checkout", signals.UnknownPort, "port 81", 5),
+		want:     []finding{{Severity: "warning", Code: "caller-fault", Subject: "calls from shop/web to shop/checkout"}},
+		wantText: "(port 81)",
+	},
+	problemCase{
+		name:  "a caller has tried a wrong port twice",
+		setup: withCallerFault("checkout", signals.UnknownPort, "port 81", 2),
+	},
+	problemCase{
+		name:     "a caller has a wrong name",
+		setup:    withCallerFault(signals.UnknownNames, signals.UnknownName, "chekout.shop.svc.clusterset.local", 5),
+		want:     []finding{{Severity: "warning", Code: "caller-fault", Subject: "calls from shop/web to shop/unknown-names"}},
+		wantText: "did you mean shop/checkout",
+	},
+	problemCase{
+		name:  "a caller was up before its service",
+		setup: withCallerFault(signals.UnknownNames, signals.UnknownName, "checkout.shop.svc.clusterset.local", 5),
+	},
+	problemCase{
+		name:     "the sidecar of a pod is cut off",
+		setup:    withLostSidecar(true, 2*time.Hour),
+		want:     []finding{{Severity: "warning", Code: "xds-client-lost", Subject: `sidecar of workload web at 10.0.0.7 in pod "web-0"`}},
+		wantText: "its pod has not ended",
+	},
+	problemCase{
+		name:     "the machine of a caller may be off",
+		setup:    withLostSidecar(false, 2*time.Hour),
+		want:     []finding{{Severity: "info", Code: "xds-client-lost", Subject: `sidecar of workload web at 10.0.0.7 on machine "web-0"`}},
+		wantText: "do nothing",
+	},
 )

@@ -11,7 +11,15 @@ func withCapacity(demand uint32) func(*View) {
 	}
 }
 
-var _ = provoke(
-	problemCase{"a service has enough spare capacity", withCapacity(100), "", ""},
-	problemCase{"a service would be overloaded by a loss", withCapacity(150), "warning cannot-survive-loss service shop/cart", "can serve 100 (150 %)"},
+var _ = registerCases(
+	problemCase{
+		name:  "a service has enough spare capacity",
+		setup: withCapacity(100),
+	},
+	problemCase{
+		name:     "a service would be overloaded by a loss",
+		setup:    withCapacity(150),
+		want:     []finding{{Severity: "warning", Code: "cannot-survive-loss", Subject: "service shop/cart"}},
+		wantText: "can serve 100 (150 %)",
+	},
 )

@@ -16,31 +16,71 @@ func addSnapshot(snapshot func(since time.Time) feature.Snapshot) func(*View) {
 	return func(v *View) { v.Features = append(v.Features, snapshot(v.Now.Add(-time.Minute))) }
 }
 
-var _ = provoke(
-	problemCase{"the data directory was put back", func(v *View) {
-		v.About.RolledBack, v.Features = v.Now, append(v.Features, rollback.Snapshot{})
-	}, "warning data-rolled-back region us-west", "apply the services again"},
-	problemCase{"other replicas continue the region", addSnapshot(func(time.Time) feature.Snapshot {
-		return rollback.Snapshot{SupersededBy: []string{"z"}}
-	}), "error replica-superseded replica us-west-0", `["z"]`},
-	problemCase{"a copy was repaired", addSnapshot(func(since time.Time) feature.Snapshot {
-		return rollback.Snapshot{Links: []replication.LinkStatus{{Region: "eu-central", LastDivergence: since}}}
-	}), "warning copy-diverged region eu-central", "was replaced"},
-	problemCase{"a copy still differs", addSnapshot(func(since time.Time) feature.Snapshot {
-		return rollback.Snapshot{Links: []replication.LinkStatus{{Region: "eu-central", LastDivergence: since, Diverged: true}}}
-	}), "error copy-diverged region eu-central", "once a minute"},
-	problemCase{"the audit trail has a lost write", addSnapshot(func(since time.Time) feature.Snapshot {
-		return lostwrites.Snapshot{{Object: "evacuation/eu-central", Description: "the deletion by eve", At: since}}
-	}), "warning write-lost evacuation/eu-central", "by eve"},
-	problemCase{"a revocation was not repeated", addSnapshot(func(since time.Time) feature.Snapshot {
-		return superseded.Snapshot{Pending: []superseded.Pending{{Since: since, Loss: superseded.Loss{Revocations: make([]identity.Revocation, 2)}}}}
-	}), "error decisions-pending the trust list", "revocations (2)"},
-	problemCase{"a member's key is revoked", func(v *View) {
-		member := &v.regionReplica("us-west-1").Replica
-		member.PublicKey = []byte("stolen")
-		v.Trust.Revoked = append(v.Trust.Revoked, identity.Revocation{Region: "us-west", KeyID: identity.SPKIKeyID(member.PublicKey)})
-	}, "error replica-revoked replica us-west-1", "leave us-west-1 --compromised"},
-	problemCase{"a takeover has overruled a removal", addSnapshot(func(since time.Time) feature.Snapshot {
-		return superseded.Snapshot{Overruled: []superseded.Overruled{{Since: since, Revocation: identity.Revocation{Region: "east", KeyID: identity.KeyID{1}}}}}
-	}), "warning revocation-overruled key " + identity.KeyID{1}.Short() + " of east", "ca taint intermediate --region east"},
+var _ = registerCases(
+	problemCase{
+		name: "the data directory was put back",
+		setup: func(v *View) {
+			v.About.RolledBack, v.Features = v.Now, append(v.Features, rollback.Snapshot{})
+		},
+		want:     []finding{{Severity: "warning", Code: "data-rolled-back", Subject: "region us-west"}},
+		wantText: "apply the services again",
+	},
+	problemCase{
+		name: "other replicas continue the region",
+		setup: addSnapshot(func(time.Time) feature.Snapshot {
+			return rollback.Snapshot{SupersededBy: []string{"z"}}
+		}),
+		want:     []finding{{Severity: "error", Code: "replica-superseded", Subject: "replica us-west-0"}},
+		wantText: `["z"]`,
+	},
+	problemCase{
+		name: "a copy was repaired",
+		setup: addSnapshot(func(since time.Time) feature.Snapshot {
+			return rollback.Snapshot{Links: []replication.LinkStatus{{Region: "eu-central", LastDivergence: since}}}
+		}),
+		want:     []finding{{Severity: "warning", Code: "copy-diverged", Subject: "region eu-central"}},
+		wantText: "was replaced",
+	},
+	problemCase{
+		name: "a copy still differs",
+		setup: addSnapshot(func(since time.Time) feature.Snapshot {
+			return rollback.Snapshot{Links: []replication.LinkStatus{{Region: "eu-central", LastDivergence: since, Diverged: true}}}
+		}),
+		want:     []finding{{Severity: "error", Code: "copy-diverged", Subject: "region eu-central"}},
+		wantText: "once a minute",
+	},
+	problemCase{
+		name: "the audit trail has a lost write",
+		setup: addSnapshot(func(since time.Time) feature.Snapshot {
+			return lostwrites.Snapshot{{Object: "evacuation/eu-central", Description: "the deletion by eve", At: since}}
+		}),
+		want:     []finding{{Severity: "warning", Code: "write-lost", Subject: "evacuation/eu-central"}},
+		wantText: "by eve",
+	},
+	problemCase{
+		name: "a revocation was not repeated",
+		setup: addSnapshot(func(since time.Time) feature.Snapshot {
+			return superseded.Snapshot{Pending: []superseded.Pending{{Since: since, Loss: superseded.Loss{Revocations: make([]identity.Revocation, 2)}}}}
+		}),
+		want:     []finding{{Severity: "error", Code: "decisions-pending", Subject: "the trust list"}},
+		wantText: "revocations (2)",
+	},
+	problemCase{
+		name: "a member's key is revoked",
+		setup: func(v *View) {
+			member := &v.regionReplica("us-west-1").Replica
+			member.PublicKey = []byte("stolen")
+			v.Trust.Revoked = append(v.Trust.Revoked, identity.Revocation{Region: "us-west", KeyID: identity.SPKIKeyID(member.PublicKey)})
+		},
+		want:     []finding{{Severity: "error", Code: "replica-revoked", Subject: "replica us-west-1"}},
+		wantText: "leave us-west-1 --compromised",
+	},
+	problemCase{
+		name: "a takeover has overruled a removal",
+		setup: addSnapshot(func(since time.Time) feature.Snapshot {
+			return superseded.Snapshot{Overruled: []superseded.Overruled{{Since: since, Revocation: identity.Revocation{Region: "east", KeyID: identity.KeyID{1}}}}}
+		}),
+		want:     []finding{{Severity: "warning", Code: "revocation-overruled", Subject: "key " + identity.KeyID{1}.Short() + " of east"}},
+		wantText: "ca taint intermediate --region east",
+	},
 )

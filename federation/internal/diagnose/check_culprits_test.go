@@ -59,37 +59,77 @@ func withStoredPauses(name, writer string, last time.Time) func(*View) {
 
 var cartUp, cartDown = addressed("cart", catalog.Healthy), addressed("cart", catalog.Unhealthy)
 
-var _ = provoke([]problemCase{
-	{"one endpoint fails its check", func(v *View) { v.Services = []*catalog.Service{addressed("cart", catalog.Healthy, catalog.Unhealthy)} },
-		"info endpoint-unhealthy service shop/cart", "1 of its 2 endpoints: 10.0.0.2 in cluster us-west-0 is unhealthy"},
-	{"one endpoint fails its requests", func(v *View) {
+var _ = registerCases([]problemCase{{
+	name:     "one endpoint fails its check",
+	setup:    func(v *View) { v.Services = []*catalog.Service{addressed("cart", catalog.Healthy, catalog.Unhealthy)} },
+	want:     []finding{{Severity: "info", Code: "endpoint-unhealthy", Subject: "service shop/cart"}},
+	wantText: "1 of its 2 endpoints: 10.0.0.2 in cluster us-west-0 is unhealthy",
+}, {
+	name: "one endpoint fails its requests",
+	setup: func(v *View) {
 		v.Features = append(v.Features, outlier.Findings{cartUp.Name: {Rows: []outlier.Row{
 			{Endpoint: outlier.Endpoint{Cluster: "us-west-0", Address: "10.0.0.1:80"}, Requests: 40, Available: true},
 			{Endpoint: outlier.Endpoint{Cluster: "us-west-0", Address: "10.0.0.2:80"}, Requests: 20, Errors: 19, Available: true},
 		}}})
-	}, "warning endpoint-failing service shop/cart", "10.0.0.2:80 in cluster us-west-0 has failed 19 of 20 recent requests; the others have failed 0 of 40"},
-	{"an endpoint flaps", withHistory(30*time.Second, cartUp, cartDown, cartUp, cartDown, cartUp),
-		"warning endpoint-flapping service shop/cart", "10.0.0.1 in cluster us-west-0 has become unhealthy 2 times"},
-
-	{"a new service starts", withHistory(time.Minute, cartDown), "info no-healthy-endpoint service shop/cart", "the service is new"},
-	{"a new service is called too early", both(withHistory(time.Minute, cartDown), callCart), "error no-healthy-endpoint service shop/cart", ""},
-	{"a new service never starts", withHistory(5*time.Minute, cartDown), "error no-healthy-endpoint service shop/cart", ""},
-	{"a new service has failed", withHistory(time.Minute, cartUp, cartDown), "error no-healthy-endpoint service shop/cart", ""},
-	{"a new program starts", both(withHistory(0), withWaiting("cart", time.Minute)),
-		"info check-never-passed service shop/cart in cluster west-1", "the service is new"},
-	{"a new program never starts", both(withHistory(0), withWaiting("cart", 5*time.Minute)),
-		"error check-never-passed service shop/cart in cluster west-1", ""},
-
-	{"the replica gets no CPU", func(v *View) {
+	},
+	want:     []finding{{Severity: "warning", Code: "endpoint-failing", Subject: "service shop/cart"}},
+	wantText: "10.0.0.2:80 in cluster us-west-0 has failed 19 of 20 recent requests; the others have failed 0 of 40",
+}, {
+	name:     "an endpoint flaps",
+	setup:    withHistory(30*time.Second, cartUp, cartDown, cartUp, cartDown, cartUp),
+	want:     []finding{{Severity: "warning", Code: "endpoint-flapping", Subject: "service shop/cart"}},
+	wantText: "10.0.0.1 in cluster us-west-0 has become unhealthy 2 times",
+}, {
+	name:     "a new service starts",
+	setup:    withHistory(time.Minute, cartDown),
+	want:     []finding{{Severity: "info", Code: "no-healthy-endpoint", Subject: "service shop/cart"}},
+	wantText: "the service is new",
+}, {
+	name:  "a new service is called too early",
+	setup: both(withHistory(time.Minute, cartDown), callCart),
+	want:  []finding{{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/cart"}},
+}, {
+	name:  "a new service never starts",
+	setup: withHistory(5*time.Minute, cartDown),
+	want:  []finding{{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/cart"}},
+}, {
+	name:  "a new service has failed",
+	setup: withHistory(time.Minute, cartUp, cartDown),
+	want:  []finding{{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/cart"}},
+}, {
+	name:     "a new program starts",
+	setup:    both(withHistory(0), withWaiting("cart", time.Minute)),
+	want:     []finding{{Severity: "info", Code: "check-never-passed", Subject: "service shop/cart in cluster west-1"}},
+	wantText: "the service is new",
+}, {
+	name:  "a new program never starts",
+	setup: both(withHistory(0), withWaiting("cart", 5*time.Minute)),
+	want:  []finding{{Severity: "error", Code: "check-never-passed", Subject: "service shop/cart in cluster west-1"}},
+}, {
+	name: "the replica gets no CPU",
+	setup: func(v *View) {
 		v.Features = append(v.Features, pauses.Summary{Last: noon, Period: time.Minute, Count: 15, Total: 45 * time.Second, Longest: 4 * time.Second})
-	}, "warning replica-paused replica us-west-0", "did not run for 45s within 1m0s (15 pauses of up to 4s)"},
-	{"another replica gets none", withStoredPauses("us-west/us-west-1", "us-west", noon), "warning replica-paused replica us-west-1", "more CPU"},
-	{"a replica of another region gets none", withStoredPauses("asia-east/a", "asia-east", noon), "warning replica-paused replica asia-east/a", ""},
-	{"it got none a while ago", withStoredPauses("asia-east/a", "asia-east", noon.Add(-time.Minute)), "", ""},
-	{"a third region says so", withStoredPauses("asia-east/a", "eu-central", noon), "", ""},
-}...)
+	},
+	want:     []finding{{Severity: "warning", Code: "replica-paused", Subject: "replica us-west-0"}},
+	wantText: "did not run for 45s within 1m0s (15 pauses of up to 4s)",
+}, {
+	name:     "another replica gets none",
+	setup:    withStoredPauses("us-west/us-west-1", "us-west", noon),
+	want:     []finding{{Severity: "warning", Code: "replica-paused", Subject: "replica us-west-1"}},
+	wantText: "more CPU",
+}, {
+	name:  "a replica of another region gets none",
+	setup: withStoredPauses("asia-east/a", "asia-east", noon),
+	want:  []finding{{Severity: "warning", Code: "replica-paused", Subject: "replica asia-east/a"}},
+}, {
+	name:  "it got none a while ago",
+	setup: withStoredPauses("asia-east/a", "asia-east", noon.Add(-time.Minute)),
+}, {
+	name:  "a third region says so",
+	setup: withStoredPauses("asia-east/a", "eu-central", noon),
+}}...)
 
-func TestAStartingServiceLeavesTheFederationHealthy(t *testing.T) {
+func TestStartingServiceLeavesTheFederationHealthy(t *testing.T) {
 	v := healthyView()
 	withHistory(time.Minute, addressed("cart", catalog.Unhealthy))(v)
 	e := v.Examine(nil)

@@ -29,32 +29,64 @@ func withGatewayOfLegacy(v *View) {
 	})
 }
 
-var _ = provoke(
-	problemCase{"a default is unreadable", func(v *View) { withDefault(v, `{"traffic": {"later": 1}}`) },
-		"error default-invalid federationpolicy/all", "later"},
-	problemCase{"a default misspells a region", func(v *View) { withDefault(v, `{"regions": ["us-wset"], "telemetry": {}}`) },
-		"warning default-ineffective federationpolicy/all", "us-wset"},
-	problemCase{"a server cannot be strict", func(v *View) { withAnonymousService(v, strictFederation) },
-		"warning mtls-not-enforced service shop/legacy", "10.7.0.1:80"},
-	problemCase{"an egress gateway names that service by mistake", withGatewayOfLegacy,
-		"warning mtls-not-enforced service shop/legacy", "10.7.0.1:80"},
-	problemCase{"that server is an egress gateway", func(v *View) {
-		withGatewayOfLegacy(v)
-		for _, s := range v.Services {
-			if s.Name.Name == "legacy" {
-				s.Ports = []catalog.Port{{Name: s.Ports[0].Name, Number: 7441, Protocol: catalog.TCP}}
+var _ = registerCases(
+	problemCase{
+		name:     "a default is unreadable",
+		setup:    func(v *View) { withDefault(v, `{"traffic": {"later": 1}}`) },
+		want:     []finding{{Severity: "error", Code: "default-invalid", Subject: "federationpolicy/all"}},
+		wantText: "later",
+	},
+	problemCase{
+		name:     "a default misspells a region",
+		setup:    func(v *View) { withDefault(v, `{"regions": ["us-wset"], "telemetry": {}}`) },
+		want:     []finding{{Severity: "warning", Code: "default-ineffective", Subject: "federationpolicy/all"}},
+		wantText: "us-wset",
+	},
+	problemCase{
+		name:     "a server cannot be strict",
+		setup:    func(v *View) { withAnonymousService(v, strictFederation) },
+		want:     []finding{{Severity: "warning", Code: "mtls-not-enforced", Subject: "service shop/legacy"}},
+		wantText: "10.7.0.1:80",
+	},
+	problemCase{
+		name:     "an egress gateway names that service by mistake",
+		setup:    withGatewayOfLegacy,
+		want:     []finding{{Severity: "warning", Code: "mtls-not-enforced", Subject: "service shop/legacy"}},
+		wantText: "10.7.0.1:80",
+	},
+	problemCase{
+		name: "that server is an egress gateway",
+		setup: func(v *View) {
+			withGatewayOfLegacy(v)
+			for _, s := range v.Services {
+				if s.Name.Name == "legacy" {
+					s.Ports = []catalog.Port{{Name: s.Ports[0].Name, Number: 7441, Protocol: catalog.TCP}}
+				}
 			}
-		}
-	}, "", ""},
-	problemCase{"that server is exempt", func(v *View) {
-		withAnonymousService(v, `{"mtls": {"mode": "Strict", "exempt": [{"service": "shop/legacy"}]}}`)
-	}, "", ""},
-	problemCase{"a strict xDS server has no declared identity", func(v *View) {
-		server := &pb.XDSClient{Address: "10.7.0.1:51000", Targets: []*pb.XDSTarget{{Name: "[::]:80", Role: "server"}}}
-		withAnonymousService(v, strictFederation, server)
-	}, "error mtls-identities-missing service shop/legacy", "identities"},
-	problemCase{"a replica of another region ignores a default", func(v *View) {
-		v.Objects = append(v.Objects, &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: "federationpolicy", Name: "all"}})
-		v.member("eu-central-0").Replica.MaxProtocol = defaults.Protocol - 1
-	}, "error route-old-replica replica eu-central/eu-central-0", "federationpolicy/all"},
+		},
+	},
+	problemCase{
+		name: "that server is exempt",
+		setup: func(v *View) {
+			withAnonymousService(v, `{"mtls": {"mode": "Strict", "exempt": [{"service": "shop/legacy"}]}}`)
+		},
+	},
+	problemCase{
+		name: "a strict xDS server has no declared identity",
+		setup: func(v *View) {
+			server := &pb.XDSClient{Address: "10.7.0.1:51000", Targets: []*pb.XDSTarget{{Name: "[::]:80", Role: "server"}}}
+			withAnonymousService(v, strictFederation, server)
+		},
+		want:     []finding{{Severity: "error", Code: "mtls-identities-missing", Subject: "service shop/legacy"}},
+		wantText: "identities",
+	},
+	problemCase{
+		name: "a replica of another region ignores a default",
+		setup: func(v *View) {
+			v.Objects = append(v.Objects, &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: "federationpolicy", Name: "all"}})
+			v.member("eu-central-0").Replica.MaxProtocol = defaults.Protocol - 1
+		},
+		want:     []finding{{Severity: "error", Code: "route-old-replica", Subject: "replica eu-central/eu-central-0"}},
+		wantText: "federationpolicy/all",
+	},
 )

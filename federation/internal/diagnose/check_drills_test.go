@@ -1,9 +1,10 @@
 package diagnose
 
 import (
-	"slices"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/federation/catalog"
 )
@@ -30,33 +31,47 @@ func TestCheckReportsDrills(t *testing.T) {
 	for name, tt := range map[string]struct {
 		drills []catalog.DrillView
 		change func(*View)
-		want   []string
+		want   []finding
 	}{
-		"none":                {nil, nil, nil},
-		"one that runs":       {drillOf(func(*catalog.DrillView) {}), nil, []string{"info drill-running"}},
-		"one that is ignored": {drillOf(func(*catalog.DrillView) {}), aside, []string{"info drill-running", "warning drill-set-aside"}},
-		"one that went well": {drillOf(func(d *catalog.DrillView) {
-			d.State, d.Outcome, d.Ended = catalog.DrillEnded, catalog.OutcomeSucceeded, noon
-		}), nil, nil},
-		"an abort that the coordinator has yet to see": {drillOf(func(d *catalog.DrillView) { d.End = end }), nil, []string{"warning drill-aborted"}},
-		"an old abort": {drillOf(func(d *catalog.DrillView) {
-			d.State, d.Outcome, d.Ended = catalog.DrillEnded, catalog.OutcomeAborted, noon.Add(-2*time.Hour)
-		}), nil, nil},
+		"none": {},
+		"one that runs": {
+			drills: drillOf(func(*catalog.DrillView) {}),
+			want:   []finding{{Severity: "info", Code: "drill-running"}},
+		},
+		"one that is ignored": {
+			drills: drillOf(func(*catalog.DrillView) {}),
+			change: aside,
+			want:   []finding{{Severity: "info", Code: "drill-running"}, {Severity: "warning", Code: "drill-set-aside"}},
+		},
+		"one that went well": {
+			drills: drillOf(func(d *catalog.DrillView) {
+				d.State, d.Outcome, d.Ended = catalog.DrillEnded, catalog.OutcomeSucceeded, noon
+			}),
+		},
+		"an abort that the coordinator has yet to see": {
+			drills: drillOf(func(d *catalog.DrillView) { d.End = end }),
+			want:   []finding{{Severity: "warning", Code: "drill-aborted"}},
+		},
+		"an old abort": {
+			drills: drillOf(func(d *catalog.DrillView) {
+				d.State, d.Outcome, d.Ended = catalog.DrillEnded, catalog.OutcomeAborted, noon.Add(-2*time.Hour)
+			}),
+		},
 	} {
 		v := healthyView()
 		v.drills().Drills = tt.drills
 		if tt.change != nil {
 			tt.change(v)
 		}
-		var got []string
+		var got []finding
 		for _, p := range v.drills().Examine(v.Facts())[0].Problems {
-			got = append(got, p.Severity+" "+p.Code.String())
+			got = append(got, finding{Severity: p.Severity, Code: p.Code.String()})
 			if p.Action == "" || p.Found == "" {
-				t.Errorf("%s: %s says not what is found or what to do", name, p.Code)
+				t.Errorf("%s: %s lacks a finding or advice", name, p.Code)
 			}
 		}
-		if !slices.Equal(got, tt.want) {
-			t.Errorf("%s: expected %v, found %v", name, tt.want, got)
+		if diff := cmp.Diff(tt.want, got); diff != "" {
+			t.Errorf("%s: problems (-want +got):\n%s", name, diff)
 		}
 	}
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// egressScene has the gateway exit, which the service shop/api names.
-type egressScene struct {
+// egressFixture has the gateway exit, which the service shop/api names.
+type egressFixture struct {
 	listed, working []string
 	failover        bool
 	failure         *grants.Failure
 }
 
-func (s egressScene) Gateways() map[string]*gateway.Gateway {
+func (s egressFixture) Gateways() map[string]*gateway.Gateway {
 	g := &gateway.Gateway{Name: "exit", Service: catalog.ServiceName{Namespace: "edge", Name: "exit"}, Failover: s.failover}
 	g.Exits = map[string][]netip.Prefix{}
 	for _, region := range s.listed {
@@ -29,12 +29,12 @@ func (s egressScene) Gateways() map[string]*gateway.Gateway {
 	return map[string]*gateway.Gateway{g.Name: g}
 }
 
-func (egressScene) ThroughGateways() []*external.Service {
+func (egressFixture) ThroughGateways() []*external.Service {
 	return []*external.Service{{Origin: traffic.Origin{Namespace: "shop", Name: "api"}, Spec: external.Spec{Via: "exit"}}}
 }
 
 // Examine adds the gateway's service and a caller to a copy of the facts, so that no other examination sees them.
-func (s egressScene) Examine(shared *feature.Facts) []feature.Examination {
+func (s egressFixture) Examine(shared *feature.Facts) []feature.Examination {
 	service := &catalog.Service{Name: s.Gateways()["exit"].Service, Ports: []catalog.Port{{Number: gateway.TunnelPort}}}
 	for _, region := range s.working {
 		service.Backends = append(service.Backends, catalog.Backend{Region: region, Health: []catalog.Health{catalog.Healthy}})
@@ -47,18 +47,37 @@ func (s egressScene) Examine(shared *feature.Facts) []feature.Examination {
 	return grants.Snapshot{Source: s, Failure: s.failure}.Examine(&f)
 }
 
-func (s egressScene) add(v *View) { v.Features = append(v.Features, s) }
+func (s egressFixture) add(v *View) { v.Features = append(v.Features, s) }
 
-var _ = provoke(
-	problemCase{"an egress gateway has no Envoy in a region", egressScene{listed: []string{"west", "east"}, working: []string{"east"}}.add,
-		"error egress-gateway-down egressgateway/exit in region west", "calls to its external services fail"},
-	problemCase{"an egress gateway has failed over", egressScene{listed: []string{"west", "east"}, working: []string{"east"}, failover: true}.add,
-		"warning egress-gateway-down egressgateway/exit in region west", "leave through east"},
-	problemCase{"only an unlisted region has the Envoys", egressScene{listed: []string{"west"}, working: []string{"east"}, failover: true}.add,
-		"error egress-gateway-down egressgateway/exit in region west", "fail"},
-	problemCase{"an egress gateway does not list a region with callers", egressScene{listed: []string{"east"}, working: []string{"east"}}.add,
-		"error egress-gateway-absent egressgateway/exit in region west", "namespace shop"},
-	problemCase{"a cluster cannot publish its grants",
-		egressScene{listed: []string{"west"}, working: []string{"west"}, failure: &grants.Failure{Since: time.Unix(1, 0), Reason: "no leader"}}.add,
-		"error egress-grants-unpublished cluster west-1", "no leader"},
+var _ = registerCases(
+	problemCase{
+		name:     "an egress gateway has no Envoy in a region",
+		setup:    egressFixture{listed: []string{"west", "east"}, working: []string{"east"}}.add,
+		want:     []finding{{Severity: "error", Code: "egress-gateway-down", Subject: "egressgateway/exit in region west"}},
+		wantText: "calls to its external services fail",
+	},
+	problemCase{
+		name:     "an egress gateway has failed over",
+		setup:    egressFixture{listed: []string{"west", "east"}, working: []string{"east"}, failover: true}.add,
+		want:     []finding{{Severity: "warning", Code: "egress-gateway-down", Subject: "egressgateway/exit in region west"}},
+		wantText: "leave through east",
+	},
+	problemCase{
+		name:     "only an unlisted region has the Envoys",
+		setup:    egressFixture{listed: []string{"west"}, working: []string{"east"}, failover: true}.add,
+		want:     []finding{{Severity: "error", Code: "egress-gateway-down", Subject: "egressgateway/exit in region west"}},
+		wantText: "fail",
+	},
+	problemCase{
+		name:     "an egress gateway does not list a region with callers",
+		setup:    egressFixture{listed: []string{"east"}, working: []string{"east"}}.add,
+		want:     []finding{{Severity: "error", Code: "egress-gateway-absent", Subject: "egressgateway/exit in region west"}},
+		wantText: "namespace shop",
+	},
+	problemCase{
+		name:     "a cluster cannot publish its grants",
+		setup:    egressFixture{listed: []string{"west"}, working: []string{"west"}, failure: &grants.Failure{Since: time.Unix(1, 0), Reason: "no leader"}}.add,
+		want:     []finding{{Severity: "error", Code: "egress-grants-unpublished", Subject: "cluster west-1"}},
+		wantText: "no leader",
+	},
 )

@@ -5,16 +5,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/federator/federator/federation/catalog"
 )
 
-// part parses a backend from "REGION/CLUSTER SOURCE PORT ADDRESS...".
-func part(text string) catalog.Backend {
-	words := strings.Fields(text)
-	region, cluster, _ := strings.Cut(words[0], "/")
-	port := netip.MustParseAddrPort("0.0.0.0:" + words[2]).Port()
-	b := catalog.Backend{Region: region, Set: &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: cluster}, Source: words[1], Ports: []catalog.Port{{Name: "http", Protocol: catalog.TCP, Number: port}}}}
-	for _, a := range words[3:] {
+// backendOf returns a cluster's part of a service, with one port and an endpoint for each address.
+func backendOf(region, cluster, source string, port uint16, addresses ...string) catalog.Backend {
+	b := catalog.Backend{Region: region, Set: &catalog.EndpointSet{
+		SetKey: catalog.SetKey{Cluster: cluster},
+		Source: source,
+		Ports:  []catalog.Port{{Name: "http", Protocol: catalog.TCP, Number: port}},
+	}}
+	for _, a := range addresses {
 		b.Set.Endpoints = append(b.Set.Endpoints, catalog.Endpoint{ID: a, Address: netip.MustParseAddr(a)})
 	}
 	return b
@@ -22,48 +25,120 @@ func part(text string) catalog.Backend {
 
 func TestCheckEndpointAddresses(t *testing.T) {
 	for name, tt := range map[string]struct {
-		peers    string
-		services []string // parts of one service, separated by ";"
-		want     string
+		peers       string
+		services    [][]catalog.Backend // the backends of shop/0, shop/1 and so on
+		want        []finding
+		foundPrefix string
 	}{
-		"endpoints of their own":      {"10.0.0.1:7443", []string{"us/a file 80 10.1.0.1; eu/b file 80 10.2.0.1"}, ""},
-		"loopback":                    {"10.0.0.1:7443", []string{"us/a file 80 127.0.0.1 10.1.0.1"}, "endpoint-local service shop/0 in cluster a: 127.0.0.1,"},
-		"loopback, IPv6":              {"10.0.0.1:7443", []string{"us/a file 80 ::1"}, "endpoint-local service shop/0 in cluster a: ::1,"},
-		"link-local":                  {"agent.example:7443", []string{"us/a file 80 169.254.1.1"}, "endpoint-local service shop/0 in cluster a: 169.254.1.1,"},
-		"a federation on one machine": {"127.10.1.1:7443", []string{"us/a file 80 127.0.0.1"}, ""},
-		"one file in two regions": {"10.0.0.1:7443", []string{"us/a file 80 10.1.0.1 10.1.0.2; eu/b file 80 10.1.0.1 10.1.0.2", "us/a file 81 10.1.0.3; eu/b file 81 10.1.0.3"},
-			"same-services-file clusters a of us and b of eu: the same 3 endpoints"},
-		"one file, and more in one region": {"10.0.0.1:7443", []string{"us/a file 80 10.1.0.1; eu/b file 80 10.1.0.1", "eu/b file 81 10.1.0.3"}, "same-services-file clusters a of us and b of eu: the same 1 endpoints"},
-		"an endpoint of two clusters": {"10.0.0.1:7443", []string{"us/a file 80 10.1.0.1 10.1.0.2; eu/b file 80 10.1.0.1 10.2.0.2"},
-			"endpoint-claimed-twice service shop/0: 10.1.0.1 in clusters a of us and b of eu"},
-		"clusters of one region":     {"10.0.0.1:7443", []string{"us/a file 80 10.1.0.1; us/b file 80 10.1.0.1"}, "endpoint-claimed-twice service shop/0: 10.1.0.1 in clusters a of us and b of us"},
-		"one machine, two ports":     {"10.0.0.1:7443", []string{"us/a file 80 10.1.0.1; eu/b file 81 10.1.0.1"}, ""},
-		"one balancer, two services": {"10.0.0.1:7443", []string{"us/a file 80 10.1.0.1", "eu/b file 80 10.1.0.1"}, ""},
+		"endpoints of their own": {
+			peers: "10.0.0.1:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("eu", "b", "file", 80, "10.2.0.1")},
+			},
+		},
+		"loopback": {
+			peers: "10.0.0.1:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "127.0.0.1", "10.1.0.1")},
+			},
+			want:        []finding{{Severity: "warning", Code: "endpoint-local", Subject: "service shop/0 in cluster a"}},
+			foundPrefix: "127.0.0.1,",
+		},
+		"loopback, IPv6": {
+			peers: "10.0.0.1:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "::1")},
+			},
+			want:        []finding{{Severity: "warning", Code: "endpoint-local", Subject: "service shop/0 in cluster a"}},
+			foundPrefix: "::1,",
+		},
+		"link-local": {
+			peers: "agent.example:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "169.254.1.1")},
+			},
+			want:        []finding{{Severity: "warning", Code: "endpoint-local", Subject: "service shop/0 in cluster a"}},
+			foundPrefix: "169.254.1.1,",
+		},
+		"a federation on one machine": {
+			peers: "127.10.1.1:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "127.0.0.1")},
+			},
+		},
+		"one file in two regions": {
+			peers: "10.0.0.1:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "10.1.0.1", "10.1.0.2"), backendOf("eu", "b", "file", 80, "10.1.0.1", "10.1.0.2")},
+				{backendOf("us", "a", "file", 81, "10.1.0.3"), backendOf("eu", "b", "file", 81, "10.1.0.3")},
+			},
+			want:        []finding{{Severity: "warning", Code: "same-services-file", Subject: "clusters a of us and b of eu"}},
+			foundPrefix: "the same 3 endpoints",
+		},
+		"one file, and more in one region": {
+			peers: "10.0.0.1:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("eu", "b", "file", 80, "10.1.0.1")},
+				{backendOf("eu", "b", "file", 81, "10.1.0.3")},
+			},
+			want:        []finding{{Severity: "warning", Code: "same-services-file", Subject: "clusters a of us and b of eu"}},
+			foundPrefix: "the same 1 endpoints",
+		},
+		"an endpoint of two clusters": {
+			peers: "10.0.0.1:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "10.1.0.1", "10.1.0.2"), backendOf("eu", "b", "file", 80, "10.1.0.1", "10.2.0.2")},
+			},
+			want:        []finding{{Severity: "warning", Code: "endpoint-claimed-twice", Subject: "service shop/0"}},
+			foundPrefix: "10.1.0.1 in clusters a of us and b of eu",
+		},
+		"clusters of one region": {
+			peers: "10.0.0.1:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("us", "b", "file", 80, "10.1.0.1")},
+			},
+			want:        []finding{{Severity: "warning", Code: "endpoint-claimed-twice", Subject: "service shop/0"}},
+			foundPrefix: "10.1.0.1 in clusters a of us and b of us",
+		},
+		"one machine, two ports": {
+			peers: "10.0.0.1:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("eu", "b", "file", 81, "10.1.0.1")},
+			},
+		},
+		"one balancer, two services": {
+			peers: "10.0.0.1:7443",
+			services: [][]catalog.Backend{
+				{backendOf("us", "a", "file", 80, "10.1.0.1")},
+				{backendOf("eu", "b", "file", 80, "10.1.0.1")},
+			},
+		},
 	} {
 		v := &View{Members: []MemberView{{Replica: catalog.Replica{PeerAddress: tt.peers}}}}
-		for i, parts := range tt.services {
+		for i, backends := range tt.services {
 			s := &catalog.Service{Name: catalog.ServiceName{Namespace: "shop", Name: string(rune('0' + i))}}
-			for p := range strings.SplitSeq(parts, ";") {
-				s.Backends = append(s.Backends, part(p))
-			}
+			s.Backends = backends
 			v.Services = append(v.Services, s)
 		}
-		var got []string
+		var got []finding
 		for _, p := range v.checkEndpointAddresses() {
-			got = append(got, p.Code.String()+" "+p.Subject+": "+p.Found)
-			if p.Severity != warning || p.Expected == "" || p.Action == "" {
+			got = append(got, finding{Severity: p.Severity, Code: p.Code.String(), Subject: p.Subject})
+			if !strings.HasPrefix(p.Found, tt.foundPrefix) {
+				t.Errorf("%s: found %q, expected the prefix %q", name, p.Found, tt.foundPrefix)
+			}
+			if p.Expected == "" || p.Action == "" {
 				t.Errorf("%s: incomplete: %+v", name, p)
 			}
 		}
-		if all := strings.Join(got, "\n"); !strings.HasPrefix(all, tt.want) || len(got) > 1 || tt.want == "" && all != "" {
-			t.Errorf("%s: found %q, expected %q", name, all, tt.want)
+		if diff := cmp.Diff(tt.want, got); diff != "" {
+			t.Errorf("%s: problems (-want +got):\n%s", name, diff)
 		}
 	}
 }
 
 func TestDuplicateEndpointAdviceDependsOnSource(t *testing.T) {
 	for source, want := range map[string]string{"kube": "networks that do not overlap", "file": "only from the cluster in which they run"} {
-		s := &catalog.Service{Backends: []catalog.Backend{part("us/a " + source + " 80 10.42.0.7 10.42.0.8"), part("eu/b " + source + " 80 10.42.0.7 10.42.0.9")}}
+		s := &catalog.Service{Backends: []catalog.Backend{backendOf("us", "a", source, 80, "10.42.0.7", "10.42.0.8"), backendOf("eu", "b", source, 80, "10.42.0.7", "10.42.0.9")}}
 		found := (&View{Services: []*catalog.Service{s}}).checkEndpointAddresses()
 		if len(found) != 1 || found[0].Code != codeEndpointClaimedTwice || !strings.Contains(found[0].Action, want) {
 			t.Errorf("%s: expected %q, found %+v", source, want, found)
@@ -76,7 +151,7 @@ func TestCheckFindsClientNetworkInTwoFiles(t *testing.T) {
 	for sources, want := range map[string]int{"file file": 1, "kube kube": 0, "file kube": 0} {
 		one, two, _ := strings.Cut(sources, " ")
 		v := &View{
-			Services: []*catalog.Service{{Backends: []catalog.Backend{part("us/a " + one + " 80 10.1.0.1"), part("eu/b " + two + " 80 10.2.0.1")}}},
+			Services: []*catalog.Service{{Backends: []catalog.Backend{backendOf("us", "a", one, 80, "10.1.0.1"), backendOf("eu", "b", two, 80, "10.2.0.1")}}},
 			Clusters: []ClusterView{{Cluster: catalog.Cluster{Name: "a", Prefixes: network}, Region: "us"}, {Cluster: catalog.Cluster{Name: "b", Prefixes: network}, Region: "eu"}},
 		}
 		found := addressPlan{services: v.Services, clusters: v.Clusters}.sharedNetworks()
@@ -87,7 +162,7 @@ func TestCheckFindsClientNetworkInTwoFiles(t *testing.T) {
 }
 
 func TestDuplicateEndpointsConsiderPortOverrides(t *testing.T) {
-	a, b := part("us/a file 80 10.1.0.1"), part("eu/b file 80 10.1.0.1")
+	a, b := backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("eu", "b", "file", 80, "10.1.0.1")
 	b.Set.Endpoints[0].Ports = map[string]uint16{"http": 81}
 	s := &catalog.Service{Backends: []catalog.Backend{a, b}}
 	if found := overlaps([]*catalog.Service{s}, nil); len(found) != 0 {

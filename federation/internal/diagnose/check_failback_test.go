@@ -15,26 +15,54 @@ func holdEurope(until time.Time) func(*View) {
 	}
 }
 
-var _ = provoke(
-	problemCase{"a replica cannot follow a scoped evacuation", func(v *View) {
-		e := catalog.ScopedEvacuation{Scope: catalog.Scope{Region: "eu-central", Zone: "a"}, Target: 250_000, Started: noon}
-		o := object(catalog.KindScopedEvacuation, "eu-central/a", e)
-		snapshotOf[*evacuation.Snapshot](v).Scoped = []*catalog.ActiveEvacuation{{ScopedEvacuation: e, Object: o}}
-		v.KnownRegions = v.Conditions.Regions()
-		v.Members[0].MaxProtocol = 18
-	}, "warning evacuation-not-followed region eu-central/a; info evacuated region eu-central/a", "asia-east (an older release runs on asia-east-0)"},
-	problemCase{"a failback is delayed", holdEurope(noon.Add(time.Minute)), "info failback-delayed locality eu-central", "shop/checkout"},
-	problemCase{"a failback waits for an operator", holdEurope(time.Time{}), "warning failback-waiting locality eu-central", "shop/checkout"},
-	problemCase{"a region has seen too many failures", func(v *View) {
-		o := object(catalog.KindFailures, "us-west", catalog.FailureRecord{Incomplete: true})
-		o.Version.Region = "us-west"
-		v.KnownRegions = v.Conditions.Regions()
-		v.Objects = append(v.Objects, o)
-	}, "warning failback-incomplete region us-west", "returns at once"},
-	problemCase{"a region flaps", func(v *View) {
-		snapshotOf[*failback.Snapshot](v).Outages = map[string][]time.Time{
-			"eu-central": {noon.Add(-9 * time.Minute), noon.Add(-time.Minute), noon},
-			"asia-east":  {noon.Add(-11 * time.Minute), noon.Add(-time.Minute), noon},
-		}
-	}, "warning region-flapping region eu-central", "3 times"},
+var _ = registerCases(
+	problemCase{
+		name: "a replica cannot follow a scoped evacuation",
+		setup: func(v *View) {
+			e := catalog.ScopedEvacuation{Scope: catalog.Scope{Region: "eu-central", Zone: "a"}, Target: 250_000, Started: noon}
+			o := object(catalog.KindScopedEvacuation, "eu-central/a", e)
+			snapshotOf[*evacuation.Snapshot](v).Scoped = []*catalog.ActiveEvacuation{{ScopedEvacuation: e, Object: o}}
+			v.KnownRegions = v.Conditions.Regions()
+			v.Members[0].MaxProtocol = 18
+		},
+		want: []finding{
+			{Severity: "warning", Code: "evacuation-not-followed", Subject: "region eu-central/a"},
+			{Severity: "info", Code: "evacuated", Subject: "region eu-central/a"},
+		},
+		wantText: "asia-east (an older release runs on asia-east-0)",
+	},
+	problemCase{
+		name:     "a failback is delayed",
+		setup:    holdEurope(noon.Add(time.Minute)),
+		want:     []finding{{Severity: "info", Code: "failback-delayed", Subject: "locality eu-central"}},
+		wantText: "shop/checkout",
+	},
+	problemCase{
+		name:     "a failback waits for an operator",
+		setup:    holdEurope(time.Time{}),
+		want:     []finding{{Severity: "warning", Code: "failback-waiting", Subject: "locality eu-central"}},
+		wantText: "shop/checkout",
+	},
+	problemCase{
+		name: "a region has seen too many failures",
+		setup: func(v *View) {
+			o := object(catalog.KindFailures, "us-west", catalog.FailureRecord{Incomplete: true})
+			o.Version.Region = "us-west"
+			v.KnownRegions = v.Conditions.Regions()
+			v.Objects = append(v.Objects, o)
+		},
+		want:     []finding{{Severity: "warning", Code: "failback-incomplete", Subject: "region us-west"}},
+		wantText: "returns at once",
+	},
+	problemCase{
+		name: "a region flaps",
+		setup: func(v *View) {
+			snapshotOf[*failback.Snapshot](v).Outages = map[string][]time.Time{
+				"eu-central": {noon.Add(-9 * time.Minute), noon.Add(-time.Minute), noon},
+				"asia-east":  {noon.Add(-11 * time.Minute), noon.Add(-time.Minute), noon},
+			}
+		},
+		want:     []finding{{Severity: "warning", Code: "region-flapping", Subject: "region eu-central"}},
+		wantText: "3 times",
+	},
 )

@@ -67,49 +67,99 @@ func cutPath(probe eastwest.Probe) func(*View, *catalog.Topology) {
 	}
 }
 
-var _ = provoke(slices.Concat(gatewayCases(), laneCases())...)
+var _ = registerCases(slices.Concat(gatewayCases(), laneCases())...)
 
 func gatewayCases() []problemCase {
-	return []problemCase{
-		{"two networks work", withNetworks(func(*View, *catalog.Topology) {}), "", ""},
-		{"another network has no gateway", withNetworks(func(_ *View, t *catalog.Topology) { delete(t.Pools, "eu-central") }),
-			"error network-without-gateway network gcp", "federator install --context CONTEXT --network gcp"},
-		{"this network has no gateway", withNetworks(func(v *View, t *catalog.Topology) { delete(t.Pools, "us-west"); remoteBackend(v).Lanes = nil }),
-			"error network-without-gateway network aws", "asia-east, us-west"},
-		{"a single named network needs no gateway", withNetworks(func(_ *View, t *catalog.Topology) { t.Networks["eu-central"], t.Pools = "aws", nil }), "", ""},
-		{"a load balancer is pending", withNetworks(func(_ *View, t *catalog.Topology) {
+	return []problemCase{{
+		name:  "two networks work",
+		setup: withNetworks(func(*View, *catalog.Topology) {}),
+	}, {
+		name:     "another network has no gateway",
+		setup:    withNetworks(func(_ *View, t *catalog.Topology) { delete(t.Pools, "eu-central") }),
+		want:     []finding{{Severity: "error", Code: "network-without-gateway", Subject: "network gcp"}},
+		wantText: "federator install --context CONTEXT --network gcp",
+	}, {
+		name:     "this network has no gateway",
+		setup:    withNetworks(func(v *View, t *catalog.Topology) { delete(t.Pools, "us-west"); remoteBackend(v).Lanes = nil }),
+		want:     []finding{{Severity: "error", Code: "network-without-gateway", Subject: "network aws"}},
+		wantText: "asia-east, us-west",
+	}, {
+		name:  "a single named network needs no gateway",
+		setup: withNetworks(func(_ *View, t *catalog.Topology) { t.Networks["eu-central"], t.Pools = "aws", nil }),
+	}, {
+		name: "a load balancer is pending",
+		setup: withNetworks(func(_ *View, t *catalog.Topology) {
 			t.Pools["eu-central"].Gateways[0].Advertise, t.Pools["eu-central"].Gateways[1].Advertise = nil, nil
-		}), "error gateway-unadvertised gateways of region eu-central", "for a, b, so other networks cannot call"},
-		{"one gateway advertises nothing", withNetworks(func(_ *View, t *catalog.Topology) { t.Pools["us-west"].Gateways[1].Advertise = nil }),
-			"warning gateway-unadvertised gateways of region us-west", "--advertise"},
-		{"a gateway is unreachable", withNetworks(loseGateway(time.Minute)), "warning gateway-unreachable gateway us-west/a", "connection refused"},
-		{"a gateway has just stopped", withNetworks(loseGateway(time.Second)), "info gateway-unreachable gateway us-west/a", "on purpose"},
-		{"no gateway is ready", withNetworks(func(v *View, t *catalog.Topology) {
+		}),
+		want:     []finding{{Severity: "error", Code: "gateway-unadvertised", Subject: "gateways of region eu-central"}},
+		wantText: "for a, b, so other networks cannot call",
+	}, {
+		name:     "one gateway advertises nothing",
+		setup:    withNetworks(func(_ *View, t *catalog.Topology) { t.Pools["us-west"].Gateways[1].Advertise = nil }),
+		want:     []finding{{Severity: "warning", Code: "gateway-unadvertised", Subject: "gateways of region us-west"}},
+		wantText: "--advertise",
+	}, {
+		name:     "a gateway is unreachable",
+		setup:    withNetworks(loseGateway(time.Minute)),
+		want:     []finding{{Severity: "warning", Code: "gateway-unreachable", Subject: "gateway us-west/a"}},
+		wantText: "connection refused",
+	}, {
+		name:     "a gateway has just stopped",
+		setup:    withNetworks(loseGateway(time.Second)),
+		want:     []finding{{Severity: "info", Code: "gateway-unreachable", Subject: "gateway us-west/a"}},
+		wantText: "on purpose",
+	}, {
+		name: "no gateway is ready",
+		setup: withNetworks(func(v *View, t *catalog.Topology) {
 			loseGateway(time.Minute)(v, t)
 			t.Health["b"] = catalog.GatewayHealth{State: catalog.GatewayDraining}
-		}), "error no-ready-gateway gateways of region us-west; warning gateway-unreachable gateway us-west/a", "1 unreachable and 1 draining"},
-		{"the gateways have not been probed yet", withNetworks(func(_ *View, t *catalog.Topology) { t.Health = nil }), "", ""},
-		{"there is one gateway", withNetworks(func(_ *View, t *catalog.Topology) { t.Pools["us-west"].Gateways = t.Pools["us-west"].Gateways[:1] }),
-			"info single-gateway gateways of region us-west", "only a"},
-		{"a path is down", withNetworks(cutPath(eastwest.Probe{Since: noon, Error: "gateway a: status 503"})), "error path-down path to region eu-central", "status 503"},
-		{"the only gateways of a service are down", withNetworks(func(v *View, t *catalog.Topology) {
+		}),
+		want: []finding{
+			{Severity: "error", Code: "no-ready-gateway", Subject: "gateways of region us-west"},
+			{Severity: "warning", Code: "gateway-unreachable", Subject: "gateway us-west/a"},
+		},
+		wantText: "1 unreachable and 1 draining",
+	}, {
+		name:  "the gateways have not been probed yet",
+		setup: withNetworks(func(_ *View, t *catalog.Topology) { t.Health = nil }),
+	}, {
+		name:     "there is one gateway",
+		setup:    withNetworks(func(_ *View, t *catalog.Topology) { t.Pools["us-west"].Gateways = t.Pools["us-west"].Gateways[:1] }),
+		want:     []finding{{Severity: "info", Code: "single-gateway", Subject: "gateways of region us-west"}},
+		wantText: "only a",
+	}, {
+		name:     "a path is down",
+		setup:    withNetworks(cutPath(eastwest.Probe{Since: noon, Error: "gateway a: status 503"})),
+		want:     []finding{{Severity: "error", Code: "path-down", Subject: "path to region eu-central"}},
+		wantText: "status 503",
+	}, {
+		name: "the only gateways of a service are down",
+		setup: withNetworks(func(v *View, t *catalog.Topology) {
 			cutPath(eastwest.Probe{Since: noon, Error: "status 503"})(v, t)
 			for i := range t.Pools["eu-central"].Gateways {
 				t.Pools["eu-central"].Gateways[i].Withdrawn = true
 			}
 			v.Services[0].Backends = v.Services[0].Backends[1:]
 			v.Services[0].Ports = []catalog.Port{{Number: 80, Protocol: catalog.TCP}}
-		}), "error path-down path to region eu-central",
-			"network gcp has no ready gateway, as region eu-central reports, so clients here use other regions where they can: status 503; " +
-				"clients in us-west cannot reach the services that run only behind these gateways: shop/checkout"},
-		{"a silent region cannot be probed", withNetworks(func(v *View, t *catalog.Topology) { t.Health, v.region("eu-central").Reach = nil, catalog.Silent }),
-			"warning region-silent region eu-central", "cannot be probed"},
-		{"a path has not been probed yet", withNetworks(cutPath(eastwest.Probe{Since: noon})), "", ""},
-		{"a gateway need not report load", func(v *View) {
+		}),
+		want: []finding{{Severity: "error", Code: "path-down", Subject: "path to region eu-central"}},
+		wantText: "network gcp has no ready gateway, as region eu-central reports, so clients here use other regions where they can: status 503; " +
+			"clients in us-west cannot reach the services that run only behind these gateways: shop/checkout",
+	}, {
+		name:     "a silent region cannot be probed",
+		setup:    withNetworks(func(v *View, t *catalog.Topology) { t.Health, v.region("eu-central").Reach = nil, catalog.Silent }),
+		want:     []finding{{Severity: "warning", Code: "region-silent", Subject: "region eu-central"}},
+		wantText: "cannot be probed",
+	}, {
+		name:  "a path has not been probed yet",
+		setup: withNetworks(cutPath(eastwest.Probe{Since: noon})),
+	}, {
+		name: "a gateway need not report load",
+		setup: func(v *View) {
 			withErrorFailover(v)
 			v.XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Identity: "spiffe://acme.example/ns/federator-system/sa/federator-gateway", LoadReports: "no"}}}
-		}, "", ""},
-	}
+		},
+	}}
 }
 
 func laneCases() []problemCase {
@@ -117,26 +167,52 @@ func laneCases() []problemCase {
 		return withNetworks(func(v *View, _ *catalog.Topology) { change(v) })
 	}
 	newSlot := func(v *View) { remoteBackend(v).Set.Endpoints[0].Slot = 2 }
-	return []problemCase{
-		{"a lane is opening", with(func(v *View) { setLane(v, catalog.LaneOpening, time.Second) }), "", ""},
-		{"a lane stays opening", with(func(v *View) { setLane(v, catalog.LaneOpening, time.Minute) }), "warning lanes-missing gateways of region us-west", "shop/checkout"},
-		{"a lane is not allotted yet", with(newSlot), "info lanes-missing gateways of region us-west", "wait a few seconds"},
-		{"a recovered region allots no lane", with(func(v *View) {
+	return []problemCase{{
+		name:  "a lane is opening",
+		setup: with(func(v *View) { setLane(v, catalog.LaneOpening, time.Second) }),
+	}, {
+		name:     "a lane stays opening",
+		setup:    with(func(v *View) { setLane(v, catalog.LaneOpening, time.Minute) }),
+		want:     []finding{{Severity: "warning", Code: "lanes-missing", Subject: "gateways of region us-west"}},
+		wantText: "shop/checkout",
+	}, {
+		name:     "a lane is not allotted yet",
+		setup:    with(newSlot),
+		want:     []finding{{Severity: "info", Code: "lanes-missing", Subject: "gateways of region us-west"}},
+		wantText: "wait a few seconds",
+	}, {
+		name: "a recovered region allots no lane",
+		setup: with(func(v *View) {
 			newSlot(v)
 			v.About.NeedsEpoch = true
-		}), "error needs-epoch region us-west; warning lanes-missing gateways of region us-west", "fix the other problems"},
-		{"all lanes are in use", with(func(v *View) {
+		}),
+		want: []finding{
+			{Severity: "error", Code: "needs-epoch", Subject: "region us-west"},
+			{Severity: "warning", Code: "lanes-missing", Subject: "gateways of region us-west"},
+		},
+		wantText: "fix the other problems",
+	}, {
+		name: "all lanes are in use",
+		setup: with(func(v *View) {
 			newSlot(v)
 			own := snapshotOf[*lanes.Snapshot](v)
 			for n := catalog.FirstLanePort + 2; n < catalog.LastLanePort; n += 2 {
 				own.Lanes = append(own.Lanes, catalog.Lane{Number: uint16(n), State: catalog.LaneOpen})
 			}
-		}), "warning lanes-exhausted gateways of region us-west", "nearly all 11264 lanes"},
-		{"a remote service is headless", with(func(v *View) { newSlot(v); v.Services[0].Headless = true }),
-			"info service-not-tunnelled network aws", "shop/checkout (headless)"},
-		{"a remote service has a UDP port", with(func(v *View) { remoteBackend(v).Set.Ports = []catalog.Port{{Protocol: catalog.UDP, Number: 53}} }),
-			"info service-not-tunnelled network aws", "shop/checkout (UDP port 53)"},
-	}
+		}),
+		want:     []finding{{Severity: "warning", Code: "lanes-exhausted", Subject: "gateways of region us-west"}},
+		wantText: "nearly all 11264 lanes",
+	}, {
+		name:     "a remote service is headless",
+		setup:    with(func(v *View) { newSlot(v); v.Services[0].Headless = true }),
+		want:     []finding{{Severity: "info", Code: "service-not-tunnelled", Subject: "network aws"}},
+		wantText: "shop/checkout (headless)",
+	}, {
+		name:     "a remote service has a UDP port",
+		setup:    with(func(v *View) { remoteBackend(v).Set.Ports = []catalog.Port{{Protocol: catalog.UDP, Number: 53}} }),
+		want:     []finding{{Severity: "info", Code: "service-not-tunnelled", Subject: "network aws"}},
+		wantText: "shop/checkout (UDP port 53)",
+	}}
 }
 
 func TestStatusShowsNetworksGatewaysPathsAndLanes(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/internal/problem"
@@ -16,13 +17,9 @@ import (
 // problemCases holds all cases that registerCases has added.
 var problemCases []problemCase
 
-// provoke registers cases for the tests of check. Every code in docs/problems.md needs one.
-// Any test file of this package can add some:
-//
-//	var _ = provoke(trouble{"DNS is off", func(v *view) { v.dns = false }, "info dns-off replica us-west-0", "--dns HOST:PORT"})
-//
-// The function spoils the view of replica us-west-0; see [problemCase] for the other fields.
-func provoke(cases ...problemCase) bool {
+// registerCases adds cases to the tests of check. Every code in docs/problems.md needs one. It returns a value so that any test file
+// can call it in the declaration of a blank variable.
+func registerCases(cases ...problemCase) bool {
 	problemCases = append(problemCases, cases...)
 	return true
 }
@@ -66,23 +63,15 @@ func askEach(t *testing.T, region ...*View) (results []*pb.CheckResponse) {
 	return results
 }
 
-func problemLines(r *pb.CheckResponse) string {
-	var lines []string
-	for _, p := range r.GetProblems() {
-		lines = append(lines, p.GetSeverity()+" "+p.GetCode()+" "+p.GetSubject())
-	}
-	return strings.Join(lines, "; ")
-}
-
 // Only one replica has the problem, so the other replicas can learn of it only from its report.
 func TestCheckReportsEveryProblemOnEveryReplica(t *testing.T) {
 	for _, c := range problemCases {
 		t.Run(c.name, func(t *testing.T) {
-			troubled := healthyView()
-			c.setup(troubled)
-			for i, result := range askEach(t, troubled, healthyViewOn("us-west-1"), healthyViewOn("us-west-2")) {
-				if got := problemLines(result); got != c.want {
-					t.Errorf("on us-west-%d: expected %q, found %q", i, c.want, got)
+			faulty := healthyView()
+			c.setup(faulty)
+			for i, result := range askEach(t, faulty, healthyViewOn("us-west-1"), healthyViewOn("us-west-2")) {
+				if diff := cmp.Diff(c.want, findingsOf(result)); diff != "" {
+					t.Errorf("problems on us-west-%d (-want +got):\n%s", i, diff)
 				}
 				for _, p := range result.GetProblems() {
 					if !slices.Equal(p.GetReplicas(), []string{"us-west-0"}) || !slices.Contains(result.GetChecked(), p.GetCheck()) {
@@ -98,10 +87,10 @@ func TestCheckReportsEveryProblemOnEveryReplica(t *testing.T) {
 }
 
 func TestDocumentedProblemsHaveTestCases(t *testing.T) {
-	provoked := map[string]bool{}
+	reported := map[string]bool{}
 	note := func(r *pb.CheckResponse) {
 		for _, p := range r.GetProblems() {
-			provoked[p.GetCode()] = true
+			reported[p.GetCode()] = true
 			if d, _ := problem.Lookup(p.GetCode()); !slices.Contains(d.Severities.Names(), p.GetSeverity()) {
 				t.Errorf("%q is reported as %s, but declared as %q", p.GetCode(), p.GetSeverity(), d.Severities.Names())
 			}
@@ -114,8 +103,8 @@ func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 	}
 	note(healthyView().Examine(failedReports()).Check)
 	for _, code := range documentedCodes(t) {
-		if !provoked[code] {
-			t.Errorf("docs/problems.md lists the problem %s, and no test provokes it: register a case with provoke (see check_guard_test.go)", code)
+		if !reported[code] {
+			t.Errorf("docs/problems.md lists the problem %s, and no test causes it: add a case with registerCases (see check_guard_test.go)", code)
 		}
 	}
 }

@@ -9,24 +9,65 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func importTroubles() []problemCase {
+func importCases() []problemCase {
 	with := func(i Imports) func(*View) { return func(v *View) { v.Imports = &i } }
 	since := func(d time.Duration) time.Time { return noon.Add(-d) }
-	return []problemCase{
-		{"this replica writes", with(Imports{Writer: true, Holder: "us-west-0", Imports: 3}), "", ""},
-		{"another replica writes", with(Imports{Holder: "us-west-1"}), "", ""},
-		{"the API server restarts", with(Imports{Holder: "us-west-1", Unanswered: since(5 * time.Second)}), "", ""},
-		{"the API server is away", with(Imports{Holder: "us-west-1", Unanswered: since(time.Minute), Refused: "before"}), "warning imports-unanswered imports of cluster us-west-0", "kube-proxy keeps using them"},
-		{"a role is missing", with(Imports{Refused: "leases is forbidden"}), "error imports-refused imports of cluster us-west-0", "leases is forbidden"},
-		{"the API server knows no imports", with(Imports{Writer: true, Holder: "us-west-0", Unknown: "knows no serviceimports"}), "warning imports-unwritten imports of cluster us-west-0", "knows no serviceimports"},
-		{"nobody writes", with(Imports{}), "warning imports-unwritten imports of cluster us-west-0", "federator-imports"},
-		{"nobody writes yet", func(v *View) { v.Imports, v.Started = &Imports{}, since(10*time.Second) }, "", ""},
-		{"the writer has just begun and catches up", with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: since(50 * time.Second)}), "", ""},
-		{"the writer knows less than its objects say", with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: since(2 * time.Minute)}), "warning imports-behind imports of cluster us-west-0", "3 services are not updated"},
-		{"something is in the way", with(Imports{Writer: true, Holder: "us-west-0", Foreign: []string{"Service shop/derived-x"}}), "warning imports-foreign Service shop/derived-x", "delete or rename"},
-		{"something changes one back", with(Imports{Writer: true, Holder: "us-west-0", Contested: []string{"Service shop/derived-x"}}), "warning imports-contested Service shop/derived-x", "federator.dev/import"},
-		{"something reports on an export", with(Imports{Writer: true, Holder: "us-west-0", Contested: []string{"ServiceExport shop/checkout"}}), "warning imports-contested ServiceExport shop/checkout", "one controller"},
-	}
+	return []problemCase{{
+		name:  "this replica writes",
+		setup: with(Imports{Writer: true, Holder: "us-west-0", Imports: 3}),
+	}, {
+		name:  "another replica writes",
+		setup: with(Imports{Holder: "us-west-1"}),
+	}, {
+		name:  "the API server restarts",
+		setup: with(Imports{Holder: "us-west-1", Unanswered: since(5 * time.Second)}),
+	}, {
+		name:     "the API server is away",
+		setup:    with(Imports{Holder: "us-west-1", Unanswered: since(time.Minute), Refused: "before"}),
+		want:     []finding{{Severity: "warning", Code: "imports-unanswered", Subject: "imports of cluster us-west-0"}},
+		wantText: "kube-proxy keeps using them",
+	}, {
+		name:     "a role is missing",
+		setup:    with(Imports{Refused: "leases is forbidden"}),
+		want:     []finding{{Severity: "error", Code: "imports-refused", Subject: "imports of cluster us-west-0"}},
+		wantText: "leases is forbidden",
+	}, {
+		name:     "the API server knows no imports",
+		setup:    with(Imports{Writer: true, Holder: "us-west-0", Unknown: "knows no serviceimports"}),
+		want:     []finding{{Severity: "warning", Code: "imports-unwritten", Subject: "imports of cluster us-west-0"}},
+		wantText: "knows no serviceimports",
+	}, {
+		name:     "nobody writes",
+		setup:    with(Imports{}),
+		want:     []finding{{Severity: "warning", Code: "imports-unwritten", Subject: "imports of cluster us-west-0"}},
+		wantText: "federator-imports",
+	}, {
+		name:  "nobody writes yet",
+		setup: func(v *View) { v.Imports, v.Started = &Imports{}, since(10*time.Second) },
+	}, {
+		name:  "the writer has just begun and catches up",
+		setup: with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: since(50 * time.Second)}),
+	}, {
+		name:     "the writer knows less than its objects say",
+		setup:    with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: since(2 * time.Minute)}),
+		want:     []finding{{Severity: "warning", Code: "imports-behind", Subject: "imports of cluster us-west-0"}},
+		wantText: "3 services are not updated",
+	}, {
+		name:     "something is in the way",
+		setup:    with(Imports{Writer: true, Holder: "us-west-0", Foreign: []string{"Service shop/derived-x"}}),
+		want:     []finding{{Severity: "warning", Code: "imports-foreign", Subject: "Service shop/derived-x"}},
+		wantText: "delete or rename",
+	}, {
+		name:     "something changes one back",
+		setup:    with(Imports{Writer: true, Holder: "us-west-0", Contested: []string{"Service shop/derived-x"}}),
+		want:     []finding{{Severity: "warning", Code: "imports-contested", Subject: "Service shop/derived-x"}},
+		wantText: "federator.dev/import",
+	}, {
+		name:     "something reports on an export",
+		setup:    with(Imports{Writer: true, Holder: "us-west-0", Contested: []string{"ServiceExport shop/checkout"}}),
+		want:     []finding{{Severity: "warning", Code: "imports-contested", Subject: "ServiceExport shop/checkout"}},
+		wantText: "one controller",
+	}}
 }
 
 func TestStatusShowsImports(t *testing.T) {

@@ -23,9 +23,17 @@ func withExpiryElsewhere(envoy netip.Addr, in time.Duration) func(*View) {
 	}
 }
 
-var _ = provoke(
-	problemCase{"a certificate file expires in another region", withExpiryElsewhere(netip.MustParseAddr("10.0.0.9"), time.Hour),
-		"warning ingress-certificate-expiring certificate shop/a of the Envoy at 10.0.0.9 in region eu-central", "replace tls.crt"},
-	problemCase{"a Secret has expired in another region", withExpiryElsewhere(netip.Addr{}, -time.Hour),
-		"error ingress-certificate-expiring Secret shop/a in cluster eu-1", "it expired at"},
+var _ = registerCases(
+	problemCase{
+		name:     "a certificate file expires in another region",
+		setup:    withExpiryElsewhere(netip.MustParseAddr("10.0.0.9"), time.Hour),
+		want:     []finding{{Severity: "warning", Code: "ingress-certificate-expiring", Subject: "certificate shop/a of the Envoy at 10.0.0.9 in region eu-central"}},
+		wantText: "replace tls.crt",
+	},
+	problemCase{
+		name:     "a Secret has expired in another region",
+		setup:    withExpiryElsewhere(netip.Addr{}, -time.Hour),
+		want:     []finding{{Severity: "error", Code: "ingress-certificate-expiring", Subject: "Secret shop/a in cluster eu-1"}},
+		wantText: "it expired at",
+	},
 )

@@ -22,9 +22,17 @@ func withKeySetFailure(status int, hasKeys bool) func(*View) {
 	}
 }
 
-var _ = provoke(
-	problemCase{"a login server is down", withKeySetFailure(503, true),
-		"warning ingress-key-set-unavailable key set https://login.example.com/keys of gateway/shop/a", "its last keys"},
-	problemCase{"a key set has never been fetched", withKeySetFailure(404, false),
-		"error ingress-key-set-unavailable key set https://login.example.com/keys of gateway/shop/a", "status 404"},
+var _ = registerCases(
+	problemCase{
+		name:     "a login server is down",
+		setup:    withKeySetFailure(503, true),
+		want:     []finding{{Severity: "warning", Code: "ingress-key-set-unavailable", Subject: "key set https://login.example.com/keys of gateway/shop/a"}},
+		wantText: "its last keys",
+	},
+	problemCase{
+		name:     "a key set has never been fetched",
+		setup:    withKeySetFailure(404, false),
+		want:     []finding{{Severity: "error", Code: "ingress-key-set-unavailable", Subject: "key set https://login.example.com/keys of gateway/shop/a"}},
+		wantText: "status 404",
+	},
 )

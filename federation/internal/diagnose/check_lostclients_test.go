@@ -14,9 +14,17 @@ func withExpectedClient(age time.Duration) func(*View) {
 	}
 }
 
-var _ = provoke(
-	problemCase{"a client has lost its last replica", withExpectedClient(time.Minute),
-		`warning xds-client-lost xDS client "edge" (web at 10.0.0.7)`, "print its bootstrap again"},
-	problemCase{"that client may have stopped long ago", withExpectedClient(2 * time.Hour),
-		`info xds-client-lost xDS client "edge" (web at 10.0.0.7)`, "do nothing"},
+var _ = registerCases(
+	problemCase{
+		name:     "a client has lost its last replica",
+		setup:    withExpectedClient(time.Minute),
+		want:     []finding{{Severity: "warning", Code: "xds-client-lost", Subject: `xDS client "edge" (web at 10.0.0.7)`}},
+		wantText: "print its bootstrap again",
+	},
+	problemCase{
+		name:     "that client may have stopped long ago",
+		setup:    withExpectedClient(2 * time.Hour),
+		want:     []finding{{Severity: "info", Code: "xds-client-lost", Subject: `xDS client "edge" (web at 10.0.0.7)`}},
+		wantText: "do nothing",
+	},
 )

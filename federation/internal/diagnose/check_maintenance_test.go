@@ -18,7 +18,17 @@ func withMaintenance(selects bool) func(*View) {
 	}
 }
 
-var _ = provoke(
-	problemCase{"a machine in maintenance is gone", withMaintenance(false), "warning maintenance-unused maintenance/m", "do nothing if"},
-	problemCase{"a whole service is in maintenance", withMaintenance(true), "error all-in-maintenance service shop/z", "delete maintenance m"},
+var _ = registerCases(
+	problemCase{
+		name:     "a machine in maintenance is gone",
+		setup:    withMaintenance(false),
+		want:     []finding{{Severity: "warning", Code: "maintenance-unused", Subject: "maintenance/m"}},
+		wantText: "do nothing if",
+	},
+	problemCase{
+		name:     "a whole service is in maintenance",
+		setup:    withMaintenance(true),
+		want:     []finding{{Severity: "error", Code: "all-in-maintenance", Subject: "service shop/z"}},
+		wantText: "delete maintenance m",
+	},
 )

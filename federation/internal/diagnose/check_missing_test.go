@@ -40,26 +40,50 @@ func withWaiting(service string, age time.Duration) func(*View) {
 	})
 }
 
-var _ = provoke([]problemCase{
-	{"the last program has crashed", withLoss("us-west", "cart", "exit status 2", time.Second),
-		"error service-lost service shop/cart in cluster us-west-0", `10.0.0.7, has crashed ("exit status 2")`},
-	{"the last machine of another region has died", withLoss("eu-central", "checkout", "", time.Second),
-		"warning service-lost service shop/checkout in cluster eu-central-0", "the machine has died"},
-	{"a service was lost long ago", withLoss("us-west", "cart", "", 2*time.Hour),
-		"info service-lost service shop/cart in cluster us-west-0", "ends after a day"},
-	{"a service was lost yesterday", withLoss("us-west", "cart", "", 25*time.Hour), "", ""},
-	{"a lost service is back", withLoss("us-west", "checkout", "", time.Second), "", ""},
-	{"a region records a loss of another one", func(v *View) {
+var _ = registerCases([]problemCase{{
+	name:     "the last program has crashed",
+	setup:    withLoss("us-west", "cart", "exit status 2", time.Second),
+	want:     []finding{{Severity: "error", Code: "service-lost", Subject: "service shop/cart in cluster us-west-0"}},
+	wantText: `10.0.0.7, has crashed ("exit status 2")`,
+}, {
+	name:     "the last machine of another region has died",
+	setup:    withLoss("eu-central", "checkout", "", time.Second),
+	want:     []finding{{Severity: "warning", Code: "service-lost", Subject: "service shop/checkout in cluster eu-central-0"}},
+	wantText: "the machine has died",
+}, {
+	name:     "a service was lost long ago",
+	setup:    withLoss("us-west", "cart", "", 2*time.Hour),
+	want:     []finding{{Severity: "info", Code: "service-lost", Subject: "service shop/cart in cluster us-west-0"}},
+	wantText: "ends after a day",
+}, {
+	name:  "a service was lost yesterday",
+	setup: withLoss("us-west", "cart", "", 25*time.Hour),
+}, {
+	name:  "a lost service is back",
+	setup: withLoss("us-west", "checkout", "", time.Second),
+}, {
+	name: "a region records a loss of another one",
+	setup: func(v *View) {
 		withLoss("us-west", "cart", "", time.Second)(v)
 		v.Objects[0].Version.Region = "eu-central"
-	}, "", ""},
-	{"the only program starts", withWaiting("cart", 10*time.Second), "", ""},
-	{"its check never passes", withWaiting("cart", time.Minute),
-		"error check-never-passed service shop/cart in cluster west-1", "status 404"},
-	{"a program of a rolling restart is slow", withWaiting("checkout", 2*time.Minute), "", ""},
-	{"one of several never passes", withWaiting("checkout", 10*time.Minute),
-		"warning check-never-passed service shop/checkout in cluster west-1", "status 404"},
-}...)
+	},
+}, {
+	name:  "the only program starts",
+	setup: withWaiting("cart", 10*time.Second),
+}, {
+	name:     "its check never passes",
+	setup:    withWaiting("cart", time.Minute),
+	want:     []finding{{Severity: "error", Code: "check-never-passed", Subject: "service shop/cart in cluster west-1"}},
+	wantText: "status 404",
+}, {
+	name:  "a program of a rolling restart is slow",
+	setup: withWaiting("checkout", 2*time.Minute),
+}, {
+	name:     "one of several never passes",
+	setup:    withWaiting("checkout", 10*time.Minute),
+	want:     []finding{{Severity: "warning", Code: "check-never-passed", Subject: "service shop/checkout in cluster west-1"}},
+	wantText: "status 404",
+}}...)
 
 var edgeGateway = traffic.Name{Namespace: "shop", Name: "edge"}
 
@@ -81,21 +105,42 @@ func withGatewayEnvoys(age time.Duration, lost map[string]time.Duration) func(*V
 	}
 }
 
-var _ = provoke([]problemCase{
-	{"a Gateway is new", withGatewayEnvoys(time.Minute, nil), "", ""},
-	{"a Gateway never had an Envoy", withGatewayEnvoys(time.Hour, nil), "warning ingress-no-envoy gateway/shop/edge", "ingress bootstrap"},
-	{"an older replica may have its Envoy", func(v *View) {
+var _ = registerCases([]problemCase{{
+	name:  "a Gateway is new",
+	setup: withGatewayEnvoys(time.Minute, nil),
+}, {
+	name:     "a Gateway never had an Envoy",
+	setup:    withGatewayEnvoys(time.Hour, nil),
+	want:     []finding{{Severity: "warning", Code: "ingress-no-envoy", Subject: "gateway/shop/edge"}},
+	wantText: "ingress bootstrap",
+}, {
+	name: "an older replica may have its Envoy",
+	setup: func(v *View) {
 		withGatewayEnvoys(time.Hour, nil)(v)
 		v.Members[0].MaxProtocol = 14
-	}, "", ""},
-	{"only another region serves a Gateway", withGatewayEnvoys(time.Hour, map[string]time.Duration{"eu-central": 0}), "", ""},
-	{"the only Envoy of a Gateway died", withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": 48 * time.Hour}),
-		"error ingress-no-envoy gateway/shop/edge in cluster us-west-0", "10.0.0.7"},
-	{"one region lost its Envoys", withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": 0, "eu-central": time.Minute}),
-		"warning ingress-no-envoy gateway/shop/edge in cluster eu-central-0", "other clusters still serve"},
-	{"a Gateway has moved", withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": 0, "eu-central": 2 * time.Hour}), "", ""},
-	{"a Gateway of Kubernetes lost its pods", func(v *View) {
+	},
+}, {
+	name:  "only another region serves a Gateway",
+	setup: withGatewayEnvoys(time.Hour, map[string]time.Duration{"eu-central": 0}),
+}, {
+	name:     "the only Envoy of a Gateway died",
+	setup:    withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": 48 * time.Hour}),
+	want:     []finding{{Severity: "error", Code: "ingress-no-envoy", Subject: "gateway/shop/edge in cluster us-west-0"}},
+	wantText: "10.0.0.7",
+}, {
+	name:     "one region lost its Envoys",
+	setup:    withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": 0, "eu-central": time.Minute}),
+	want:     []finding{{Severity: "warning", Code: "ingress-no-envoy", Subject: "gateway/shop/edge in cluster eu-central-0"}},
+	wantText: "other clusters still serve",
+}, {
+	name:  "a Gateway has moved",
+	setup: withGatewayEnvoys(time.Hour, map[string]time.Duration{"us-west": 0, "eu-central": 2 * time.Hour}),
+}, {
+	name: "a Gateway of Kubernetes lost its pods",
+	setup: func(v *View) {
 		withGatewayEnvoys(0, nil)(v)
 		v.addRecord(ingresscheck.PresenceKind, "us-west", ingresscheck.Presence{Gateway: edgeGateway, OfCluster: true, Lost: noon})
-	}, "error ingress-no-envoy gateway/shop/edge in cluster us-west-0", "kubectl -n shop describe gateway edge"},
-}...)
+	},
+	want:     []finding{{Severity: "error", Code: "ingress-no-envoy", Subject: "gateway/shop/edge in cluster us-west-0"}},
+	wantText: "kubectl -n shop describe gateway edge",
+}}...)

@@ -27,33 +27,73 @@ func withVotes(errors uint64, votes health.Votes) func(*View) {
 	return withTraffic(false, t)
 }
 
-const requestsFailing = " requests-failing service shop/checkout"
-
-var _ = provoke([]problemCase{
-	{"errors are within a loose objective", withErrorObjective(5, 400), "", ""},
-	{"errors miss a strict objective", withErrorObjective(0.1, 20), "warning" + requestsFailing, "at most 0.1% of its requests fail"},
-	{"a service is slow", withLatency(1000, time.Second, time.Second), "warning latency-high service shop/checkout", "latency is 1s"},
-	{"it was slow half a minute ago", withLatency(1000, time.Second, time.Millisecond), "", ""},
-	{"one request of a quiet service was slow", withLatency(30, time.Second, time.Second), "", ""},
-	{"a slow service has no objective", withTraffic(false, health.Traffic{Requests: 1000, P50: time.Minute, P99: time.Minute}), "", ""},
-	{"every request fails", withVotes(1000, health.Votes{Callers: 2, Failing: 2}), "error" + requestsFailing, "2 of its 2 callers"},
-	{"every connection fails", func(v *View) {
+var _ = registerCases([]problemCase{{
+	name:  "errors are within a loose objective",
+	setup: withErrorObjective(5, 400),
+}, {
+	name:     "errors miss a strict objective",
+	setup:    withErrorObjective(0.1, 20),
+	want:     []finding{{Severity: "warning", Code: "requests-failing", Subject: "service shop/checkout"}},
+	wantText: "at most 0.1% of its requests fail",
+}, {
+	name:     "a service is slow",
+	setup:    withLatency(1000, time.Second, time.Second),
+	want:     []finding{{Severity: "warning", Code: "latency-high", Subject: "service shop/checkout"}},
+	wantText: "latency is 1s",
+}, {
+	name:  "it was slow half a minute ago",
+	setup: withLatency(1000, time.Second, time.Millisecond),
+}, {
+	name:  "one request of a quiet service was slow",
+	setup: withLatency(30, time.Second, time.Second),
+}, {
+	name:  "a slow service has no objective",
+	setup: withTraffic(false, health.Traffic{Requests: 1000, P50: time.Minute, P99: time.Minute}),
+}, {
+	name:     "every request fails",
+	setup:    withVotes(1000, health.Votes{Callers: 2, Failing: 2}),
+	want:     []finding{{Severity: "error", Code: "requests-failing", Subject: "service shop/checkout"}},
+	wantText: "2 of its 2 callers",
+}, {
+	name: "every connection fails",
+	setup: func(v *View) {
 		t := health.Traffic{Connections: 10, Failures: 10}
 		t.Recent = &health.Recent{Traffic: t, Votes: health.Votes{Callers: 1, Failing: 1}}
 		withTraffic(false, t)(v)
-	}, "error connections-failing service shop/checkout", "1 of its 1 callers"},
-	{"one of two callers claims a flood of errors",
-		withVotes(999, health.Votes{Callers: 2, Failing: 1}), "warning" + requestsFailing, "99.9%"},
-	{"small callers claim errors", withVotes(100, health.Votes{Callers: 3, Failing: 2}), "warning" + requestsFailing, "10.0%"},
-	{"an old bootstrap retries each request",
-		withTraffic(false, health.Traffic{Requests: 60, Errors: 30, Tries: 60, FailedTries: 30}), "", ""},
-	{"all its tries fail", withTraffic(false, health.Traffic{Requests: 60, Errors: 60, Tries: 60, FailedTries: 60}),
-		"warning" + requestsFailing, "100.0% of its tries from Envoys with an old bootstrap"},
-	{"gRPC clients retry each request twice", withTraffic(false, health.Traffic{
+	},
+	want:     []finding{{Severity: "error", Code: "connections-failing", Subject: "service shop/checkout"}},
+	wantText: "1 of its 1 callers",
+}, {
+	name:     "one of two callers claims a flood of errors",
+	setup:    withVotes(999, health.Votes{Callers: 2, Failing: 1}),
+	want:     []finding{{Severity: "warning", Code: "requests-failing", Subject: "service shop/checkout"}},
+	wantText: "99.9%",
+}, {
+	name:     "small callers claim errors",
+	setup:    withVotes(100, health.Votes{Callers: 3, Failing: 2}),
+	want:     []finding{{Severity: "warning", Code: "requests-failing", Subject: "service shop/checkout"}},
+	wantText: "10.0%",
+}, {
+	name:  "an old bootstrap retries each request",
+	setup: withTraffic(false, health.Traffic{Requests: 60, Errors: 30, Tries: 60, FailedTries: 30}),
+}, {
+	name:     "all its tries fail",
+	setup:    withTraffic(false, health.Traffic{Requests: 60, Errors: 60, Tries: 60, FailedTries: 60}),
+	want:     []finding{{Severity: "warning", Code: "requests-failing", Subject: "service shop/checkout"}},
+	wantText: "100.0% of its tries from Envoys with an old bootstrap",
+}, {
+	name: "gRPC clients retry each request twice",
+	setup: withTraffic(false, health.Traffic{
 		Requests: 90, Errors: 60, ProxylessRequests: 90, ProxylessErrors: 60, Expected: health.Expectation{Retried: true},
-	}), "", ""},
-	{"failing requests come before a full disk", func(v *View) {
+	}),
+}, {
+	name: "failing requests come before a full disk",
+	setup: func(v *View) {
 		v.CacheError = errors.New("no space")
 		withErrorObjective(0.1, 20)(v)
-	}, "warning" + requestsFailing + "; warning import-cache replica us-west-0", ""},
-}...)
+	},
+	want: []finding{
+		{Severity: "warning", Code: "requests-failing", Subject: "service shop/checkout"},
+		{Severity: "warning", Code: "import-cache", Subject: "replica us-west-0"},
+	},
+}}...)

@@ -43,14 +43,29 @@ func (kept unresolvedHost) Examine(*feature.Facts) []feature.Examination {
 
 func (kept unresolvedHost) add(v *View) { v.Features = append(v.Features, kept) }
 
-var _ = provoke(
-	problemCase{"a host name has never resolved", unresolvedHost(0).add,
-		"error host-name-unresolved host name db.example of service shop/db in cluster west-1", "no client is sent to it"},
-	problemCase{"a host name no longer resolves", unresolvedHost(2).add,
-		"warning host-name-unresolved host name db.example of service shop/db in cluster west-1", "stay in use"},
-	problemCase{"an external service is invalid", withExternal(external.Spec{}),
-		"warning external-service-rejected externalservice/shop/a in cluster west-1", "hosts: expected 1 to 16"},
-	problemCase{"the host of an external service does not resolve",
-		withExternal(external.Spec{Hosts: []string{"db.example"}, Ports: []external.Port{{Port: 5432, Protocol: external.TCP}}}, "db.example"),
-		"warning external-host-unresolved host name db.example of externalservice/shop/a in cluster west-1", "networks"},
+var _ = registerCases(
+	problemCase{
+		name:     "a host name has never resolved",
+		setup:    unresolvedHost(0).add,
+		want:     []finding{{Severity: "error", Code: "host-name-unresolved", Subject: "host name db.example of service shop/db in cluster west-1"}},
+		wantText: "no client is sent to it",
+	},
+	problemCase{
+		name:     "a host name no longer resolves",
+		setup:    unresolvedHost(2).add,
+		want:     []finding{{Severity: "warning", Code: "host-name-unresolved", Subject: "host name db.example of service shop/db in cluster west-1"}},
+		wantText: "stay in use",
+	},
+	problemCase{
+		name:     "an external service is invalid",
+		setup:    withExternal(external.Spec{}),
+		want:     []finding{{Severity: "warning", Code: "external-service-rejected", Subject: "externalservice/shop/a in cluster west-1"}},
+		wantText: "hosts: expected 1 to 16",
+	},
+	problemCase{
+		name:     "the host of an external service does not resolve",
+		setup:    withExternal(external.Spec{Hosts: []string{"db.example"}, Ports: []external.Port{{Port: 5432, Protocol: external.TCP}}}, "db.example"),
+		want:     []finding{{Severity: "warning", Code: "external-host-unresolved", Subject: "host name db.example of externalservice/shop/a in cluster west-1"}},
+		wantText: "networks",
+	},
 )

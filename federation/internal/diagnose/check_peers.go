@@ -232,14 +232,14 @@ func mixedBuilds(builds map[string][]string) []feature.Problem {
 	if len(builds) < 2 {
 		return nil
 	}
-	var words []string
+	var parts []string
 	for build, names := range builds {
 		slices.Sort(names)
-		words = append(words, fmt.Sprintf("%s on %s", build, strings.Join(brief.Most(names, 3), ", ")))
+		parts = append(parts, fmt.Sprintf("%s on %s", build, strings.Join(brief.Most(names, 3), ", ")))
 	}
-	slices.Sort(words)
+	slices.Sort(parts)
 	return []feature.Problem{{Severity: info, Code: codeMixedBuilds, Subject: "the federation", Expected: "one version, except during an upgrade",
-		Found: strings.Join(words, "; "), Action: "finish the upgrade"}}
+		Found: strings.Join(parts, "; "), Action: "finish the upgrade"}}
 }
 
 // reachCodes has the code for each state of an unreachable region.

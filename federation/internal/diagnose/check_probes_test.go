@@ -2,5 +2,9 @@ package diagnose
 
 import "syscall"
 
-var _ = provoke(problemCase{"health checks have no file descriptors", func(v *View) { v.ProbeFault = syscall.EMFILE },
-	"warning health-checks-blocked replica us-west-0", "too many open files"})
+var _ = registerCases(problemCase{
+	name:     "health checks have no file descriptors",
+	setup:    func(v *View) { v.ProbeFault = syscall.EMFILE },
+	want:     []finding{{Severity: "warning", Code: "health-checks-blocked", Subject: "replica us-west-0"}},
+	wantText: "too many open files",
+})

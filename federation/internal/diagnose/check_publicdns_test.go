@@ -17,19 +17,38 @@ func withPublicDNS(change func(*publicdns.Snapshot)) func(*View) {
 	}
 }
 
-var _ = provoke([]problemCase{
-	{"public DNS works", withPublicDNS(func(*publicdns.Snapshot) {}), "", ""},
-	{"its port is taken", withPublicDNS(func(s *publicdns.Snapshot) { s.Obstacles = []string{"port 53 is in use"} }),
-		"error public-dns-not-listening replica a", "port 53 is in use"},
-	{"a host name is refused", withPublicDNS(func(s *publicdns.Snapshot) {
+var _ = registerCases([]problemCase{{
+	name:  "public DNS works",
+	setup: withPublicDNS(func(*publicdns.Snapshot) {}),
+}, {
+	name:     "its port is taken",
+	setup:    withPublicDNS(func(s *publicdns.Snapshot) { s.Obstacles = []string{"port 53 is in use"} }),
+	want:     []finding{{Severity: "error", Code: "public-dns-not-listening", Subject: "replica a"}},
+	wantText: "port 53 is in use",
+}, {
+	name: "a host name is refused",
+	setup: withPublicDNS(func(s *publicdns.Snapshot) {
 		s.Refusals = []publicdns.Refusal{{Gateway: traffic.Name{Namespace: "shop", Name: "web"}, Host: "www.app.example.com", Reason: "it is taken"}}
-	}), "warning public-name-refused Gateway shop/web", "www.app.example.com is not published: it is taken"},
-	{"a gateway lacks its certificate", withPublicDNS(func(s *publicdns.Snapshot) {
+	}),
+	want:     []finding{{Severity: "warning", Code: "public-name-refused", Subject: "Gateway shop/web"}},
+	wantText: "www.app.example.com is not published: it is taken",
+}, {
+	name: "a gateway lacks its certificate",
+	setup: withPublicDNS(func(s *publicdns.Snapshot) {
 		s.Defects = map[traffic.Name][]string{{Namespace: "shop", Name: "web"}: {"it cannot load its files"}}
-	}), "warning public-gateway-degraded Gateway shop/web", "it cannot load its files"},
-	{"two regions publish the addresses of a Gateway", withPublicDNS(func(s *publicdns.Snapshot) {
+	}),
+	want:     []finding{{Severity: "warning", Code: "public-gateway-degraded", Subject: "Gateway shop/web"}},
+	wantText: "it cannot load its files",
+}, {
+	name: "two regions publish the addresses of a Gateway",
+	setup: withPublicDNS(func(s *publicdns.Snapshot) {
 		s.SharedAddresses = map[traffic.Name][]string{{Namespace: "shop", Name: "web"}: {"203.0.113.1"}}
-	}), "warning public-address-shared Gateway shop/web", "--advertise"},
-	{"a region of its clients is misspelt", withPublicDNS(func(s *publicdns.Snapshot) { s.Config.Clients["eu-centrl"] = nil }),
-		"warning public-dns-unknown-region replica a", "it lists eu-centrl,"},
-}...)
+	}),
+	want:     []finding{{Severity: "warning", Code: "public-address-shared", Subject: "Gateway shop/web"}},
+	wantText: "--advertise",
+}, {
+	name:     "a region of its clients is misspelt",
+	setup:    withPublicDNS(func(s *publicdns.Snapshot) { s.Config.Clients["eu-centrl"] = nil }),
+	want:     []finding{{Severity: "warning", Code: "public-dns-unknown-region", Subject: "replica a"}},
+	wantText: "it lists eu-centrl,",
+}}...)

@@ -68,17 +68,17 @@ func (v *View) checkUDP() []feature.Problem {
 		}
 	}
 	var out []feature.Problem
-	for _, way := range []struct {
+	for _, direction := range []struct {
 		lost       []string
 		from, into string
 	}{{there, "this replica", ""}, {here, "", "this replica (" + v.Self.GossipAddress + ")"}} {
-		if len(way.lost) == 0 {
+		if len(direction.lost) == 0 {
 			continue
 		}
-		others := strings.Join(brief.Most(way.lost, 3), ", ")
+		others := strings.Join(brief.Most(direction.lost, 3), ", ")
 		out = append(out, feature.Problem{Severity: warning, Code: codeUDPBlocked, Subject: v.replicaSubject(),
 			Expected: "UDP reaches the gossip addresses of all replicas",
-			Found:    fmt.Sprintf("UDP from %s to %s does not arrive; TCP does, and is used for health and membership meanwhile", cmp.Or(way.from, others), cmp.Or(way.into, others)),
+			Found:    fmt.Sprintf("UDP from %s to %s does not arrive; TCP does, and is used for health and membership meanwhile", cmp.Or(direction.from, others), cmp.Or(direction.into, others)),
 			Action:   "allow UDP in both directions in all firewalls; no data is lost, and no recovery is needed. If a replica's address is wrong, start it with --gossip-address"})
 	}
 	return out

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -23,8 +24,12 @@ func failedReports() []Report {
 
 func TestExamineReportsUncheckedReplicas(t *testing.T) {
 	result := healthyView().Examine(failedReports()).Check
-	if got, want := problemLines(result), "warning replica-unchecked replica us-west-2; info replica-unchecked replica us-west-1"; got != want {
-		t.Fatalf("expected %q, found %q", want, got)
+	want := []finding{
+		{Severity: "warning", Code: "replica-unchecked", Subject: "replica us-west-2"},
+		{Severity: "info", Code: "replica-unchecked", Subject: "replica us-west-1"},
+	}
+	if diff := cmp.Diff(want, findingsOf(result)); diff != "" {
+		t.Errorf("problems (-want +got):\n%s", diff)
 	}
 	for i, cause := range []string{"connection refused", "0.2 or earlier"} {
 		if p := result.GetProblems()[i]; !strings.Contains(p.GetFound(), cause) || !slices.Contains(result.GetChecked(), p.GetCheck()) {
@@ -44,18 +49,27 @@ func TestExamineMergesDuplicateProblems(t *testing.T) {
 			v.Self.Cluster = "kube"
 		}
 	}
+	type listed struct {
+		Code     string
+		Replicas []string
+	}
+	want := []listed{
+		{Code: "pods-unsigned", Replicas: []string{"us-west-1", "us-west-2"}},
+		{Code: "service-conflict"},
+		{Code: "service-conflict"},
+	}
 	for _, result := range askEach(t, region...) {
-		var got []string
+		var got []listed
 		for _, p := range result.GetProblems() {
-			got = append(got, fmt.Sprint(p.GetCode(), p.GetReplicas()))
+			got = append(got, listed{Code: p.GetCode(), Replicas: p.GetReplicas()})
 		}
-		if want := []string{"pods-unsigned[us-west-1 us-west-2]", "service-conflict[]", "service-conflict[]"}; !slices.Equal(got, want) {
-			t.Errorf("expected %q, found %q", want, got)
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("problems (-want +got):\n%s", diff)
 		}
 	}
 }
 
-func TestAReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
+func TestReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 	v := healthyView()
 	long := strings.Repeat("é", 1<<20)
 	v.xds().XDS = &pb.XDSServer{}
@@ -66,7 +80,7 @@ func TestAReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 	problems := result.GetProblems()
 	cut := slices.IndexFunc(problems, func(p *pb.Problem) bool { return p.GetCode() == "replica-unchecked" })
 	if problems[0].GetCode() != "xds-refused" || cut < 0 || !strings.Contains(problems[cut].GetFound(), "did not fit") {
-		t.Errorf("expected the errors first and a note of what was left out, found %.300s", problemLines(result))
+		t.Errorf("expected the errors first and a note of what was left out, found %.300s", fmt.Sprint(findingsOf(result)))
 	}
 }
 

@@ -18,15 +18,32 @@ func withRollout(b canary.Ballot) func(*View) {
 	}
 }
 
-var _ = provoke(
-	problemCase{"a rollout waits for its interval", withRollout(canary.Ballot{Hold: canary.Hold{Code: canary.HoldInterval, Since: noon.Add(-time.Hour)}}),
-		"info rollout-running rollout r1", "federator rollout status r1"},
-	problemCase{"a rollout has no evidence", withRollout(canary.Ballot{Hold: canary.Hold{Code: canary.HoldNoClients, Message: "no client reports", Since: noon.Add(-time.Hour)}}),
-		"warning rollout-stuck rollout r1", "region west holds: no client reports"},
-	problemCase{"a rollout was rolled back", withRollout(canary.Ballot{Abort: &canary.Abort{State: canary.RolledBack, Region: "west", Reason: "too many errors", At: noon}}),
-		"info rollout-rolled-back rollout r1", "too many errors"},
-	problemCase{"the active backend is not exported", func(v *View) {
-		name := v.Services[0].Name
-		snapshotOf[*rolloutrun.Snapshot](v).Histories = []canary.History{{Active: canary.Active{Service: traffic.Name(name), Backend: traffic.Name(catalog.ServiceName{Namespace: name.Namespace, Name: "v2"}), Rollout: "r1"}}}
-	}, "warning active-backend-missing service shop/checkout", "as rollout r1 decided"},
+var _ = registerCases(
+	problemCase{
+		name:     "a rollout waits for its interval",
+		setup:    withRollout(canary.Ballot{Hold: canary.Hold{Code: canary.HoldInterval, Since: noon.Add(-time.Hour)}}),
+		want:     []finding{{Severity: "info", Code: "rollout-running", Subject: "rollout r1"}},
+		wantText: "federator rollout status r1",
+	},
+	problemCase{
+		name:     "a rollout has no evidence",
+		setup:    withRollout(canary.Ballot{Hold: canary.Hold{Code: canary.HoldNoClients, Message: "no client reports", Since: noon.Add(-time.Hour)}}),
+		want:     []finding{{Severity: "warning", Code: "rollout-stuck", Subject: "rollout r1"}},
+		wantText: "region west holds: no client reports",
+	},
+	problemCase{
+		name:     "a rollout was rolled back",
+		setup:    withRollout(canary.Ballot{Abort: &canary.Abort{State: canary.RolledBack, Region: "west", Reason: "too many errors", At: noon}}),
+		want:     []finding{{Severity: "info", Code: "rollout-rolled-back", Subject: "rollout r1"}},
+		wantText: "too many errors",
+	},
+	problemCase{
+		name: "the active backend is not exported",
+		setup: func(v *View) {
+			name := v.Services[0].Name
+			snapshotOf[*rolloutrun.Snapshot](v).Histories = []canary.History{{Active: canary.Active{Service: traffic.Name(name), Backend: traffic.Name(catalog.ServiceName{Namespace: name.Namespace, Name: "v2"}), Rollout: "r1"}}}
+		},
+		want:     []finding{{Severity: "warning", Code: "active-backend-missing", Subject: "service shop/checkout"}},
+		wantText: "as rollout r1 decided",
+	},
 )

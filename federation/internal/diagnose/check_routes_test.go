@@ -32,29 +32,76 @@ func withAccessStatus(s access.Status) func(*View) {
 	return func(v *View) { v.policies().AccessStatuses = []access.Status{s} }
 }
 
-var _ = provoke(
-	problemCase{"a route of a cluster is rejected", withStatus(traffic.HTTPRoute, func(_ *View, s *traffic.Status) {
-		s.Origin.Cluster, s.Acceptance = "west-1", traffic.Condition{Reason: traffic.NotAllowed, Message: "no export"}
-	}), "warning route-rejected httproute/shop/canary in cluster west-1 for shop/checkout", "kubectl -n shop describe httproute canary"},
-	problemCase{"a rule is shadowed", withStatus(traffic.GRPCRoute, func(_ *View, s *traffic.Status) { s.Shadowed = []string{"rule 2 never applies"} }),
-		"warning route-shadowed grpcroute/shop/canary for shop/checkout", "rule 2 never applies"},
-	problemCase{"a backend with weight is missing", withMissingBackend(1), "error route-without-backend httproute/shop/canary for shop/checkout", "requests that match rule 1 fail: no v2"},
-	problemCase{"a backend without weight is missing", withMissingBackend(0), "warning route-without-backend httproute/shop/canary for shop/checkout", "|no v2|"},
-	problemCase{"a rule has no backend", withStatus(traffic.HTTPRoute, func(v *View, s *traffic.Status) {
-		v.Services[0].Traffic = &traffic.Config{Rules: []traffic.Rule{{Origin: s.Origin}}}
-	}), "error route-without-backend httproute/shop/canary for shop/checkout", "no backend with a weight"},
-	problemCase{"a traffic policy has no target", withStatus(traffic.TrafficPolicy, func(_ *View, s *traffic.Status) { s.Acceptance.Reason = traffic.TargetNotFound }),
-		"warning traffic-policy-rejected trafficpolicy/shop/canary for shop/checkout", "federator get trafficpolicy shop/canary -o yaml"},
-	problemCase{"another traffic policy takes precedence", withStatus(traffic.TrafficPolicy, func(_ *View, s *traffic.Status) {
-		s.Acceptance = traffic.Condition{Reason: traffic.Conflicted, Message: "another is older"}
-	}), "warning traffic-policy-shadowed trafficpolicy/shop/canary for shop/checkout", "another is older"},
-	problemCase{"an access policy is invalid", withAccessStatus(access.Status{Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: "it denies"}}),
-		"error access-policy-rejected accesspolicy/shop/deny", "it denies"},
-	problemCase{"an access policy names callers on a plaintext port", withAccessStatus(access.Status{
-		Acceptance: traffic.Condition{Reason: traffic.Accepted}, Warnings: []traffic.Condition{{Reason: access.MTLSNotRequired, Message: "plaintext"}},
-	}), "warning access-policy-ineffective accesspolicy/shop/deny", "plaintext"},
-	problemCase{"a replica of another region ignores routes", func(v *View) {
-		v.Objects = append(v.Objects, &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: "httproute", Name: "shop/canary"}})
-		v.member("eu-central-0").Replica.MaxProtocol = catalog.TrafficProtocol - 1
-	}, "error route-old-replica replica eu-central/eu-central-0", "upgrade it"},
+var _ = registerCases(
+	problemCase{
+		name: "a route of a cluster is rejected",
+		setup: withStatus(traffic.HTTPRoute, func(_ *View, s *traffic.Status) {
+			s.Origin.Cluster, s.Acceptance = "west-1", traffic.Condition{Reason: traffic.NotAllowed, Message: "no export"}
+		}),
+		want:     []finding{{Severity: "warning", Code: "route-rejected", Subject: "httproute/shop/canary in cluster west-1 for shop/checkout"}},
+		wantText: "kubectl -n shop describe httproute canary",
+	},
+	problemCase{
+		name:     "a rule is shadowed",
+		setup:    withStatus(traffic.GRPCRoute, func(_ *View, s *traffic.Status) { s.Shadowed = []string{"rule 2 never applies"} }),
+		want:     []finding{{Severity: "warning", Code: "route-shadowed", Subject: "grpcroute/shop/canary for shop/checkout"}},
+		wantText: "rule 2 never applies",
+	},
+	problemCase{
+		name:     "a backend with weight is missing",
+		setup:    withMissingBackend(1),
+		want:     []finding{{Severity: "error", Code: "route-without-backend", Subject: "httproute/shop/canary for shop/checkout"}},
+		wantText: "requests that match rule 1 fail: no v2",
+	},
+	problemCase{
+		name:     "a backend without weight is missing",
+		setup:    withMissingBackend(0),
+		want:     []finding{{Severity: "warning", Code: "route-without-backend", Subject: "httproute/shop/canary for shop/checkout"}},
+		wantText: "\nno v2\n",
+	},
+	problemCase{
+		name: "a rule has no backend",
+		setup: withStatus(traffic.HTTPRoute, func(v *View, s *traffic.Status) {
+			v.Services[0].Traffic = &traffic.Config{Rules: []traffic.Rule{{Origin: s.Origin}}}
+		}),
+		want:     []finding{{Severity: "error", Code: "route-without-backend", Subject: "httproute/shop/canary for shop/checkout"}},
+		wantText: "no backend with a weight",
+	},
+	problemCase{
+		name:     "a traffic policy has no target",
+		setup:    withStatus(traffic.TrafficPolicy, func(_ *View, s *traffic.Status) { s.Acceptance.Reason = traffic.TargetNotFound }),
+		want:     []finding{{Severity: "warning", Code: "traffic-policy-rejected", Subject: "trafficpolicy/shop/canary for shop/checkout"}},
+		wantText: "federator get trafficpolicy shop/canary -o yaml",
+	},
+	problemCase{
+		name: "another traffic policy takes precedence",
+		setup: withStatus(traffic.TrafficPolicy, func(_ *View, s *traffic.Status) {
+			s.Acceptance = traffic.Condition{Reason: traffic.Conflicted, Message: "another is older"}
+		}),
+		want:     []finding{{Severity: "warning", Code: "traffic-policy-shadowed", Subject: "trafficpolicy/shop/canary for shop/checkout"}},
+		wantText: "another is older",
+	},
+	problemCase{
+		name:     "an access policy is invalid",
+		setup:    withAccessStatus(access.Status{Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: "it denies"}}),
+		want:     []finding{{Severity: "error", Code: "access-policy-rejected", Subject: "accesspolicy/shop/deny"}},
+		wantText: "it denies",
+	},
+	problemCase{
+		name: "an access policy names callers on a plaintext port",
+		setup: withAccessStatus(access.Status{
+			Acceptance: traffic.Condition{Reason: traffic.Accepted}, Warnings: []traffic.Condition{{Reason: access.MTLSNotRequired, Message: "plaintext"}},
+		}),
+		want:     []finding{{Severity: "warning", Code: "access-policy-ineffective", Subject: "accesspolicy/shop/deny"}},
+		wantText: "plaintext",
+	},
+	problemCase{
+		name: "a replica of another region ignores routes",
+		setup: func(v *View) {
+			v.Objects = append(v.Objects, &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: "httproute", Name: "shop/canary"}})
+			v.member("eu-central-0").Replica.MaxProtocol = catalog.TrafficProtocol - 1
+		},
+		want:     []finding{{Severity: "error", Code: "route-old-replica", Subject: "replica eu-central/eu-central-0"}},
+		wantText: "upgrade it",
+	},
 )

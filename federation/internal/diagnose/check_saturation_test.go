@@ -14,15 +14,27 @@ func withStrain(kind signals.Kind, s loadreport.Strain) func(*View) {
 
 var nineOfTen = signals.Saturation{Fullest: signals.BreakerUse{Limit: signals.MaxRequests, Used: 9, Allowed: 10}}
 
-var _ = provoke(
-	problemCase{"a server hangs",
-		withStrain(signals.Federated, loadreport.Strain{Recent: signals.Saturation{MostHanging: 40, LongestWait: 17_500}, HangingIn: []string{"west-1"}}),
-		"warning requests-hanging service shop/checkout", "for at least 17s, 40 of them from one client"},
-	problemCase{"a circuit breaker is nearly full", withStrain(signals.Federated, loadreport.Strain{Recent: nineOfTen, Saturated: 1}),
-		"warning breaker-saturated service shop/checkout", "9 of the 10 that circuitBreaker.maxRequests allows"},
-	problemCase{"a burst fills a circuit breaker",
-		withStrain(signals.Federated, loadreport.Strain{Recent: nineOfTen, Saturated: 0.25, Overflows: 2}), "", ""},
-	problemCase{"the circuit breaker of an external service overflows",
-		withStrain(signals.External, loadreport.Strain{Recent: nineOfTen, Saturated: 1, Overflows: 30}),
-		"warning breaker-overflowing external service shop/checkout", "refused 30 requests or connections"},
+var _ = registerCases(
+	problemCase{
+		name:     "a server hangs",
+		setup:    withStrain(signals.Federated, loadreport.Strain{Recent: signals.Saturation{MostHanging: 40, LongestWait: 17_500}, HangingIn: []string{"west-1"}}),
+		want:     []finding{{Severity: "warning", Code: "requests-hanging", Subject: "service shop/checkout"}},
+		wantText: "for at least 17s, 40 of them from one client",
+	},
+	problemCase{
+		name:     "a circuit breaker is nearly full",
+		setup:    withStrain(signals.Federated, loadreport.Strain{Recent: nineOfTen, Saturated: 1}),
+		want:     []finding{{Severity: "warning", Code: "breaker-saturated", Subject: "service shop/checkout"}},
+		wantText: "9 of the 10 that circuitBreaker.maxRequests allows",
+	},
+	problemCase{
+		name:  "a burst fills a circuit breaker",
+		setup: withStrain(signals.Federated, loadreport.Strain{Recent: nineOfTen, Saturated: 0.25, Overflows: 2}),
+	},
+	problemCase{
+		name:     "the circuit breaker of an external service overflows",
+		setup:    withStrain(signals.External, loadreport.Strain{Recent: nineOfTen, Saturated: 1, Overflows: 30}),
+		want:     []finding{{Severity: "warning", Code: "breaker-overflowing", Subject: "external service shop/checkout"}},
+		wantText: "refused 30 requests or connections",
+	},
 )

@@ -18,42 +18,89 @@ func cutOff(v *View, reach catalog.Reach, here catalog.Health) {
 	}
 }
 
-var _ = provoke(
-	problemCase{"an unreachable region is not repeated for each service", func(v *View) { cutOff(v, catalog.Out, catalog.Healthy) },
-		"error region-out region eu-central", "its replicas answer heartbeats"},
-	problemCase{"the probes of some services fail in an unreachable region", func(v *View) { cutOff(v, catalog.ControlPlaneLost, catalog.Healthy) },
-		"error region-control-plane-lost region eu-central", "known to work from here for shop/cart, shop/checkout, shop/search"},
-	problemCase{"services run only in an unreachable region", func(v *View) {
-		cutOff(v, catalog.Out, catalog.Healthy)
-		for _, s := range v.Services {
-			s.Backends = s.Backends[1:]
-		}
-	}, "error no-healthy-endpoint 3 services; error region-out region eu-central", "they may be healthy in their own regions"},
-	problemCase{"a service fails here while its other region is unreachable", func(v *View) {
-		cutOff(v, catalog.Out, catalog.Unhealthy)
-		v.Services = v.Services[:1]
-	}, "error no-healthy-endpoint service shop/cart; error region-out region eu-central", "some are in unreachable regions, and of the others, their source"},
-	problemCase{"an unreachable region causes panic mode", func(v *View) {
-		cutOff(v, catalog.ControlPlaneLost, catalog.Healthy)
-		for _, s := range v.Services {
-			v.Panics = append(v.Panics, Panic{Service: s, Since: noon.Add(-time.Minute)})
-		}
-	}, "warning service-in-panic 3 services; error region-control-plane-lost region eu-central", "shop/cart"},
-	problemCase{"the network is split", func(v *View) {
-		cutOff(v, catalog.Out, catalog.Healthy)
-		for i, reach := range []catalog.Reach{catalog.Out, catalog.ControlPlaneLost, catalog.Silent} {
-			r := *v.region("eu-central")
-			r.Name, r.Reach = fmt.Sprint("far-", i), reach
-			v.Regions = append(v.Regions, &r)
-		}
-	}, "error region-out regions eu-central, far-0, far-1, far-2", "the endpoints in eu-central, far-0 do not answer either"},
-	problemCase{"heartbeats pass, and the stream does not", func(v *View) {
-		r := v.region("eu-central")
-		r.Reach, r.Since, r.Link.LastEvent = catalog.ControlPlaneLost, noon.Add(-time.Minute), noon.Add(-time.Minute)
-	}, "error region-control-plane-lost region eu-central", "the gossip ports are open"},
-	problemCase{"a path drops large packets", func(v *View) {
-		v.Features = append(v.Features, largepackets.Snapshot{Replicas: []catalog.Replica{v.member("eu-central-0").Replica}})
-	}, "error large-packets-dropped replica us-west-0", "lower the MTU"},
+var _ = registerCases(
+	problemCase{
+		name:     "an unreachable region is not repeated for each service",
+		setup:    func(v *View) { cutOff(v, catalog.Out, catalog.Healthy) },
+		want:     []finding{{Severity: "error", Code: "region-out", Subject: "region eu-central"}},
+		wantText: "its replicas answer heartbeats",
+	},
+	problemCase{
+		name:     "the probes of some services fail in an unreachable region",
+		setup:    func(v *View) { cutOff(v, catalog.ControlPlaneLost, catalog.Healthy) },
+		want:     []finding{{Severity: "error", Code: "region-control-plane-lost", Subject: "region eu-central"}},
+		wantText: "known to work from here for shop/cart, shop/checkout, shop/search",
+	},
+	problemCase{
+		name: "services run only in an unreachable region",
+		setup: func(v *View) {
+			cutOff(v, catalog.Out, catalog.Healthy)
+			for _, s := range v.Services {
+				s.Backends = s.Backends[1:]
+			}
+		},
+		want: []finding{
+			{Severity: "error", Code: "no-healthy-endpoint", Subject: "3 services"},
+			{Severity: "error", Code: "region-out", Subject: "region eu-central"},
+		},
+		wantText: "they may be healthy in their own regions",
+	},
+	problemCase{
+		name: "a service fails here while its other region is unreachable",
+		setup: func(v *View) {
+			cutOff(v, catalog.Out, catalog.Unhealthy)
+			v.Services = v.Services[:1]
+		},
+		want: []finding{
+			{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/cart"},
+			{Severity: "error", Code: "region-out", Subject: "region eu-central"},
+		},
+		wantText: "some are in unreachable regions, and of the others, their source",
+	},
+	problemCase{
+		name: "an unreachable region causes panic mode",
+		setup: func(v *View) {
+			cutOff(v, catalog.ControlPlaneLost, catalog.Healthy)
+			for _, s := range v.Services {
+				v.Panics = append(v.Panics, Panic{Service: s, Since: noon.Add(-time.Minute)})
+			}
+		},
+		want: []finding{
+			{Severity: "warning", Code: "service-in-panic", Subject: "3 services"},
+			{Severity: "error", Code: "region-control-plane-lost", Subject: "region eu-central"},
+		},
+		wantText: "shop/cart",
+	},
+	problemCase{
+		name: "the network is split",
+		setup: func(v *View) {
+			cutOff(v, catalog.Out, catalog.Healthy)
+			for i, reach := range []catalog.Reach{catalog.Out, catalog.ControlPlaneLost, catalog.Silent} {
+				r := *v.region("eu-central")
+				r.Name, r.Reach = fmt.Sprint("far-", i), reach
+				v.Regions = append(v.Regions, &r)
+			}
+		},
+		want:     []finding{{Severity: "error", Code: "region-out", Subject: "regions eu-central, far-0, far-1, far-2"}},
+		wantText: "the endpoints in eu-central, far-0 do not answer either",
+	},
+	problemCase{
+		name: "heartbeats pass, and the stream does not",
+		setup: func(v *View) {
+			r := v.region("eu-central")
+			r.Reach, r.Since, r.Link.LastEvent = catalog.ControlPlaneLost, noon.Add(-time.Minute), noon.Add(-time.Minute)
+		},
+		want:     []finding{{Severity: "error", Code: "region-control-plane-lost", Subject: "region eu-central"}},
+		wantText: "the gossip ports are open",
+	},
+	problemCase{
+		name: "a path drops large packets",
+		setup: func(v *View) {
+			v.Features = append(v.Features, largepackets.Snapshot{Replicas: []catalog.Replica{v.member("eu-central-0").Replica}})
+		},
+		want:     []finding{{Severity: "error", Code: "large-packets-dropped", Subject: "replica us-west-0"}},
+		wantText: "lower the MTU",
+	},
 )
 
 func TestStatusShowsMeasuredRoundTripTimes(t *testing.T) {

@@ -24,22 +24,55 @@ func waitFor(level rotation.Level, of, who string, why rotation.Why) *pb.Rotatio
 	return &pb.RotationWait{Level: string(level), Of: of, Region: "eu-central", Who: who, Why: string(why), Text: "the reason"}
 }
 
-var _ = provoke(
-	problemCase{"a taint waits for a stopped replica", waitsWith(waitFor(rotation.Intermediate, "us-west", "replica b", rotation.Silent), rotation.Tainted, rotation.Published),
-		"error taint-waits region eu-central", "the stolen CA is still trusted, and its holder can act as any operator and as a replica of us-west|see what the rotation waits for: federator ca status; start it, or check the network. To stop waiting, run in the authority region asia-east: federator ca rotate intermediate --region us-west --without eu-central"},
-	problemCase{"a taint waits for an older build", waitsWith(waitFor(rotation.Intermediate, "us-west", "replica b", rotation.Outdated), rotation.Tainted, rotation.Active),
-		"error taint-waits region eu-central", "--without eu-central"},
-	problemCase{"a taint waits for the tainted region's key", waitsWith(waitFor(rotation.Intermediate, "eu-central", "", rotation.Silent), rotation.Tainted),
-		"error taint-waits region eu-central", "federator region remove eu-central"},
-	problemCase{"the root of a taint waits for workloads", waitsWith(waitFor(rotation.Root, "", "workloads", rotation.Files), rotation.Tainted, rotation.Published),
-		"warning taint-waits the root", "federator ca rotate root --without-workloads"},
-	problemCase{"a tainted root has left the bundles", waitsWith(waitFor(rotation.Root, "", "workloads", rotation.Files), rotation.Tainted, rotation.Active), "", ""},
-	problemCase{"a rotation waits for the leader's clock", waitsWith(waitFor(rotation.Root, "", "", rotation.Clock), rotation.Active), "warning rotation-waits region asia-east", "NTP"},
-	problemCase{"a tainted credential admitted a replica", func(v *View) {
-		v.rotations().Tainted.Replicas = []provenance.TaintedReplica{{Region: "eu-central", Name: "x"}}
+var _ = registerCases(
+	problemCase{
+		name:     "a taint waits for a stopped replica",
+		setup:    waitsWith(waitFor(rotation.Intermediate, "us-west", "replica b", rotation.Silent), rotation.Tainted, rotation.Published),
+		want:     []finding{{Severity: "error", Code: "taint-waits", Subject: "region eu-central"}},
+		wantText: "the stolen CA is still trusted, and its holder can act as any operator and as a replica of us-west\nsee what the rotation waits for: federator ca status; start it, or check the network. To stop waiting, run in the authority region asia-east: federator ca rotate intermediate --region us-west --without eu-central",
 	},
-		"error tainted-replica replica eu-central/x", "federator ca keep replica/eu-central/x. Only if it is not, run in region eu-central: federator leave x --compromised"},
-	problemCase{"tainted credentials made changes", func(v *View) { v.rotations().Tainted.Changes = 3 }, "info tainted-changes region us-west", "federator audit --tainted"},
+	problemCase{
+		name:     "a taint waits for an older build",
+		setup:    waitsWith(waitFor(rotation.Intermediate, "us-west", "replica b", rotation.Outdated), rotation.Tainted, rotation.Active),
+		want:     []finding{{Severity: "error", Code: "taint-waits", Subject: "region eu-central"}},
+		wantText: "--without eu-central",
+	},
+	problemCase{
+		name:     "a taint waits for the tainted region's key",
+		setup:    waitsWith(waitFor(rotation.Intermediate, "eu-central", "", rotation.Silent), rotation.Tainted),
+		want:     []finding{{Severity: "error", Code: "taint-waits", Subject: "region eu-central"}},
+		wantText: "federator region remove eu-central",
+	},
+	problemCase{
+		name:     "the root of a taint waits for workloads",
+		setup:    waitsWith(waitFor(rotation.Root, "", "workloads", rotation.Files), rotation.Tainted, rotation.Published),
+		want:     []finding{{Severity: "warning", Code: "taint-waits", Subject: "the root"}},
+		wantText: "federator ca rotate root --without-workloads",
+	},
+	problemCase{
+		name:  "a tainted root has left the bundles",
+		setup: waitsWith(waitFor(rotation.Root, "", "workloads", rotation.Files), rotation.Tainted, rotation.Active),
+	},
+	problemCase{
+		name:     "a rotation waits for the leader's clock",
+		setup:    waitsWith(waitFor(rotation.Root, "", "", rotation.Clock), rotation.Active),
+		want:     []finding{{Severity: "warning", Code: "rotation-waits", Subject: "region asia-east"}},
+		wantText: "NTP",
+	},
+	problemCase{
+		name: "a tainted credential admitted a replica",
+		setup: func(v *View) {
+			v.rotations().Tainted.Replicas = []provenance.TaintedReplica{{Region: "eu-central", Name: "x"}}
+		},
+		want:     []finding{{Severity: "error", Code: "tainted-replica", Subject: "replica eu-central/x"}},
+		wantText: "federator ca keep replica/eu-central/x. Only if it is not, run in region eu-central: federator leave x --compromised",
+	},
+	problemCase{
+		name:     "tainted credentials made changes",
+		setup:    func(v *View) { v.rotations().Tainted.Changes = 3 },
+		want:     []finding{{Severity: "info", Code: "tainted-changes", Subject: "region us-west"}},
+		wantText: "federator audit --tainted",
+	},
 )
 
 func TestAdviceNamesAuthorityRegion(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
@@ -100,16 +102,28 @@ func TestCheckHealthyView(t *testing.T) {
 	}
 }
 
-// problemCase is one thing gone wrong, and what check must say of it: the severity,
-// the code and the subject of each problem, in order, and words of the first.
+// problemCase describes one fault, and what check must report about it.
 type problemCase struct {
-	name  string
+	name string
+	// setup introduces the fault into the healthy view of replica us-west-0.
 	setup func(*View)
-	want  string
-	words string
+	// want lists all reported problems, in order.
+	want []finding
+	// wantText must occur in the problems' texts: their Expected, Found and Action, on one line each.
+	wantText string
 }
 
-var _ = provoke(slices.Concat(raftTroubles(), regionTroubles(), clockTroubles(), identityTroubles(), serviceTroubles(), importTroubles(), writeTroubles())...)
+// finding identifies a reported problem.
+type finding struct{ Severity, Code, Subject string }
+
+func findingsOf(r *pb.CheckResponse) (findings []finding) {
+	for _, p := range r.GetProblems() {
+		findings = append(findings, finding{Severity: p.GetSeverity(), Code: p.GetCode(), Subject: p.GetSubject()})
+	}
+	return findings
+}
+
+var _ = registerCases(slices.Concat(raftCases(), regionCases(), clockCases(), identityCases(), serviceCases(), importCases(), writeCases())...)
 
 func TestCheckReportsEveryProblem(t *testing.T) {
 	for _, c := range problemCases {
@@ -120,23 +134,23 @@ func TestCheckReportsEveryProblem(t *testing.T) {
 func (c problemCase) run(t *testing.T) {
 	v := healthyView()
 	c.setup(v)
-	var lines, words []string
-	for _, p := range v.check().GetProblems() {
-		lines = append(lines, p.GetSeverity()+" "+p.GetCode()+" "+p.GetSubject())
-		words = append(words, p.GetExpected()+"|"+p.GetFound()+"|"+p.GetAction())
+	result := v.check()
+	var texts []string
+	for _, p := range result.GetProblems() {
+		texts = append(texts, p.GetExpected(), p.GetFound(), p.GetAction())
 		if p.GetExpected() == "" || p.GetFound() == "" || p.GetAction() == "" {
-			t.Errorf("%s says too little: %v", p.GetCode(), p)
+			t.Errorf("%s has an empty text: %v", p.GetCode(), p)
 		}
 	}
-	if got := strings.Join(lines, "; "); got != c.want {
-		t.Errorf("expected %q, found %q", c.want, got)
+	if diff := cmp.Diff(c.want, findingsOf(result)); diff != "" {
+		t.Errorf("problems (-want +got):\n%s", diff)
 	}
-	if all := strings.Join(words, "\n"); !strings.Contains(all, c.words) {
-		t.Errorf("expected the words %q in:\n%s", c.words, all)
+	if all := strings.Join(texts, "\n"); !strings.Contains(all, c.wantText) {
+		t.Errorf("expected the words %q in:\n%s", c.wantText, all)
 	}
 }
 
-func raftTroubles() []problemCase {
+func raftCases() []problemCase {
 	dead := func(names ...string) func(*View) {
 		return func(v *View) {
 			for _, name := range names {
@@ -144,79 +158,213 @@ func raftTroubles() []problemCase {
 			}
 		}
 	}
-	return []problemCase{
-		{"a replica waits for something", func(v *View) { v.WaitingFor = []string{"the first catalog"} }, "warning not-ready replica us-west-0", "the first catalog"},
-		{"the state machine halted", func(v *View) { v.RaftErrors = []error{state.ErrHalted} }, "error raft-halted replica us-west-0", "run a newer release"},
-		{"a disk is full", func(v *View) { v.RaftErrors = []error{&state.Error{Code: "disk", Message: "no space left"}} }, "error disk replica us-west-0", "no space left"},
-		{"a disk is nearly full", func(v *View) { v.RaftErrors = []error{&state.Error{Code: "disk-low", Message: "9 MiB are free"}} }, "warning disk-low replica us-west-0", "9 MiB are free"},
-		{"a disk hangs", func(v *View) {
+	return []problemCase{{
+		name:     "a replica waits for something",
+		setup:    func(v *View) { v.WaitingFor = []string{"the first catalog"} },
+		want:     []finding{{Severity: "warning", Code: "not-ready", Subject: "replica us-west-0"}},
+		wantText: "the first catalog",
+	}, {
+		name:     "the state machine halted",
+		setup:    func(v *View) { v.RaftErrors = []error{state.ErrHalted} },
+		want:     []finding{{Severity: "error", Code: "raft-halted", Subject: "replica us-west-0"}},
+		wantText: "run a newer release",
+	}, {
+		name:     "a disk is full",
+		setup:    func(v *View) { v.RaftErrors = []error{&state.Error{Code: "disk", Message: "no space left"}} },
+		want:     []finding{{Severity: "error", Code: "disk", Subject: "replica us-west-0"}},
+		wantText: "no space left",
+	}, {
+		name:     "a disk is nearly full",
+		setup:    func(v *View) { v.RaftErrors = []error{&state.Error{Code: "disk-low", Message: "9 MiB are free"}} },
+		want:     []finding{{Severity: "warning", Code: "disk-low", Subject: "replica us-west-0"}},
+		wantText: "9 MiB are free",
+	}, {
+		name: "a disk hangs",
+		setup: func(v *View) {
 			v.RaftErrors = []error{&state.Error{Code: "disk-hung", Message: "the disk of /data hangs"}, &state.NotLeaderError{}}
 			v.Stats.Leader, v.WaitingFor = "", []string{"its disk"}
-		}, "error disk-hung replica us-west-0", "the disk of /data hangs"},
-		{"the standbys are not promoted", func(v *View) { v.Stats.Servers[1].Voter, v.Stats.Servers[2].Voter = false, false },
-			"warning few-voters region us-west", "only 1 of 3 replicas vote"},
-		{"a standby has just joined", func(v *View) { v.Stats.Servers[2].Voter, v.member("us-west-2").JoinedAt = false, v.Now },
-			"info few-voters region us-west", "only 2 of 3 replicas vote"},
-		{"a disk is slow", func(v *View) { v.RaftErrors = []error{&state.Error{Code: "disk-slow", Message: "writes take 2s"}} }, "warning disk-slow replica us-west-0", "writes take 2s"},
-		{"something unforeseen is wrong with Raft", func(v *View) { v.RaftErrors = []error{errors.New("odd")} }, "error raft replica us-west-0", "odd"},
-		{"an election is under way", func(v *View) { v.Stats.Leader = "" }, "error no-leader region us-west", "3 of 3 voters answer"},
-		{"the quorum is lost", func(v *View) { v.Stats.Leader = ""; dead("us-west-1", "us-west-2")(v) },
-			"error quorum-lost region us-west; warning replica-dead replica us-west-1; warning replica-dead replica us-west-2", "federator region recover"},
-		{"this replica lags", func(v *View) { v.Stats.CommitIndex = 5000 }, "warning raft-lag replica us-west-0", "5000 changes behind"},
-		{"a voter is dead", dead("us-west-2"), "warning replica-dead replica us-west-2", "it is dead, and it is a voter"},
-		{"there are two replicas", func(v *View) { v.region("us-west").replicas = 2 }, "warning few-replicas region us-west", "one voter and a standby"},
-		{"there is one replica", func(v *View) { v.region("us-west").replicas = 1 }, "warning few-replicas region us-west", "add two more"},
-		{"there are two pods", func(v *View) {
+		},
+		want:     []finding{{Severity: "error", Code: "disk-hung", Subject: "replica us-west-0"}},
+		wantText: "the disk of /data hangs",
+	}, {
+		name:     "the standbys are not promoted",
+		setup:    func(v *View) { v.Stats.Servers[1].Voter, v.Stats.Servers[2].Voter = false, false },
+		want:     []finding{{Severity: "warning", Code: "few-voters", Subject: "region us-west"}},
+		wantText: "only 1 of 3 replicas vote",
+	}, {
+		name:     "a standby has just joined",
+		setup:    func(v *View) { v.Stats.Servers[2].Voter, v.member("us-west-2").JoinedAt = false, v.Now },
+		want:     []finding{{Severity: "info", Code: "few-voters", Subject: "region us-west"}},
+		wantText: "only 2 of 3 replicas vote",
+	}, {
+		name:     "a disk is slow",
+		setup:    func(v *View) { v.RaftErrors = []error{&state.Error{Code: "disk-slow", Message: "writes take 2s"}} },
+		want:     []finding{{Severity: "warning", Code: "disk-slow", Subject: "replica us-west-0"}},
+		wantText: "writes take 2s",
+	}, {
+		name:     "something unforeseen is wrong with Raft",
+		setup:    func(v *View) { v.RaftErrors = []error{errors.New("odd")} },
+		want:     []finding{{Severity: "error", Code: "raft", Subject: "replica us-west-0"}},
+		wantText: "odd",
+	}, {
+		name:     "an election is under way",
+		setup:    func(v *View) { v.Stats.Leader = "" },
+		want:     []finding{{Severity: "error", Code: "no-leader", Subject: "region us-west"}},
+		wantText: "3 of 3 voters answer",
+	}, {
+		name:  "the quorum is lost",
+		setup: func(v *View) { v.Stats.Leader = ""; dead("us-west-1", "us-west-2")(v) },
+		want: []finding{
+			{Severity: "error", Code: "quorum-lost", Subject: "region us-west"},
+			{Severity: "warning", Code: "replica-dead", Subject: "replica us-west-1"},
+			{Severity: "warning", Code: "replica-dead", Subject: "replica us-west-2"},
+		},
+		wantText: "federator region recover",
+	}, {
+		name:     "this replica lags",
+		setup:    func(v *View) { v.Stats.CommitIndex = 5000 },
+		want:     []finding{{Severity: "warning", Code: "raft-lag", Subject: "replica us-west-0"}},
+		wantText: "5000 changes behind",
+	}, {
+		name:     "a voter is dead",
+		setup:    dead("us-west-2"),
+		want:     []finding{{Severity: "warning", Code: "replica-dead", Subject: "replica us-west-2"}},
+		wantText: "it is dead, and it is a voter",
+	}, {
+		name:     "there are two replicas",
+		setup:    func(v *View) { v.region("us-west").replicas = 2 },
+		want:     []finding{{Severity: "warning", Code: "few-replicas", Subject: "region us-west"}},
+		wantText: "one voter and a standby",
+	}, {
+		name:     "there is one replica",
+		setup:    func(v *View) { v.region("us-west").replicas = 1 },
+		want:     []finding{{Severity: "warning", Code: "few-replicas", Subject: "region us-west"}},
+		wantText: "add two more",
+	}, {
+		name: "there are two pods",
+		setup: func(v *View) {
 			v.region("us-west").replicas, v.Pods = 2, Pods{"federator-system", "federator"}
-		}, "warning few-replicas region us-west", "kubectl -n federator-system scale statefulset federator --replicas=3"},
-		{"a pod is dead", func(v *View) { dead("us-west-2")(v); v.Pods, v.Self.Cluster = Pods{"fed", "us-west"}, "us-west-2" },
-			"warning replica-dead replica us-west-2", "kubectl -n fed describe pod us-west-2"},
-		{"a replica is dead that is no pod", func(v *View) { dead("us-west-2")(v); v.Pods = Pods{"fed", "us-west"} },
-			"warning replica-dead replica us-west-2", "federator leave us-west-2"},
-		{"a cluster holds the quorum", func(v *View) { v.member("us-west-1").Cluster = "us-west-0" }, "warning cluster-holds-quorum cluster us-west-0", "at most 1 of 3 voters"},
-		{"the import cache cannot be written", func(v *View) { v.CacheError = errors.New("read-only") }, "warning import-cache replica us-west-0", "read-only"},
-		{"the epoch is missing", func(v *View) { v.About.NeedsEpoch = true }, "error needs-epoch region us-west", "recovered or restored"},
-		{"the objects may be old", func(v *View) { v.About.ObjectsSuspect = true }, "warning objects-suspect region us-west", "synchronized"},
-		{"another region knows us as removed", func(v *View) { v.region("eu-central").Link.RemovedEpoch = 1 }, "error region-removed region us-west", "rejoin"},
-		{"another region knows our pods as removed", func(v *View) { v.region("eu-central").Link.RemovedEpoch, v.Pods = 1, Pods{"fed", "federator"} },
-			"error region-removed region us-west", "federator unlink --context CLUSTER --from OTHER --uninstall, then federator join --context CLUSTER --to OTHER --install"},
-		{"the registry knows our pods as removed", func(v *View) {
+		},
+		want:     []finding{{Severity: "warning", Code: "few-replicas", Subject: "region us-west"}},
+		wantText: "kubectl -n federator-system scale statefulset federator --replicas=3",
+	}, {
+		name:     "a pod is dead",
+		setup:    func(v *View) { dead("us-west-2")(v); v.Pods, v.Self.Cluster = Pods{"fed", "us-west"}, "us-west-2" },
+		want:     []finding{{Severity: "warning", Code: "replica-dead", Subject: "replica us-west-2"}},
+		wantText: "kubectl -n fed describe pod us-west-2",
+	}, {
+		name:     "a replica is dead that is no pod",
+		setup:    func(v *View) { dead("us-west-2")(v); v.Pods = Pods{"fed", "us-west"} },
+		want:     []finding{{Severity: "warning", Code: "replica-dead", Subject: "replica us-west-2"}},
+		wantText: "federator leave us-west-2",
+	}, {
+		name:     "a cluster holds the quorum",
+		setup:    func(v *View) { v.member("us-west-1").Cluster = "us-west-0" },
+		want:     []finding{{Severity: "warning", Code: "cluster-holds-quorum", Subject: "cluster us-west-0"}},
+		wantText: "at most 1 of 3 voters",
+	}, {
+		name:     "the import cache cannot be written",
+		setup:    func(v *View) { v.CacheError = errors.New("read-only") },
+		want:     []finding{{Severity: "warning", Code: "import-cache", Subject: "replica us-west-0"}},
+		wantText: "read-only",
+	}, {
+		name:     "the epoch is missing",
+		setup:    func(v *View) { v.About.NeedsEpoch = true },
+		want:     []finding{{Severity: "error", Code: "needs-epoch", Subject: "region us-west"}},
+		wantText: "recovered or restored",
+	}, {
+		name:     "the objects may be old",
+		setup:    func(v *View) { v.About.ObjectsSuspect = true },
+		want:     []finding{{Severity: "warning", Code: "objects-suspect", Subject: "region us-west"}},
+		wantText: "synchronized",
+	}, {
+		name:     "another region knows us as removed",
+		setup:    func(v *View) { v.region("eu-central").Link.RemovedEpoch = 1 },
+		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
+		wantText: "rejoin",
+	}, {
+		name:     "another region knows our pods as removed",
+		setup:    func(v *View) { v.region("eu-central").Link.RemovedEpoch, v.Pods = 1, Pods{"fed", "federator"} },
+		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
+		wantText: "federator unlink --context CLUSTER --from OTHER --uninstall, then federator join --context CLUSTER --to OTHER --install",
+	}, {
+		name: "the registry knows our pods as removed",
+		setup: func(v *View) {
 			v.region("us-west").Record, v.Pods = &catalog.Region{Epoch: 1, Removed: true}, Pods{"fed", "federator"}
-		}, "error region-removed region us-west", "federator unlink --context CLUSTER --from OTHER --uninstall, then federator join --context CLUSTER --to OTHER --install"},
-		{"the registry knows us as removed", func(v *View) { v.region("us-west").Record = &catalog.Region{Epoch: 1, Removed: true} }, "error region-removed region us-west", "rejoin"},
-	}
+		},
+		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
+		wantText: "federator unlink --context CLUSTER --from OTHER --uninstall, then federator join --context CLUSTER --to OTHER --install",
+	}, {
+		name:     "the registry knows us as removed",
+		setup:    func(v *View) { v.region("us-west").Record = &catalog.Region{Epoch: 1, Removed: true} },
+		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
+		wantText: "rejoin",
+	}}
 }
 
-func regionTroubles() []problemCase {
+func regionCases() []problemCase {
 	reach := func(to catalog.Reach) func(*View) {
 		return func(v *View) { v.region("eu-central").Reach = to }
 	}
-	return []problemCase{
-		{"a region is silent", reach(catalog.Silent), "warning region-silent region eu-central", "probing its endpoints"},
-		{"a region lost its control plane", reach(catalog.ControlPlaneLost), "error region-control-plane-lost region eu-central", "serving the last known state"},
-		{"a region is out", reach(catalog.Out), "error region-out region eu-central", "federator region remove eu-central"},
-		{"a removed region is nobody's problem", func(v *View) {
+	return []problemCase{{
+		name:     "a region is silent",
+		setup:    reach(catalog.Silent),
+		want:     []finding{{Severity: "warning", Code: "region-silent", Subject: "region eu-central"}},
+		wantText: "probing its endpoints",
+	}, {
+		name:     "a region lost its control plane",
+		setup:    reach(catalog.ControlPlaneLost),
+		want:     []finding{{Severity: "error", Code: "region-control-plane-lost", Subject: "region eu-central"}},
+		wantText: "serving the last known state",
+	}, {
+		name:     "a region is out",
+		setup:    reach(catalog.Out),
+		want:     []finding{{Severity: "error", Code: "region-out", Subject: "region eu-central"}},
+		wantText: "federator region remove eu-central",
+	}, {
+		name: "a removed region is nobody's problem",
+		setup: func(v *View) {
 			reach(catalog.Out)(v)
 			v.region("eu-central").Record = &catalog.Region{Epoch: 1, Removed: true}
-		}, "", ""},
-		{"we are isolated", func(v *View) {
+		},
+	}, {
+		name: "we are isolated",
+		setup: func(v *View) {
 			v.Conditions.Isolated = true
 			v.region("eu-central").Reach = catalog.Silent
-		}, "error isolated region us-west", "the fault is probably here"},
-		{"a stream is stale", func(v *View) {
+		},
+		want:     []finding{{Severity: "error", Code: "isolated", Subject: "region us-west"}},
+		wantText: "the fault is probably here",
+	}, {
+		name: "a stream is stale",
+		setup: func(v *View) {
 			l := v.region("eu-central").Link
 			l.LastEvent, l.Error = noon.Add(-time.Minute), "connection refused"
-		}, "warning stream-stale region eu-central", "connection refused"},
-		{"a stream lags", func(v *View) { v.region("eu-central").Link.Announced.Seq = 1009 }, "warning stream-lag region eu-central", "1000 changes"},
-		{"nothing of a region is known", func(v *View) {
+		},
+		want:     []finding{{Severity: "warning", Code: "stream-stale", Subject: "region eu-central"}},
+		wantText: "connection refused",
+	}, {
+		name:     "a stream lags",
+		setup:    func(v *View) { v.region("eu-central").Link.Announced.Seq = 1009 },
+		want:     []finding{{Severity: "warning", Code: "stream-lag", Subject: "region eu-central"}},
+		wantText: "1000 changes",
+	}, {
+		name: "nothing of a region is known",
+		setup: func(v *View) {
 			r := v.region("eu-central")
 			r.Version, r.Link.Error = catalog.Version{}, "no replica has answered yet"
-		}, "warning region-unknown region eu-central", "no replica has answered yet"},
-		{"a replica elsewhere is dead", func(v *View) { v.member("eu-central-1").Liveness = "dead" }, "warning replica-dead replica eu-central/eu-central-1", "other replicas of its region answer"},
-	}
+		},
+		want:     []finding{{Severity: "warning", Code: "region-unknown", Subject: "region eu-central"}},
+		wantText: "no replica has answered yet",
+	}, {
+		name:     "a replica elsewhere is dead",
+		setup:    func(v *View) { v.member("eu-central-1").Liveness = "dead" },
+		want:     []finding{{Severity: "warning", Code: "replica-dead", Subject: "replica eu-central/eu-central-1"}},
+		wantText: "other replicas of its region answer",
+	}}
 }
 
-func clockTroubles() []problemCase {
+func clockCases() []problemCase {
 	skew := func(by time.Duration, names ...string) func(*View) {
 		return func(v *View) {
 			for _, name := range names {
@@ -224,97 +372,236 @@ func clockTroubles() []problemCase {
 			}
 		}
 	}
-	return []problemCase{
-		{"a clock is a little off", skew(-3*time.Second, "eu-central-0"), "warning clock-skew replica eu-central/eu-central-0", "3s behind"},
-		{"a clock is an hour off", skew(time.Hour, "eu-central-0"), "error clock-skew replica eu-central/eu-central-0", "1h0m0s ahead"},
-		{"a clock within a second is well", skew(900*time.Millisecond, "eu-central-0"), "", ""},
-		{"our own clock is off", skew(2*time.Second, "asia-east-0", "asia-east-1", "asia-east-2", "eu-central-0", "eu-central-1"),
-			"warning clock-skew replica asia-east/asia-east-0; warning clock-skew replica asia-east/asia-east-1; warning clock-skew replica asia-east/asia-east-2; warning clock-skew replica eu-central/eu-central-0; warning clock-skew replica eu-central/eu-central-1",
-			"set the clock of this replica (us-west-0)"},
-		{"builds differ", func(v *View) { v.member("eu-central-0").Build = "v2" }, "info mixed-builds the federation", "v2 on eu-central/eu-central-0"},
-		{"a replica cannot follow", func(v *View) { v.About.Protocol = state.Protocol + 1 },
-			"error protocol-range replica us-west-0; error protocol-range replica us-west-1; error protocol-range replica us-west-2", fmt.Sprint("supports protocol ", state.Protocol+1)},
-		{"a replica holds the protocol back", func(v *View) {
+	return []problemCase{{
+		name:     "a clock is a little off",
+		setup:    skew(-3*time.Second, "eu-central-0"),
+		want:     []finding{{Severity: "warning", Code: "clock-skew", Subject: "replica eu-central/eu-central-0"}},
+		wantText: "3s behind",
+	}, {
+		name:     "a clock is an hour off",
+		setup:    skew(time.Hour, "eu-central-0"),
+		want:     []finding{{Severity: "error", Code: "clock-skew", Subject: "replica eu-central/eu-central-0"}},
+		wantText: "1h0m0s ahead",
+	}, {
+		name:  "a clock within a second is well",
+		setup: skew(900*time.Millisecond, "eu-central-0"),
+	}, {
+		name:  "our own clock is off",
+		setup: skew(2*time.Second, "asia-east-0", "asia-east-1", "asia-east-2", "eu-central-0", "eu-central-1"),
+		want: []finding{
+			{Severity: "warning", Code: "clock-skew", Subject: "replica asia-east/asia-east-0"},
+			{Severity: "warning", Code: "clock-skew", Subject: "replica asia-east/asia-east-1"},
+			{Severity: "warning", Code: "clock-skew", Subject: "replica asia-east/asia-east-2"},
+			{Severity: "warning", Code: "clock-skew", Subject: "replica eu-central/eu-central-0"},
+			{Severity: "warning", Code: "clock-skew", Subject: "replica eu-central/eu-central-1"},
+		},
+		wantText: "set the clock of this replica (us-west-0)",
+	}, {
+		name:     "builds differ",
+		setup:    func(v *View) { v.member("eu-central-0").Build = "v2" },
+		want:     []finding{{Severity: "info", Code: "mixed-builds", Subject: "the federation"}},
+		wantText: "v2 on eu-central/eu-central-0",
+	}, {
+		name:  "a replica cannot follow",
+		setup: func(v *View) { v.About.Protocol = state.Protocol + 1 },
+		want: []finding{
+			{Severity: "error", Code: "protocol-range", Subject: "replica us-west-0"},
+			{Severity: "error", Code: "protocol-range", Subject: "replica us-west-1"},
+			{Severity: "error", Code: "protocol-range", Subject: "replica us-west-2"},
+		},
+		wantText: fmt.Sprint("supports protocol ", state.Protocol+1),
+	}, {
+		name: "a replica holds the protocol back",
+		setup: func(v *View) {
 			m := v.member("us-west-1")
 			m.MinProtocol, m.MaxProtocol = 0, 0
 			v.About.Protocol = 0
 			for _, name := range []string{"us-west-0", "us-west-2"} {
 				v.member(name).MinProtocol = 0
 			}
-		}, "info protocol-old replica us-west-1", "cannot use newer features"},
-		{"DNS is off", func(v *View) { v.DNS = false }, "info dns-off replica us-west-0", "--dns HOST:PORT"},
-	}
+		},
+		want:     []finding{{Severity: "info", Code: "protocol-old", Subject: "replica us-west-1"}},
+		wantText: "cannot use newer features",
+	}, {
+		name:     "DNS is off",
+		setup:    func(v *View) { v.DNS = false },
+		want:     []finding{{Severity: "info", Code: "dns-off", Subject: "replica us-west-0"}},
+		wantText: "--dns HOST:PORT",
+	}}
 }
 
-func identityTroubles() []problemCase {
-	return []problemCase{
-		{"there is no certificate", func(v *View) { v.certificates().Renewal = identity.RenewerState{} }, "error certificate-missing certificate of us-west-0", "none"},
-		{"the certificate expired", func(v *View) { v.certificates().Renewal.NotAfter = noon.Add(-time.Hour) }, "error certificate-expired certificate of us-west-0", "1h0m0s ago"},
-		{"the certificate is about to expire", func(v *View) {
+func identityCases() []problemCase {
+	return []problemCase{{
+		name:     "there is no certificate",
+		setup:    func(v *View) { v.certificates().Renewal = identity.RenewerState{} },
+		want:     []finding{{Severity: "error", Code: "certificate-missing", Subject: "certificate of us-west-0"}},
+		wantText: "none",
+	}, {
+		name:     "the certificate expired",
+		setup:    func(v *View) { v.certificates().Renewal.NotAfter = noon.Add(-time.Hour) },
+		want:     []finding{{Severity: "error", Code: "certificate-expired", Subject: "certificate of us-west-0"}},
+		wantText: "1h0m0s ago",
+	}, {
+		name: "the certificate is about to expire",
+		setup: func(v *View) {
 			v.certificates().Renewal.NotBefore, v.certificates().Renewal.NotAfter, v.certificates().Renewal.Life = noon.Add(-20*time.Hour), noon.Add(4*time.Hour), 24*time.Hour
 		},
-			"warning certificate-expiring certificate of us-west-0", "4h0m0s left"},
-		{"renewal fails", func(v *View) {
+		want:     []finding{{Severity: "warning", Code: "certificate-expiring", Subject: "certificate of us-west-0"}},
+		wantText: "4h0m0s left",
+	}, {
+		name: "renewal fails",
+		setup: func(v *View) {
 			v.certificates().Renewal.Failures, v.certificates().Renewal.LastError = 2, errors.New("refused")
-		}, "warning renewal-failing certificate of us-west-0", "refused"},
-		{"the intermediate ends soon", func(v *View) { v.certificates().Chain[1].NotAfter = noon.Add(time.Hour) }, "warning intermediate-expiring the intermediate certificate of region us-west", "1h0m0s left|run federator ca status"},
-		{"the intermediate has expired", func(v *View) { v.certificates().Chain[1].NotAfter = noon.Add(-time.Hour) },
-			"error intermediate-expiring the intermediate certificate of region us-west", "expired 1h0m0s ago"},
-		{"the root has ended", func(v *View) { v.certificates().Chain[2].NotAfter = noon.Add(-time.Hour) }, "error root-expiring the root certificate of region us-west", "expired 1h0m0s ago"},
-		{"there is no trust list", func(v *View) { v.Trust = identity.List{} }, "error trust-list trust list of us-west-0", "cannot verify any peer"},
-		{"the trust list is old", func(v *View) { v.PublishedTrustSequence = 4 }, "warning trust-list trust list of us-west-0", "list 4"},
-		{"the trust list lacks us", func(v *View) { v.Trust.Intermediates = nil }, "error trust-list trust list of us-west-0", "not listed"},
-		{"the trust list revokes us", func(v *View) {
+		},
+		want:     []finding{{Severity: "warning", Code: "renewal-failing", Subject: "certificate of us-west-0"}},
+		wantText: "refused",
+	}, {
+		name:     "the intermediate ends soon",
+		setup:    func(v *View) { v.certificates().Chain[1].NotAfter = noon.Add(time.Hour) },
+		want:     []finding{{Severity: "warning", Code: "intermediate-expiring", Subject: "the intermediate certificate of region us-west"}},
+		wantText: "1h0m0s left\nrun federator ca status",
+	}, {
+		name:     "the intermediate has expired",
+		setup:    func(v *View) { v.certificates().Chain[1].NotAfter = noon.Add(-time.Hour) },
+		want:     []finding{{Severity: "error", Code: "intermediate-expiring", Subject: "the intermediate certificate of region us-west"}},
+		wantText: "expired 1h0m0s ago",
+	}, {
+		name:     "the root has ended",
+		setup:    func(v *View) { v.certificates().Chain[2].NotAfter = noon.Add(-time.Hour) },
+		want:     []finding{{Severity: "error", Code: "root-expiring", Subject: "the root certificate of region us-west"}},
+		wantText: "expired 1h0m0s ago",
+	}, {
+		name:     "there is no trust list",
+		setup:    func(v *View) { v.Trust = identity.List{} },
+		want:     []finding{{Severity: "error", Code: "trust-list", Subject: "trust list of us-west-0"}},
+		wantText: "cannot verify any peer",
+	}, {
+		name:     "the trust list is old",
+		setup:    func(v *View) { v.PublishedTrustSequence = 4 },
+		want:     []finding{{Severity: "warning", Code: "trust-list", Subject: "trust list of us-west-0"}},
+		wantText: "list 4",
+	}, {
+		name:     "the trust list lacks us",
+		setup:    func(v *View) { v.Trust.Intermediates = nil },
+		want:     []finding{{Severity: "error", Code: "trust-list", Subject: "trust list of us-west-0"}},
+		wantText: "not listed",
+	}, {
+		name: "the trust list revokes us",
+		setup: func(v *View) {
 			v.Trust.Intermediates, v.Trust.Revoked = nil, []identity.Revocation{{Region: "us-west"}}
-		}, "error region-removed region us-west", "empty the data directories and run federator join TOKEN --region us-west --cluster us-west-0. Until then the region serves only its own clients"},
-		{"the trust list revokes our pods", func(v *View) {
+		},
+		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
+		wantText: "empty the data directories and run federator join TOKEN --region us-west --cluster us-west-0. Until then the region serves only its own clients",
+	}, {
+		name: "the trust list revokes our pods",
+		setup: func(v *View) {
 			v.Trust.Intermediates, v.Trust.Revoked, v.Pods = nil, []identity.Revocation{{Region: "us-west"}}, Pods{"fed", "federator"}
-		}, "error region-removed region us-west", "federator unlink --context CLUSTER --from OTHER --uninstall, then federator join --context CLUSTER --to OTHER --install"},
-		{"a secret is damaged", func(v *View) {
+		},
+		want:     []finding{{Severity: "error", Code: "region-removed", Subject: "region us-west"}},
+		wantText: "federator unlink --context CLUSTER --from OTHER --uninstall, then federator join --context CLUSTER --to OTHER --install",
+	}, {
+		name: "a secret is damaged",
+		setup: func(v *View) {
 			v.Secrets = []state.Secret{{Name: "gossip/keyring"}}
 			v.LockedSecrets["gossip/keyring"] = errors.New("damaged")
-		}, "error secret-locked secret gossip/keyring", "damaged"},
-		{"a voter cannot unseal", func(v *View) {
+		},
+		want:     []finding{{Severity: "error", Code: "secret-locked", Subject: "secret gossip/keyring"}},
+		wantText: "damaged",
+	}, {
+		name: "a voter cannot unseal",
+		setup: func(v *View) {
 			v.Secrets = []state.Secret{{Name: "ca/intermediate"}}
 			v.LockedSecrets["ca/intermediate"] = identity.ErrNotRecipient
-		}, "warning secret-locked secret ca/intermediate", "the leader seals the secret"},
-		{"a standby need not unseal", func(v *View) {
+		},
+		want:     []finding{{Severity: "warning", Code: "secret-locked", Subject: "secret ca/intermediate"}},
+		wantText: "the leader seals the secret",
+	}, {
+		name: "a standby need not unseal",
+		setup: func(v *View) {
 			v.Secrets = []state.Secret{{Name: "ca/intermediate"}}
 			v.LockedSecrets["ca/intermediate"] = identity.ErrNotRecipient
 			v.member("us-west-0").Role = "standby"
-		}, "", ""},
-	}
+		},
+	}}
 }
 
-func serviceTroubles() []problemCase {
+func serviceCases() []problemCase {
 	put := func(s *catalog.Service) func(*View) {
 		return func(v *View) { v.Services = []*catalog.Service{s} }
 	}
 	conflict := serviceOf("checkout", catalog.Healthy)
 	conflict.Conflicts = []catalog.Conflict{{Reason: catalog.PortConflict, Cluster: "us-west-0", Message: "ports differ"}}
-	return []problemCase{
-		{"a source cannot be read", func(v *View) { v.Clusters[0].SourceError = "line 3: bad" }, "error source cluster asia-east-0 of asia-east", "line 3: bad"},
-		{"pods cannot prove themselves", func(v *View) { v.certificates().AttestError = errors.New("may not create tokenreviews") }, "warning pods-unattested pods of cluster us-west-0", "may not create"},
-		{"kubelets get no answer", func(v *View) { v.certificates().PodSigningError = errors.New("not permitted to sign") }, "warning pods-unsigned pods of cluster us-west-0", "not permitted"},
-		{"nobody looks after health", func(v *View) { v.Clusters[0].HealthOwner, v.Clusters[0].endpoints = "", 4 }, "warning unowned-health cluster asia-east-0 of asia-east", "join one"},
-		{"clusters disagree", put(conflict), "warning service-conflict service shop/checkout", "ports differ"},
-		{"the last endpoint of a service stops", put(serviceOf("checkout", catalog.Draining)), "", ""},
-		{"a service is exported without endpoints", put(serviceOf("checkout")),
-			"info no-endpoints service shop/checkout in cluster us-west-0", "without any"},
-		{"nothing of a service is healthy", put(serviceOf("checkout", catalog.Unhealthy, catalog.Draining)), "error no-healthy-endpoint service shop/checkout", "none of 2"},
-		{"health is not decided yet", put(serviceOf("checkout", catalog.Unknown)), "warning health-unknown service shop/checkout", "none of 1"},
-		{"nothing of a region is healthy", put(spreadOf("checkout", catalog.Unhealthy, catalog.Healthy)), "warning no-healthy-endpoint-in-region service shop/checkout in region us-west", "none of 1"},
-		{"the port of xDS is taken", func(v *View) {
+	return []problemCase{{
+		name:     "a source cannot be read",
+		setup:    func(v *View) { v.Clusters[0].SourceError = "line 3: bad" },
+		want:     []finding{{Severity: "error", Code: "source", Subject: "cluster asia-east-0 of asia-east"}},
+		wantText: "line 3: bad",
+	}, {
+		name:     "pods cannot prove themselves",
+		setup:    func(v *View) { v.certificates().AttestError = errors.New("may not create tokenreviews") },
+		want:     []finding{{Severity: "warning", Code: "pods-unattested", Subject: "pods of cluster us-west-0"}},
+		wantText: "may not create",
+	}, {
+		name:     "kubelets get no answer",
+		setup:    func(v *View) { v.certificates().PodSigningError = errors.New("not permitted to sign") },
+		want:     []finding{{Severity: "warning", Code: "pods-unsigned", Subject: "pods of cluster us-west-0"}},
+		wantText: "not permitted",
+	}, {
+		name:     "nobody looks after health",
+		setup:    func(v *View) { v.Clusters[0].HealthOwner, v.Clusters[0].endpoints = "", 4 },
+		want:     []finding{{Severity: "warning", Code: "unowned-health", Subject: "cluster asia-east-0 of asia-east"}},
+		wantText: "join one",
+	}, {
+		name:     "clusters disagree",
+		setup:    put(conflict),
+		want:     []finding{{Severity: "warning", Code: "service-conflict", Subject: "service shop/checkout"}},
+		wantText: "ports differ",
+	}, {
+		name:  "the last endpoint of a service stops",
+		setup: put(serviceOf("checkout", catalog.Draining)),
+	}, {
+		name:     "a service is exported without endpoints",
+		setup:    put(serviceOf("checkout")),
+		want:     []finding{{Severity: "info", Code: "no-endpoints", Subject: "service shop/checkout in cluster us-west-0"}},
+		wantText: "without any",
+	}, {
+		name:     "nothing of a service is healthy",
+		setup:    put(serviceOf("checkout", catalog.Unhealthy, catalog.Draining)),
+		want:     []finding{{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/checkout"}},
+		wantText: "none of 2",
+	}, {
+		name:     "health is not decided yet",
+		setup:    put(serviceOf("checkout", catalog.Unknown)),
+		want:     []finding{{Severity: "warning", Code: "health-unknown", Subject: "service shop/checkout"}},
+		wantText: "none of 1",
+	}, {
+		name:     "nothing of a region is healthy",
+		setup:    put(spreadOf("checkout", catalog.Unhealthy, catalog.Healthy)),
+		want:     []finding{{Severity: "warning", Code: "no-healthy-endpoint-in-region", Subject: "service shop/checkout in region us-west"}},
+		wantText: "none of 1",
+	}, {
+		name: "the port of xDS is taken",
+		setup: func(v *View) {
 			v.xds().XDS = &pb.XDSServer{Error: "waits for xDS: the port is taken; stop that server"}
-		}, "warning xds-port " + healthyView().replicaSubject(), "taken|stop that"},
-		{"an xDS client misspells its target", func(v *View) {
+		},
+		want:     []finding{{Severity: "warning", Code: "xds-port", Subject: healthyView().replicaSubject()}},
+		wantText: "taken\nstop that",
+	}, {
+		name: "an xDS client misspells its target",
+		setup: func(v *View) {
 			v.xds().XDS = &pb.XDSServer{Clients: []*pb.XDSClient{{Id: "a/1", Identity: "ID", Address: "AT", Subscriptions: []*pb.XDSSubscription{{Unknown: []string{"chekout.shop"}}}}}}
-		}, "info xds-unknown xDS client a/1 (ID at AT)", "chekout.shop"},
-		{"degraded is enough", put(serviceOf("checkout", catalog.Degraded)), "info endpoint-unhealthy service shop/checkout", "is degraded"},
-	}
+		},
+		want:     []finding{{Severity: "info", Code: "xds-unknown", Subject: "xDS client a/1 (ID at AT)"}},
+		wantText: "chekout.shop",
+	}, {
+		name:     "degraded is enough",
+		setup:    put(serviceOf("checkout", catalog.Degraded)),
+		want:     []finding{{Severity: "info", Code: "endpoint-unhealthy", Subject: "service shop/checkout"}},
+		wantText: "is degraded",
+	}}
 }
 
-func writeTroubles() []problemCase {
+func writeCases() []problemCase {
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: "default"}
 	lost := func(ago time.Duration) func(*View) {
 		return func(v *View) {
@@ -326,36 +613,86 @@ func writeTroubles() []problemCase {
 		v.Conditions.Evacuations[region] = e
 		v.Objects = append(v.Objects, object(catalog.KindEvacuation, region, e))
 	}
-	return []problemCase{
-		{"a policy names an unknown region", func(v *View) {
+	return []problemCase{{
+		name: "a policy names an unknown region",
+		setup: func(v *View) {
 			v.Objects = []*catalog.Object{object(catalog.KindPolicy, "default", catalog.Policy{RegionOrder: []string{"mars", "us-west"}})}
-		}, "warning policy-region policy default", "mars"},
-		{"a policy lets only another region serve", func(v *View) {
+		},
+		want:     []finding{{Severity: "warning", Code: "policy-region", Subject: "policy default"}},
+		wantText: "mars",
+	}, {
+		name: "a policy lets only another region serve",
+		setup: func(v *View) {
 			v.Conditions.Policies = map[string]catalog.Policy{"default": {FailoverRegions: []string{"mars"}}}
-		}, "error policy-excludes-all service shop/checkout", "lets only mars serve"},
-		{"a policy is of no service", func(v *View) {
+		},
+		want:     []finding{{Severity: "error", Code: "policy-excludes-all", Subject: "service shop/checkout"}},
+		wantText: "lets only mars serve",
+	}, {
+		name: "a policy is of no service",
+		setup: func(v *View) {
 			v.Objects = []*catalog.Object{object(catalog.KindPolicy, "shop/gone", catalog.Policy{})}
-		}, "info policy-unused policy shop/gone", "no cluster exports such"},
-		{"a policy cannot be read", func(v *View) {
+		},
+		want:     []finding{{Severity: "info", Code: "policy-unused", Subject: "policy shop/gone"}},
+		wantText: "no cluster exports such",
+	}, {
+		name: "a policy cannot be read",
+		setup: func(v *View) {
 			v.Objects = []*catalog.Object{object(catalog.KindPolicy, "default", "?")}
-		}, "error policy-unreadable policy default", "upgrade"},
-		{"a policy of a cluster is refused", func(v *View) {
+		},
+		want:     []finding{{Severity: "error", Code: "policy-unreadable", Subject: "policy default"}},
+		wantText: "upgrade",
+	}, {
+		name: "a policy of a cluster is refused",
+		setup: func(v *View) {
 			v.policies().Policies = []catalog.PolicyStanding{clusterPolicy(catalog.StandsRefused, "mars"), clusterPolicy(catalog.StandsBehindOlder, "mars")}
-		}, "warning policy-refused ResolutionPolicy shop/nearest of cluster west-1", "refused by export rule payments"},
-		{"a policy of a cluster names an unknown region", func(v *View) {
+		},
+		want:     []finding{{Severity: "warning", Code: "policy-refused", Subject: "ResolutionPolicy shop/nearest of cluster west-1"}},
+		wantText: "refused by export rule payments",
+	}, {
+		name: "a policy of a cluster names an unknown region",
+		setup: func(v *View) {
 			v.policies().Policies = []catalog.PolicyStanding{clusterPolicy(catalog.StandsInForce, "mars"), clusterPolicy(catalog.StandsInForce, "us-west")}
-		}, "warning policy-region ResolutionPolicy shop/nearest of cluster west-1", "mars"},
-		{"a region is evacuated", func(v *View) { evacuate(v, "eu-central") }, "info evacuated region eu-central", "for another 1h0m0s by ada"},
-		{"an evacuation is ignored", func(v *View) { evacuate(v, "us-west") }, "warning evacuation-ignored region us-west; info evacuated region us-west", "shop/checkout"},
-		{"a write was lost today", lost(time.Hour), "warning write-lost policy/default", "by eve"},
-		{"a write was lost last week", lost(7 * 24 * time.Hour), "info write-lost policy/default", "by eve"},
-		{"a write is refused for its clock", func(v *View) {
+		},
+		want:     []finding{{Severity: "warning", Code: "policy-region", Subject: "ResolutionPolicy shop/nearest of cluster west-1"}},
+		wantText: "mars",
+	}, {
+		name:     "a region is evacuated",
+		setup:    func(v *View) { evacuate(v, "eu-central") },
+		want:     []finding{{Severity: "info", Code: "evacuated", Subject: "region eu-central"}},
+		wantText: "for another 1h0m0s by ada",
+	}, {
+		name:  "an evacuation is ignored",
+		setup: func(v *View) { evacuate(v, "us-west") },
+		want: []finding{
+			{Severity: "warning", Code: "evacuation-ignored", Subject: "region us-west"},
+			{Severity: "info", Code: "evacuated", Subject: "region us-west"},
+		},
+		wantText: "shop/checkout",
+	}, {
+		name:     "a write was lost today",
+		setup:    lost(time.Hour),
+		want:     []finding{{Severity: "warning", Code: "write-lost", Subject: "policy/default"}},
+		wantText: "by eve",
+	}, {
+		name:     "a write was lost last week",
+		setup:    lost(7 * 24 * time.Hour),
+		want:     []finding{{Severity: "info", Code: "write-lost", Subject: "policy/default"}},
+		wantText: "by eve",
+	}, {
+		name: "a write is refused for its clock",
+		setup: func(v *View) {
 			v.Refused = []state.RefusedObject{{ObjectKey: key, Region: "eu-central", Reason: "1h ahead", Skew: catalog.Duration(time.Hour)}}
-		}, "error write-refused policy/default", "with NTP"},
-		{"a write is refused for its form", func(v *View) {
+		},
+		want:     []finding{{Severity: "error", Code: "write-refused", Subject: "policy/default"}},
+		wantText: "with NTP",
+	}, {
+		name: "a write is refused for its form",
+		setup: func(v *View) {
 			v.Refused = []state.RefusedObject{{ObjectKey: key, Region: "eu-central", Reason: "too large"}}
-		}, "error write-refused policy/default", "too large"},
-	}
+		},
+		want:     []finding{{Severity: "error", Code: "write-refused", Subject: "policy/default"}},
+		wantText: "too large",
+	}}
 }
 
 // clusterPolicy returns a policy of cluster west-1 for shop/checkout that names a region.

@@ -29,35 +29,88 @@ func answering(cause signals.Cause, errors uint64) func(*View) {
 	}
 }
 
-var _ = provoke(
-	problemCase{"a gateway answers 500 among many 404s", answering(signals.MissingBackend, 5),
-		"warning requests-failing gateway shop/checkout", "it has failed 5 requests itself recently: the route's backend is missing"},
-	problemCase{"a gateway has only scanners", answering(signals.CallerLeft, 0), "", ""},
-	problemCase{"a caller is denied steadily", refusing(signals.Denied),
-		"warning calls-denied service shop/checkout", "40 recent requests from shop/web were denied by an access policy: the rule"},
-	problemCase{"a caller is limited steadily", refusing(signals.RateLimited),
-		"warning calls-rate-limited service shop/checkout", "from shop/web were over a rate limit"},
-	problemCase{"a gateway refuses a scanner", refusing(signals.EdgeUnauthenticated), "", ""},
-	problemCase{"more than a percent of the requests fail", withTraffic(false, health.Traffic{Requests: 1000, Errors: 11}),
-		"warning requests-failing service shop/checkout", "1.1% of its requests failed recently (11 of 1000)"},
-	problemCase{"a percent of the requests fail", withTraffic(false, health.Traffic{Requests: 1000, Errors: 10}), "", ""},
-	problemCase{"many requests get 404", withTraffic(false, health.Traffic{Requests: 100, Rejected: 80}), "", ""},
-	problemCase{"all requests get 404", withTraffic(false, health.Traffic{Requests: 100, Rejected: 100, RejectedInPlaintext: 100}),
-		"info requests-rejected service shop/checkout", "100 of 100 recent requests"},
-	problemCase{"a server with an identity rejects plaintext", withTraffic(false, health.Traffic{
-		Requests: 100, Rejected: 100, RejectedInPlaintext: 100,
-		Expected: health.Expectation{Servers: health.Servers{Service: &catalog.Service{
-			Backends: []catalog.Backend{{Set: &catalog.EndpointSet{Identities: []string{"shop/checkout"}}}},
-		}}},
-	}), "warning requests-rejected service shop/checkout", "does not require mTLS"},
-	problemCase{"two requests of a quiet service fail", withTraffic(false, health.Traffic{Requests: 12, Errors: 2}), "", ""},
-	problemCase{"gRPC clients get routine errors",
-		withTraffic(false, health.Traffic{Requests: 1000, Errors: 200, ProxylessRequests: 900, ProxylessErrors: 200}), "", ""},
-	problemCase{"most requests of gRPC clients fail",
-		withTraffic(false, health.Traffic{Requests: 1000, Errors: 60, ProxylessRequests: 100, ProxylessErrors: 60}),
-		"warning requests-failing service shop/checkout", "60.0% of its calls from proxyless gRPC clients failed recently (60 of 100)"},
-	problemCase{"connections fail", withTraffic(false, health.Traffic{Connections: 10, Failures: 10}),
-		"warning connections-failing service shop/checkout", "federator top shop/checkout"},
-	problemCase{"the requests to an external service fail", withTraffic(true, health.Traffic{Requests: 50, Errors: 25}),
-		"warning requests-failing external service shop/checkout", "50.0%"},
+var _ = registerCases(
+	problemCase{
+		name:     "a gateway answers 500 among many 404s",
+		setup:    answering(signals.MissingBackend, 5),
+		want:     []finding{{Severity: "warning", Code: "requests-failing", Subject: "gateway shop/checkout"}},
+		wantText: "it has failed 5 requests itself recently: the route's backend is missing",
+	},
+	problemCase{
+		name:  "a gateway has only scanners",
+		setup: answering(signals.CallerLeft, 0),
+	},
+	problemCase{
+		name:     "a caller is denied steadily",
+		setup:    refusing(signals.Denied),
+		want:     []finding{{Severity: "warning", Code: "calls-denied", Subject: "service shop/checkout"}},
+		wantText: "40 recent requests from shop/web were denied by an access policy: the rule",
+	},
+	problemCase{
+		name:     "a caller is limited steadily",
+		setup:    refusing(signals.RateLimited),
+		want:     []finding{{Severity: "warning", Code: "calls-rate-limited", Subject: "service shop/checkout"}},
+		wantText: "from shop/web were over a rate limit",
+	},
+	problemCase{
+		name:  "a gateway refuses a scanner",
+		setup: refusing(signals.EdgeUnauthenticated),
+	},
+	problemCase{
+		name:     "more than a percent of the requests fail",
+		setup:    withTraffic(false, health.Traffic{Requests: 1000, Errors: 11}),
+		want:     []finding{{Severity: "warning", Code: "requests-failing", Subject: "service shop/checkout"}},
+		wantText: "1.1% of its requests failed recently (11 of 1000)",
+	},
+	problemCase{
+		name:  "a percent of the requests fail",
+		setup: withTraffic(false, health.Traffic{Requests: 1000, Errors: 10}),
+	},
+	problemCase{
+		name:  "many requests get 404",
+		setup: withTraffic(false, health.Traffic{Requests: 100, Rejected: 80}),
+	},
+	problemCase{
+		name:     "all requests get 404",
+		setup:    withTraffic(false, health.Traffic{Requests: 100, Rejected: 100, RejectedInPlaintext: 100}),
+		want:     []finding{{Severity: "info", Code: "requests-rejected", Subject: "service shop/checkout"}},
+		wantText: "100 of 100 recent requests",
+	},
+	problemCase{
+		name: "a server with an identity rejects plaintext",
+		setup: withTraffic(false, health.Traffic{
+			Requests: 100, Rejected: 100, RejectedInPlaintext: 100,
+			Expected: health.Expectation{Servers: health.Servers{Service: &catalog.Service{
+				Backends: []catalog.Backend{{Set: &catalog.EndpointSet{Identities: []string{"shop/checkout"}}}},
+			}}},
+		}),
+		want:     []finding{{Severity: "warning", Code: "requests-rejected", Subject: "service shop/checkout"}},
+		wantText: "does not require mTLS",
+	},
+	problemCase{
+		name:  "two requests of a quiet service fail",
+		setup: withTraffic(false, health.Traffic{Requests: 12, Errors: 2}),
+	},
+	problemCase{
+		name:  "gRPC clients get routine errors",
+		setup: withTraffic(false, health.Traffic{Requests: 1000, Errors: 200, ProxylessRequests: 900, ProxylessErrors: 200}),
+	},
+	problemCase{
+		name:     "most requests of gRPC clients fail",
+		setup:    withTraffic(false, health.Traffic{Requests: 1000, Errors: 60, ProxylessRequests: 100, ProxylessErrors: 60}),
+		want:     []finding{{Severity: "warning", Code: "requests-failing", Subject: "service shop/checkout"}},
+		wantText: "60.0% of its calls from proxyless gRPC clients failed recently (60 of 100)",
+	},
+	problemCase{
+		name:     "connections fail",
+		setup:    withTraffic(false, health.Traffic{Connections: 10, Failures: 10}),
+		want:     []finding{{Severity: "warning", Code: "connections-failing", Subject: "service shop/checkout"}},
+		wantText: "federator top shop/checkout",
+	},
+	problemCase{
+		name:     "the requests to an external service fail",
+		setup:    withTraffic(true, health.Traffic{Requests: 50, Errors: 25}),
+		want:     []finding{{Severity: "warning", Code: "requests-failing", Subject: "external service shop/checkout"}},
+		wantText: "50.0%",
+	},
 )

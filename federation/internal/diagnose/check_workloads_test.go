@@ -30,23 +30,44 @@ func withKill(ago time.Duration) func(*View) {
 	return withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "m", Address: machine, OutOfMemory: noon.Add(-ago)}})
 }
 
-var _ = provoke([]problemCase{
-	{"a server's certificate has expired", withServerCertificate(policycheck.Verdict{Workload: webID, Invalid: "expired at noon"}),
-		"error workload-certificate-invalid service shop/checkout in cluster us-west-0", `sa/web" at 10.0.0.7:80 expired at noon`},
-	{"a server has not renewed", withServerCertificate(policycheck.Verdict{Workload: webID, Overdue: noon}),
-		"warning workload-certificate-expiring service shop/checkout in cluster us-west-0", "has not been renewed"},
-	{"a client has not renewed", withSnapshot(xdsclients.Certificates{Overdue: []xdsclients.Overdue{
+var _ = registerCases([]problemCase{{
+	name:     "a server's certificate has expired",
+	setup:    withServerCertificate(policycheck.Verdict{Workload: webID, Invalid: "expired at noon"}),
+	want:     []finding{{Severity: "error", Code: "workload-certificate-invalid", Subject: "service shop/checkout in cluster us-west-0"}},
+	wantText: `sa/web" at 10.0.0.7:80 expired at noon`,
+}, {
+	name:     "a server has not renewed",
+	setup:    withServerCertificate(policycheck.Verdict{Workload: webID, Overdue: noon}),
+	want:     []finding{{Severity: "warning", Code: "workload-certificate-expiring", Subject: "service shop/checkout in cluster us-west-0"}},
+	wantText: "has not been renewed",
+}, {
+	name: "a client has not renewed",
+	setup: withSnapshot(xdsclients.Certificates{Overdue: []xdsclients.Overdue{
 		{Identity: webID, Address: machine, Expires: noon}, {Identity: webID, Address: machine, Expires: noon},
-	}}), "warning workload-certificate-expiring workload " + webID + " at 10.0.0.7", "has not been renewed"},
-	{"a sidecar has an old root",
-		withSnapshot(xdsclients.Certificates{Distrusting: []xdsclients.Distrusting{{Address: machine, Identity: webID}}}),
-		"error xds-root-untrusted xDS client at 10.0.0.7", webID},
-	{"an Envoy has a bootstrap without signals",
-		withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "edge", Address: machine, IsOld: true, NoSignals: true}}),
-		"info old-bootstrap Envoys of workload " + webID, `"edge" at 10.0.0.7, so latency, causes and plaintext calls are unknown`},
-	{"a sidecar was killed", withKill(time.Minute),
-		"warning sidecar-out-of-memory sidecar of workload " + webID + ` at 10.0.0.7 on machine "m"`, "lack of memory"},
-	{"it was killed long ago", withKill(2 * time.Hour), "", ""},
-	{"a scanner rejects the replica", withSnapshot(xdsclients.Certificates{Distrusting: []xdsclients.Distrusting{{Address: machine}}}),
-		"info xds-root-untrusted xDS client at 10.0.0.7", "ignore this"},
-}...)
+	}}),
+	want:     []finding{{Severity: "warning", Code: "workload-certificate-expiring", Subject: "workload " + webID + " at 10.0.0.7"}},
+	wantText: "has not been renewed",
+}, {
+	name:     "a sidecar has an old root",
+	setup:    withSnapshot(xdsclients.Certificates{Distrusting: []xdsclients.Distrusting{{Address: machine, Identity: webID}}}),
+	want:     []finding{{Severity: "error", Code: "xds-root-untrusted", Subject: "xDS client at 10.0.0.7"}},
+	wantText: webID,
+}, {
+	name:     "an Envoy has a bootstrap without signals",
+	setup:    withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "edge", Address: machine, IsOld: true, NoSignals: true}}),
+	want:     []finding{{Severity: "info", Code: "old-bootstrap", Subject: "Envoys of workload " + webID}},
+	wantText: `"edge" at 10.0.0.7, so latency, causes and plaintext calls are unknown`,
+}, {
+	name:     "a sidecar was killed",
+	setup:    withKill(time.Minute),
+	want:     []finding{{Severity: "warning", Code: "sidecar-out-of-memory", Subject: "sidecar of workload " + webID + ` at 10.0.0.7 on machine "m"`}},
+	wantText: "lack of memory",
+}, {
+	name:  "it was killed long ago",
+	setup: withKill(2 * time.Hour),
+}, {
+	name:     "a scanner rejects the replica",
+	setup:    withSnapshot(xdsclients.Certificates{Distrusting: []xdsclients.Distrusting{{Address: machine}}}),
+	want:     []finding{{Severity: "info", Code: "xds-root-untrusted", Subject: "xDS client at 10.0.0.7"}},
+	wantText: "ignore this",
+}}...)

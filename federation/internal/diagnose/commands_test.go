@@ -13,7 +13,7 @@ import (
 var update = flag.Bool("update", false, "write testdata/commands.txt")
 
 // A test in cmd/federator parses every line of the golden file.
-func TestAHarmlessCommandPrecedesEveryDestructiveOne(t *testing.T) {
+func TestHarmlessCommandPrecedesEveryDestructiveOne(t *testing.T) {
 	var lines []string
 	for _, c := range problemCases {
 		v := healthyView()

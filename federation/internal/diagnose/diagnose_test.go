@@ -3,13 +3,13 @@ package diagnose
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
@@ -63,7 +63,7 @@ func TestAskStopsWhenHeartbeatsStop(t *testing.T) {
 	})
 }
 
-func TestAnOversizedReportIsRefused(t *testing.T) {
+func TestOversizedReportIsRefused(t *testing.T) {
 	conn := connect(t, replica{result: &pb.CheckResponse{Checked: []string{strings.Repeat("x", MaxReport)}}})
 	if _, err := ask(t.Context(), conn, func() bool { return true }); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("expected ResourceExhausted, found %v", err)
@@ -85,17 +85,21 @@ func TestPanicsTrackDuration(t *testing.T) {
 		var panics Panics
 		go func() { _ = panics.Run(t.Context(), self, c) }()
 		for _, step := range []struct {
-			health catalog.Health
-			want   string
-		}{{catalog.Unhealthy, "[56s]"}, {catalog.Healthy, "[]"}, {catalog.Unhealthy, "[58s]"}} {
+			health   catalog.Health
+			wantAges []time.Duration
+		}{
+			{catalog.Unhealthy, []time.Duration{56 * time.Second}},
+			{catalog.Healthy, nil},
+			{catalog.Unhealthy, []time.Duration{58 * time.Second}},
+		} {
 			setStandbys(step.health)
 			time.Sleep(61 * time.Second)
 			var ages []time.Duration
 			for _, p := range panics.current(self, c, time.Now()) {
 				ages = append(ages, time.Since(p.Since))
 			}
-			if got := fmt.Sprint(ages); got != step.want {
-				t.Errorf("with %s standbys: expected panics of age %s, found %s", step.health, step.want, got)
+			if diff := cmp.Diff(step.wantAges, ages); diff != "" {
+				t.Errorf("ages of the panics with %s standbys (-want +got):\n%s", step.health, diff)
 			}
 		}
 	})

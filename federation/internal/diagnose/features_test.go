@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"crypto/x509"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -83,7 +84,7 @@ func TestExaminationOrder(t *testing.T) {
 	}
 }
 
-func TestTheExaminationsOfFeaturesAreListedInTheirAreas(t *testing.T) {
+func TestExaminationsOfFeaturesAreListedInTheirAreas(t *testing.T) {
 	v := healthyView()
 	withNetworks(func(*View, *catalog.Topology) {})(v)
 	withErrorFailover(v)
@@ -100,7 +101,8 @@ func TestTheExaminationsOfFeaturesAreListedInTheirAreas(t *testing.T) {
 			t.Errorf("expected %q in %q", want, checked)
 		}
 	}
-	if got := problemLines(result); got != "info dns-off us-west" || result.GetProblems()[0].GetCheck() != "new" {
+	wantFindings := []finding{{Severity: "info", Code: "dns-off", Subject: "us-west"}}
+	if got := findingsOf(result); !slices.Equal(got, wantFindings) || result.GetProblems()[0].GetCheck() != "new" {
 		t.Errorf("expected the problem of the new feature, found %v", result.GetProblems())
 	}
 }

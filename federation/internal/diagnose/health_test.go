@@ -33,18 +33,18 @@ func TestHealthReflectsEveryProblem(t *testing.T) {
 	if h := healthOf(greenView().Examine(nil)).Federation; h.Level != health.Healthy {
 		t.Fatalf("expected a healthy federation without a problem, found %v", h)
 	}
-	provoked := map[string]bool{}
+	reported := map[string]bool{}
 	for _, c := range problemCases {
 		t.Run(c.name, func(t *testing.T) {
-			troubled := healthyView()
-			c.setup(troubled)
-			here, fromAnotherReplica := troubled.Examine(nil), healthyViewOn("us-west-1").Examine([]Report{reportOf(t, troubled)})
+			faulty := healthyView()
+			c.setup(faulty)
+			here, fromAnotherReplica := faulty.Examine(nil), healthyViewOn("us-west-1").Examine([]Report{reportOf(t, faulty)})
 			for _, e := range []*health.Examination{here, fromAnotherReplica} {
 				result, want := healthOf(e), health.Healthy
 				for _, p := range e.Check.GetProblems() {
 					switch p.GetSeverity() {
 					case severe:
-						want, provoked[p.GetCode()] = health.Unhealthy, true
+						want, reported[p.GetCode()] = health.Unhealthy, true
 						expectUnhealthyParts(t, result, p)
 					case warning:
 						want = max(want, health.Degraded)
@@ -57,7 +57,7 @@ func TestHealthReflectsEveryProblem(t *testing.T) {
 		})
 	}
 	for _, code := range documentedErrors(t) {
-		if !provoked[code] {
+		if !reported[code] {
 			t.Errorf("docs/problems.md says that %s can be an error, and no test provokes it as one: register a case with provoke", code)
 		}
 	}
@@ -106,16 +106,16 @@ func documentedErrors(t *testing.T) (codes []string) {
 }
 
 func TestHealthReflectsUnlistedProblems(t *testing.T) {
-	troubled := greenView()
+	faulty := greenView()
 	var wellAgain []*catalog.Service
 	for i := range 2 * maxCombined {
-		troubled.Services = append(troubled.Services, serviceOf(fmt.Sprint("s", i), catalog.Unhealthy))
+		faulty.Services = append(faulty.Services, serviceOf(fmt.Sprint("s", i), catalog.Unhealthy))
 		wellAgain = append(wellAgain, serviceOf(fmt.Sprint("s", i), catalog.Healthy))
 	}
-	if n := healthOf(troubled.Examine(nil), wellAgain...).ServicesByLevel[health.Unhealthy]; n != len(wellAgain) {
+	if n := healthOf(faulty.Examine(nil), wellAgain...).ServicesByLevel[health.Unhealthy]; n != len(wellAgain) {
 		t.Errorf("expected %d unhealthy services, found %d", len(wellAgain), n)
 	}
-	reported := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, troubled)})
+	reported := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, faulty)})
 	if n := healthOf(reported, wellAgain...).ServicesByLevel[health.Unhealthy]; n != maxPerCode+maxCombined {
 		t.Errorf("expected %d unhealthy services from the report of another replica, found %d", maxPerCode+maxCombined, n)
 	}

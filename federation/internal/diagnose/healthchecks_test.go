@@ -32,7 +32,7 @@ func TestHealthCheckErrorIsSharedWithAllReplicas(t *testing.T) {
 	}
 }
 
-func TestANewServiceHasTimeForItsFirstHealthCheck(t *testing.T) {
+func TestNewServiceHasTimeForItsFirstHealthCheck(t *testing.T) {
 	v := healthyView()
 	v.Features = append(v.Features, &HealthChecks{})
 	for i, step := range []struct {

@@ -73,7 +73,7 @@ func TestStatusOfLocalRegion(t *testing.T) {
 	}
 }
 
-func TestARelayedStreamNamesTheRegionThatRelays(t *testing.T) {
+func TestRelayedStreamNamesTheRegionThatRelays(t *testing.T) {
 	v := healthyView()
 	r := v.region("eu-central")
 	r.Link.Upstream, r.Link.Announced.Seq = "us-west-2", 12

@@ -15,19 +15,19 @@ import (
 
 // settledOwner has published services with health checks, and has nothing left to do.
 func settledOwner(t *testing.T, services int) (*fixture, []*catalog.EndpointSet) {
-	w := newFixture(t)
-	t.Cleanup(w.watch.Close)
+	fx := newFixture(t)
+	t.Cleanup(fx.watch.Close)
 	var sets []*catalog.EndpointSet
 	for i := range services {
 		set := setOf("file", fmt.Sprintf("s%04d", i), catalog.Unknown, catalog.Unknown)
 		set.Check = &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second}
 		sets = append(sets, &set)
 	}
-	w.take(w.Feeds[0], source.Update{Sets: sets})
-	w.take(w.Feeds[1], source.Update{Err: errors.New("away")}) // the second source fails, and has published nothing
-	w.follow(t.Context())
-	w.follow(t.Context())
-	return w, sets
+	fx.take(fx.Feeds[0], source.Update{Sets: sets})
+	fx.take(fx.Feeds[1], source.Update{Err: errors.New("away")}) // the second source fails, and has published nothing
+	fx.follow(t.Context())
+	fx.follow(t.Context())
+	return fx, sets
 }
 
 // allocatedBytes is used because a walk of all sets can make few allocations, but large ones.
@@ -45,36 +45,36 @@ func allocatedBytes(do func()) uint64 {
 func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 	ctx := t.Context()
 	edit := func(unfinished bool) func(*fixture, []*catalog.EndpointSet) func() {
-		return func(w *fixture, sets []*catalog.EndpointSet) func() {
+		return func(fx *fixture, sets []*catalog.EndpointSet) func() {
 			edited, shorter := slices.Clone(sets), *sets[0]
 			shorter.Endpoints, edited[0] = shorter.Endpoints[:1], &shorter
 			return func() {
 				for _, next := range [][]*catalog.EndpointSet{edited, sets} {
 					for _, u := range []source.Update{{Sets: next, Unfinished: unfinished}, {Sets: next}} {
-						w.take(w.Feeds[0], u)
-						w.follow(ctx)
-						w.follow(ctx)
+						fx.take(fx.Feeds[0], u)
+						fx.follow(ctx)
+						fx.follow(ctx)
 					}
-					if got, want := len(w.set(shorter.Service).Endpoints), len(next[0].Endpoints); got != want {
+					if got, want := len(fx.set(shorter.Service).Endpoints), len(next[0].Endpoints); got != want {
 						t.Fatalf("got %d endpoints, want %d", got, want)
 					}
 				}
 			}
 		}
 	}
-	timers := func(w *fixture) { w.claim(); w.fold(ctx); w.follow(ctx); w.verify(ctx) }
+	timers := func(fx *fixture) { fx.claim(); fx.fold(ctx); fx.follow(ctx); fx.verify(ctx) }
 	for name, prepare := range map[string]func(*fixture, []*catalog.EndpointSet) func(){
 		"an edit":          edit(false),
 		"an edit in place": edit(true),
-		"an invalid file at rest": func(w *fixture, _ []*catalog.EndpointSet) func() {
-			w.take(w.Feeds[0], source.Update{Err: errors.New("invalid")})
-			return func() { timers(w) }
+		"an invalid file at rest": func(fx *fixture, _ []*catalog.EndpointSet) func() {
+			fx.take(fx.Feeds[0], source.Update{Err: errors.New("invalid")})
+			return func() { timers(fx) }
 		},
-		"a health change": func(w *fixture, sets []*catalog.EndpointSet) func() {
+		"a health change": func(fx *fixture, sets []*catalog.EndpointSet) func() {
 			return func() {
 				for _, h := range []catalog.Health{catalog.Unhealthy, catalog.Healthy} {
-					w.emit([]catalog.HealthChange{{Service: sets[0].Service, Endpoint: "e0", Health: h}})
-					timers(w)
+					fx.emit([]catalog.HealthChange{{Service: sets[0].Service, Endpoint: "e0", Health: h}})
+					timers(fx)
 				}
 			}
 		},
@@ -87,29 +87,29 @@ func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 }
 
 func TestVerifyRepeatsAHealthChangeThatExpired(t *testing.T) {
-	w := newFixture(t)
-	defer w.watch.Close()
+	fx := newFixture(t)
+	defer fx.watch.Close()
 	for _, h := range []catalog.Health{catalog.Healthy, catalog.Unhealthy} {
-		w.take(w.Feeds[1], updateWith(setOf("kube", "a", h)))
-		w.follow(t.Context())
-		w.follow(t.Context())
+		fx.take(fx.Feeds[1], updateWith(setOf("kube", "a", h)))
+		fx.follow(t.Context())
+		fx.follow(t.Context())
 	}
-	w.verify(t.Context())
-	w.Catalog.Advance(time.Now().Add(catalog.HealthLapse))
-	w.follow(t.Context())
-	expectHealth(t, w.Publisher, "a", catalog.Healthy)
-	w.verify(t.Context())
-	expectHealth(t, w.Publisher, "a", catalog.Unhealthy)
+	fx.verify(t.Context())
+	fx.Catalog.Advance(time.Now().Add(catalog.HealthLapse))
+	fx.follow(t.Context())
+	expectHealth(t, fx.Publisher, "a", catalog.Healthy)
+	fx.verify(t.Context())
+	expectHealth(t, fx.Publisher, "a", catalog.Unhealthy)
 }
 
 // expectProbed checks that the prober has exactly the published endpoints with a health check.
-func (w *fixture) expectProbed(fatalf func(string, ...any)) {
+func (fx *fixture) expectProbed(fatalf func(string, ...any)) {
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
 		key := setOf("", name).SetKey
-		set := w.set(key.Service)
+		set := fx.set(key.Service)
 		for i := range 2 {
 			want := set != nil && set.Check != nil && i < len(set.Endpoints)
-			if _, got := w.prober.Health(probe.Key{Set: key, Endpoint: fmt.Sprint("e", i)}); got != want {
+			if _, got := fx.prober.Health(probe.Key{Set: key, Endpoint: fmt.Sprint("e", i)}); got != want {
 				fatalf("endpoint %d of %s: probed is %v, want %v", i, name, got, want)
 			}
 		}

@@ -80,8 +80,8 @@ func TestResyncIsRateLimitedButNotLost(t *testing.T) {
 func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
 	p, c := publisherOf(t, 2, 1, &fakeLedger{})
 	p.retarget(everything())
-	flip := catalog.Changes{Services: []catalog.ServiceName{serviceA}, Conditions: true}
-	if !p.affectedServices(flip).empty() {
+	healthOnly := catalog.Changes{Services: []catalog.ServiceName{serviceA}, Conditions: true}
+	if !p.affectedServices(healthOnly).empty() {
 		t.Error("a flip of an own endpoint concerns the publisher")
 	}
 	foreign := catalog.ServiceName{Namespace: "n", Name: "foreign"}
@@ -99,7 +99,7 @@ func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
 		if err := c.Apply(delta, time.Now()); err != nil {
 			t.Fatal(err)
 		}
-		if p.affectedServices(flip).empty() {
+		if p.affectedServices(healthOnly).empty() {
 			t.Errorf("change %d of an own set does not concern the publisher", seq)
 		}
 		p.retarget(everything())

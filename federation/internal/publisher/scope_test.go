@@ -41,17 +41,17 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	p, l, _ := publisherOfSources(t, "file", "kube")
-	w := &fixture{Publisher: p, ledger: &failingLedger{sourceLedger: l}, watch: p.Catalog.Watch()}
-	p.Ledger, p.Understands = w.ledger, func(int) bool { return w.known }
-	return w
+	fx := &fixture{Publisher: p, ledger: &failingLedger{sourceLedger: l}, watch: p.Catalog.Watch()}
+	p.Ledger, p.Understands = fx.ledger, func(int) bool { return fx.known }
+	return fx
 }
 
 // follow handles a change of the catalog, as Run does.
-func (w *fixture) follow(ctx context.Context) {
-	if in := w.affectedServices(w.watch.Take()); !in.empty() {
-		w.compare(ctx, in)
+func (fx *fixture) follow(ctx context.Context) {
+	if in := fx.affectedServices(fx.watch.Take()); !in.empty() {
+		fx.compare(ctx, in)
 	}
-	w.reconcile(ctx)
+	fx.reconcile(ctx)
 }
 
 // drawUpdate generates a source's update: the sets of some services, which may be unchanged, or an error.
@@ -88,33 +88,33 @@ func drawUpdate(t *rapid.T, f *Feed) source.Update {
 }
 
 // applyRandomEvent applies one random event.
-func (w *fixture) applyRandomEvent(t *rapid.T, ctx context.Context) {
+func (fx *fixture) applyRandomEvent(t *rapid.T, ctx context.Context) {
 	switch rapid.IntRange(0, 6).Draw(t, "event") {
 	case 0, 1, 2:
-		f := rapid.SampledFrom(w.Feeds).Draw(t, "source")
-		w.take(f, drawUpdate(t, f))
+		f := rapid.SampledFrom(fx.Feeds).Draw(t, "source")
+		fx.take(f, drawUpdate(t, f))
 	case 3: // a change from outside: by an operator, by a restore, or a late write of another replica
 		set := setOf(rapid.SampledFrom([]string{"file", "kube", "api"}).Draw(t, "origin"), rapid.SampledFrom([]string{"a", "b", "e"}).Draw(t, "service"), catalog.Healthy)
 		c := source.Changes{Upserts: []catalog.EndpointSet{set}}
 		if rapid.Bool().Draw(t, "deleted") {
 			c = source.Changes{Deletes: []catalog.SetKey{set.SetKey}}
 		}
-		_ = w.ledger.sourceLedger.PutSets(ctx, "c", set.Source, 0, c)
+		_ = fx.ledger.sourceLedger.PutSets(ctx, "c", set.Source, 0, c)
 	case 4:
-		w.ledger.refuses = !w.ledger.refuses
+		fx.ledger.refuses = !fx.ledger.refuses
 	case 5:
-		w.known = !w.known
+		fx.known = !fx.known
 	case 6: // another replica is the owner for a while
-		w.owns = !w.owns
-		if w.owns {
-			w.compare(ctx, everything())
+		fx.owns = !fx.owns
+		if fx.owns {
+			fx.compare(ctx, everything())
 		}
 	}
 }
 
-func (w *fixture) sets() map[string]catalog.EndpointSet {
+func (fx *fixture) sets() map[string]catalog.EndpointSet {
 	sets := map[string]catalog.EndpointSet{}
-	for _, b := range w.Published() {
+	for _, b := range fx.Published() {
 		sets[b.Set.Service.String()] = *b.Set
 	}
 	return sets
@@ -125,35 +125,35 @@ func (w *fixture) sets() map[string]catalog.EndpointSet {
 func TestIncrementalReconcileEqualsFullReconcile(t *testing.T) {
 	ctx := t.Context()
 	rapid.Check(t, func(r *rapid.T) {
-		w := newFixture(t)
-		defer w.watch.Close()
+		fx := newFixture(t)
+		defer fx.watch.Close()
 		for range rapid.IntRange(1, 30).Draw(r, "events") {
-			w.applyRandomEvent(r, ctx)
+			fx.applyRandomEvent(r, ctx)
 			if rapid.Bool().Draw(r, "follow") {
-				w.follow(ctx)
+				fx.follow(ctx)
 			}
 		}
-		w.ledger.refuses = false
-		if !w.owns {
-			w.owns = true
-			w.compare(ctx, everything())
+		fx.ledger.refuses = false
+		if !fx.owns {
+			fx.owns = true
+			fx.compare(ctx, everything())
 		}
 		for range 4 { // a service that moves to another source needs one write for each source
-			w.follow(ctx)
+			fx.follow(ctx)
 		}
-		if !w.backlog.empty() {
-			r.Fatalf("%v is still to be compared", w.backlog)
+		if !fx.backlog.empty() {
+			r.Fatalf("%v is still to be compared", fx.backlog)
 		}
-		w.expectProbed(r.Fatalf)
-		got, targets, writes, refused := w.sets(), maps.Clone(w.probing), len(w.ledger.puts), []string{w.Feeds[0].refusal(), w.Feeds[1].refusal()}
-		w.compare(ctx, everything())
-		if diff := cmp.Diff(w.sets(), got, cmpopts.EquateComparable(netip.Addr{})); diff != "" || len(w.ledger.puts) != writes {
+		fx.expectProbed(r.Fatalf)
+		got, targets, writes, refused := fx.sets(), maps.Clone(fx.probing), len(fx.ledger.puts), []string{fx.Feeds[0].refusal(), fx.Feeds[1].refusal()}
+		fx.compare(ctx, everything())
+		if diff := cmp.Diff(fx.sets(), got, cmpopts.EquateComparable(netip.Addr{})); diff != "" || len(fx.ledger.puts) != writes {
 			r.Fatalf("comparing everything found more to write (-then +before):\n%s", diff)
 		}
-		if !maps.Equal(targets, w.probing) {
-			r.Fatalf("probed %v, expected %v", targets, w.probing)
+		if !maps.Equal(targets, fx.probing) {
+			r.Fatalf("probed %v, expected %v", targets, fx.probing)
 		}
-		for i, f := range w.Feeds {
+		for i, f := range fx.Feeds {
 			if f.latest != nil && f.latest.Err == nil && f.refusal() != refused[i] {
 				r.Fatalf("source %s was said to be refused for %q, expected %q", f.Origin, refused[i], f.refusal())
 			}

@@ -147,7 +147,7 @@ func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
 	}
 }
 
-func TestAnExportThatDoesNotFitIsReported(t *testing.T) {
+func TestExportThatDoesNotFitIsReported(t *testing.T) {
 	s := newThreeSources(t, true)
 	s.report("file", catalog.Healthy)
 	headless := partOf("kube", catalog.Healthy)

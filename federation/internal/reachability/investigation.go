@@ -29,9 +29,9 @@ const (
 	// maxResponders is how many endpoints that answered are asked first the next
 	// time.
 	maxResponders = 32
-	// probeTimeout caps a health check's own timeout, which is meant for nearby probes. roundTrips round-trip
-	// times are added, for the connection, TLS and the response. The addition is defaultExtraTimeout if the latency
-	// was never measured, and at most maxExtraTimeout.
+	// probeTimeout caps a health check's own timeout, which is meant for nearby probes. The time of three round trips is added,
+	// for the connection, TLS and the response. A round trip counts as unknownTravelTime if it was never measured. The addition is
+	// at most maxTravelTime.
 	probeTimeout      = time.Second
 	trips             = 3
 	unknownTravelTime = 250 * time.Millisecond

@@ -1,8 +1,6 @@
 package reachability
 
 import (
-	"github.com/federator/federator/internal/test/testcatalog"
-
 	"context"
 	"errors"
 	"log/slog"
@@ -12,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/testcatalog"
 	"github.com/federator/federator/source/probe"
 )
 
@@ -45,9 +44,9 @@ func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 		return targets
 	}
 	for _, tt := range []struct {
-		name     string
-		rtt, rtt time.Duration
-		answers  bool
+		name             string
+		measured, actual time.Duration
+		answers          bool
 	}{
 		{"150 ms, measured", 150 * time.Millisecond, 150 * time.Millisecond, true},
 		{"150 ms, not measured yet", 0, 150 * time.Millisecond, true},
@@ -55,7 +54,7 @@ func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 		{"so far that waiting would hold up the verdict", 5 * time.Second, 5 * time.Second, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			o := New(c, fixedRTTGossip(tt.rtt), distantProber(tt.rtt).once, slog.New(slog.DiscardHandler))
+			o := New(c, fixedRTTGossip(tt.measured), distantProber(tt.actual).once, slog.New(slog.DiscardHandler))
 			q := investigation{Observer: o, region: "r"}
 			if got := q.anyAnswers(t.Context(), &route{o.once, always}, quick(o)); got != tt.answers {
 				t.Errorf("expected that it answers: %v, found %v", tt.answers, got)

@@ -89,7 +89,7 @@ func catalogWithRemoteRegion(t *testing.T) *catalog.Catalog {
 	return c
 }
 
-func TestARegionInAnotherNetworkIsProbedThroughAGateway(t *testing.T) {
+func TestRegionInAnotherNetworkIsProbedThroughAGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, far := catalogWithRemoteRegion(t), &remoteRegion{conditions: conditions{noTunnel: true}}
 		o := New(c, far, func(_ context.Context, target probe.Target) error {
@@ -128,7 +128,7 @@ func TestARegionInAnotherNetworkIsProbedThroughAGateway(t *testing.T) {
 	})
 }
 
-func TestACheckOfAUDPPortFallsBackToTheFirstTCPPort(t *testing.T) {
+func TestCheckOfAUDPPortFallsBackToTheFirstTCPPort(t *testing.T) {
 	set := &catalog.EndpointSet{
 		Ports:     []catalog.Port{{Name: "dns", Number: 53, Protocol: catalog.UDP}, {Name: "a", Number: 80, Protocol: catalog.TCP}, {Name: "b", Number: 81, Protocol: catalog.TCP}},
 		Endpoints: []catalog.Endpoint{{ID: "e", Slot: 7}},

@@ -28,7 +28,7 @@ func identities(clients []Client) string {
 	return strings.Join(all, " ")
 }
 
-func TestAClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
+func TestClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
 	left := time.Unix(1_000_000, 0)
 	expected := merge(clientsOf("a", []*pb.XDSServer{server("a", "a:1", "x", "x", "y"), server("b", "b:1", "z")}, left), nil)
 	for name, test := range map[string]struct {
@@ -53,7 +53,7 @@ func TestClientsOfASharedNameAreNotExpected(t *testing.T) {
 	}
 }
 
-func TestTheLongestListFitsAnObjectAndPrefersFixedBootstraps(t *testing.T) {
+func TestLongestListFitsAnObjectAndPrefersFixedBootstraps(t *testing.T) {
 	var clients []Client
 	for i := range 3 * maxClients {
 		c := clientOf(&pb.XDSClient{

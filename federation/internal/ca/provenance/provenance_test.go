@@ -41,7 +41,7 @@ func TestChainTainted(t *testing.T) {
 	}
 }
 
-func TestAChainKeepsTheLatestUseOfEachCAAndIsBounded(t *testing.T) {
+func TestChainKeepsTheLatestUseOfEachCAAndIsBounded(t *testing.T) {
 	var chain Chain
 	for i := range 3 * maxLinks {
 		chain = chain.with(Chain{linkOf(identity.KeyID{byte(i / 2)}, noon.Add(time.Duration(i)*time.Second))})

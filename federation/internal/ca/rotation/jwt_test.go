@@ -65,7 +65,7 @@ func (f *fixture) expectJWTPhases(want ...Phase) {
 	}
 }
 
-func TestAJWTKeyIsPublishedADayAheadAndOutlastsItsTokens(t *testing.T) {
+func TestJWTKeyIsPublishedADayAheadAndOutlastsItsTokens(t *testing.T) {
 	f := newFixture(t)
 	f.expectJWTPhases(Active)
 	f.advance(14 * brief.Day)
@@ -83,7 +83,7 @@ func TestAJWTKeyIsPublishedADayAheadAndOutlastsItsTokens(t *testing.T) {
 	}
 }
 
-func TestAJWTKeyWaitsForASilentRegion(t *testing.T) {
+func TestJWTKeyWaitsForASilentRegion(t *testing.T) {
 	f := newFixture(t)
 	east := f.Members[0].Report
 	f.Members[0].Report = nil

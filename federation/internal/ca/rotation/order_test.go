@@ -18,7 +18,7 @@ func (f *fixture) rotate(order Order) string {
 	return strings.Join(append(output, order.Risks()...), " ")
 }
 
-func TestAForcedJWTRotationKeepsTheOldKeyForItsTokens(t *testing.T) {
+func TestForcedJWTRotationKeepsTheOldKeyForItsTokens(t *testing.T) {
 	f := newFixture(t)
 	output := f.rotate(Order{Level: JWT, Region: "west", WithoutWorkloads: true})
 	if strings.Contains(output, "certificate") || !strings.Contains(output, "tokens") {
@@ -30,7 +30,7 @@ func TestAForcedJWTRotationKeepsTheOldKeyForItsTokens(t *testing.T) {
 	f.expectJWTPhases(Active)
 }
 
-func TestAForcedJWTRotationCreatesAKeyWhileAnOldOneIsListed(t *testing.T) {
+func TestForcedJWTRotationCreatesAKeyWhileAnOldOneIsListed(t *testing.T) {
 	for name, order := range map[string]Order{
 		"without workloads": {WithoutWorkloads: true},
 		"without a region":  {Without: []string{"east"}},
@@ -48,7 +48,7 @@ func TestAForcedJWTRotationCreatesAKeyWhileAnOldOneIsListed(t *testing.T) {
 	}
 }
 
-func TestAJWTRotationThatCreatesNoKeyIsAnError(t *testing.T) {
+func TestJWTRotationThatCreatesNoKeyIsAnError(t *testing.T) {
 	f := newFixture(t)
 	order := Order{Level: JWT, Region: "west", WithoutWorkloads: true}
 	for range maxListed - 1 {

@@ -284,7 +284,7 @@ func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 	})
 }
 
-func TestTheModelNoticesFalseAcknowledgements(t *testing.T) {
+func TestModelNoticesFalseAcknowledgements(t *testing.T) {
 	for name, tamper := range map[string]func(*Report){
 		"of a list":            func(r *Report) { r.Acks[1].Sequence = 1 << 60 },
 		"of a new certificate": func(r *Report) { r.Acks[1].Uses, r.Holders = nil, nil },
