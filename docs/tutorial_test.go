@@ -3,7 +3,6 @@
 package docs_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
 )
 
@@ -28,7 +28,7 @@ func tutorialSteps(t *testing.T) []tutorialStep {
 	var steps []tutorialStep
 	for _, block := range blocks(page(t, "tutorial.md"), "console") {
 		for _, text := range strings.Split("\n"+block, "\n$ ")[1:] {
-			command, output, _ := strings.Cut(text, "\n")
+			command, output, _ := strings.Cut(strings.ReplaceAll(text, "\\\n", ""), "\n")
 			if strings.HasSuffix(command, "<<END") {
 				command, output, _ = strings.Cut(text, "\nEND\n")
 				command += "\nEND"
@@ -125,10 +125,10 @@ func (term *terminal) run(ctx context.Context, step tutorialStep) error {
 	return nil
 }
 
-// startDemo runs the line until the test ends, and returns what it has printed once it is ready.
-func (term *terminal) startDemo(t *testing.T, line string) (guide string) {
+// start runs the line until the test ends, and returns its output once that contains ready.
+func (term *terminal) start(t *testing.T, line, ready string) (output string) {
 	t.Helper()
-	log, err := os.Create(filepath.Join(t.TempDir(), "dev.log"))
+	log, err := os.Create(filepath.Join(t.TempDir(), "output.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,14 +139,14 @@ func (term *terminal) startDemo(t *testing.T, line string) (guide string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() }) // the error is that of the canceled context
-	await.Until(t, time.Minute, "the gateway to answer", func() error {
-		guide = page(t, log.Name())
-		if !strings.Contains(guide, "Press Ctrl-C") {
-			return fmt.Errorf("the demo is not ready:\n%s", guide)
+	await.Until(t, time.Minute, line+" to be ready", func() error {
+		output = page(t, log.Name())
+		if !strings.Contains(output, ready) {
+			return fmt.Errorf("expected %q, found:\n%s", ready, output)
 		}
 		return nil
 	})
-	return guide
+	return output
 }
 
 // fromGuide replaces the two values that the tutorial tells the reader to take from the demo's output.
@@ -161,14 +161,8 @@ func fromGuide(t *testing.T, guide string) *strings.Replacer {
 }
 
 // tryGateway runs the commands that the demo prints for its ingress gateway, except the one that fails endpoints.
-func (term *terminal) tryGateway(t *testing.T, guide string) {
-	if _, err := exec.LookPath(cmp.Or(os.Getenv("FEDERATOR_ENVOY"), "envoy")); err != nil {
-		if !strings.Contains(guide, "install Envoy") {
-			t.Errorf("expected the advice to install Envoy, found\n%s", guide)
-		}
-		return
-	}
-	guide = page(t, filepath.Join(term.dir, "demo", "guide.txt"))
+func (term *terminal) tryGateway(t *testing.T) {
+	guide := page(t, filepath.Join(term.dir, "demo", "guide.txt"))
 	commands := regexp.MustCompile(`ingress gateway of us-west.*\n(.*)\n.*\n(.*)\n(.*)\n`).FindStringSubmatch(guide)
 	if commands == nil {
 		t.Fatalf("expected commands for the gateway, found\n%s", guide)
@@ -196,15 +190,21 @@ func TestTheTutorialsCommandsPrintWhatItShows(t *testing.T) {
 	if err := fleet.Build(t.Context(), "..", filepath.Join(term.programDir, "federator")); err != nil {
 		t.Fatal(err)
 	}
-	guide := term.startDemo(t, blocks(page(t, "tutorial.md"), "sh")[0])
+	if err := os.Symlink(envoy.Program(t), filepath.Join(term.programDir, "envoy")); err != nil {
+		t.Fatal(err)
+	}
+	guide := term.start(t, blocks(page(t, "tutorial.md"), "sh")[0], "Press Ctrl-C")
 	own := fromGuide(t, guide)
-	term.tryGateway(t, guide)
+	term.tryGateway(t)
 	for _, step := range steps {
-		step.command = own.Replace(step.command)
+		step.command = strings.TrimPrefix(own.Replace(step.command), "sudo ")
 		switch {
+		case os.Geteuid() != 0 && strings.Contains(step.command+step.output, "/hello"):
+			t.Logf("left out, because it needs root: %s", step.command)
+		case strings.Contains(step.command, "http.server"):
+			term.start(t, step.command, "msg=registered")
 		case strings.HasPrefix(step.command, "export "):
 			term.exports += step.command + "\n"
-		case step.command == throughGateway && strings.Contains(guide, "install Envoy"):
 		case readOnly.MatchString(step.command):
 			await.Until(t, time.Minute, "the output that the tutorial shows", func() error { return term.run(t.Context(), step) })
 		default:
