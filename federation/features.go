@@ -49,6 +49,11 @@ func (r *Replica) listFeatures() []feature.Feature {
 		Catalog: r.catalog, Known: r.members, Raft: r.region, Proposer: r.region, Meta: callers.Meta,
 	}
 	plans := &drillrun.Service{Store: store, MeasuredTraffic: r.drills.MeasuredTraffic, CallGraph: r.drills.Calls.Graph}
+	whatIf := &whatif.Service{
+		Catalog: r.catalog,
+		Graph:   r.drills.Calls.Graph,
+		Traffic: func() map[catalog.ServiceName]map[string]float64 { return r.drills.MeasuredTraffic() },
+	}
 	features := []feature.Feature{
 		eastwest.Feature(r.gatewayRegistrar(), &eastwest.Leader{Monitor: r.gateways, Raft: r.region, Regions: r.members.Regions, Log: r.log}),
 		lanes.Feature(lanes.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Others: r.members.Others, Log: r.log}),
@@ -60,7 +65,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
 		r.drills.Feature(r.clock.Guard),
 		r.drills.Calls.Feature(),
-		r.whatIf.Feature(),
+		whatIf.Feature(),
 		(&evacuation.Service{Store: store, World: plans.PlanWorld, Load: r.load.Store}).Feature(r.region),
 		failback.Feature(&failback.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Log: r.log}, &failback.Service{Store: store}),
 		r.rollouts.Feature(callers.Meta),
@@ -112,11 +117,6 @@ func (r *Replica) openFeatures() error {
 	r.external = external.NewDirectory(r.catalog, r.cfg.Zone, lookup.System, r.log)
 	r.drills.Calls = &callgraph.Exchange{
 		TrustDomain: r.info.TrustDomain, Catalog: r.catalog, Members: r.members, Peers: r.peers, Load: r.load.Store, External: r.external,
-	}
-	r.whatIf = &whatif.Service{
-		Catalog: r.catalog,
-		Graph:   r.drills.Calls.Graph,
-		Traffic: func() map[catalog.ServiceName]map[string]float64 { return r.drills.MeasuredTraffic() },
 	}
 	r.health = health.NewMonitor(r.catalog, r.log)
 	r.rollouts = &rolloutrun.Runner{

@@ -1,7 +1,6 @@
 package federation
 
 import (
-	"log/slog"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -25,13 +24,8 @@ import (
 
 // openIdentity loads the keys, the trust list and the sealed secrets, and builds the components that use
 // them.
-func (r *Replica) openIdentity(log *slog.Logger) (err error) {
-	self := r.info.Replica
-	r.names = namesOf(r.cfg, self, r.pod)
-	r.log = log.With("region", self.Region, "replica", self.Name)
-	if r.unsaved != nil {
-		r.log.Warn("the new address of this replica could not be written to its data directory", "error", r.unsaved)
-	}
+func (r *Replica) openIdentity() (err error) {
+	r.names = namesOf(r.cfg, r.info.Replica, r.pod)
 	r.metrics = prometheus.NewRegistry()
 	r.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if r.process.Metrics != nil {
@@ -61,8 +55,7 @@ func (r *Replica) openIdentity(log *slog.Logger) (err error) {
 	}
 	r.openClock()
 	r.guard = identity.NewGuard(r.verifier)
-	r.gate = &port.Gate{}
-	r.peers = membership.NewPeers(r.info.TrustDomain, &port.Dialer{Guard: r.guard, Gate: r.gate, TLS: r.tls()}, r.members.InnerAddress)
+	r.peers = membership.NewPeers(r.info.TrustDomain, &port.Dialer{Guard: r.guard, Gate: &port.Gate{}, TLS: r.tls()}, r.members.InnerAddress)
 	if gossip.TCPOnly(r.info.Replica.GossipAddress) { // the quorum must not depend on a load balancer that all replicas share
 		r.peers.Only = r.members.PodAddresses
 	}

@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -53,7 +54,7 @@ func (r *Replica) openPort(ctx context.Context) (err error) {
 		return err
 	}
 	r.peers.Network = sockets.From(ctx)
-	r.port, err = port.ListenContext(ctx, port.Options{Address: address, TLS: r.tls(), Protocols: r.protocols(), Guard: r.guard, Gate: r.gate, Log: r.log, Metrics: r.metrics})
+	r.port, err = port.ListenContext(ctx, port.Options{Address: address, TLS: r.tls(), Protocols: r.protocols(), Guard: r.guard, Gate: r.peers.Dialer.Gate, Log: r.log, Metrics: r.metrics})
 	if err != nil {
 		return addresses.Occupied(err, interfaces.HolderOf)
 	}
@@ -153,14 +154,13 @@ func (r *Replica) openHealth() error {
 	if k := r.cfg.Kubernetes; k.Enabled {
 		var err error
 		r.kube, err = kubecluster.Open(kubecluster.Config{
-			Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace, Rights: r.rights, Sidecars: k.Sidecars.Enabled,
+			Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace, Rights: cmp.Or(r.pod, &Pod{}).Rights, Sidecars: k.Sidecars.Enabled,
 			Ingress: r.ingress.Store, External: r.external, TLS: r.tls(), Resolvers: r.cfg.DNS.ClusterResolvers,
 			Region: r.region, Members: r.members, Drills: r.drills, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded, PathsKnown: r.gateways.Settled, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
 		})
 		if err != nil {
 			return err
 		}
-		r.rights = r.kube.Rights
 		c.Feeds = append(c.Feeds, &publisher.Feed{Origin: kubeexports.Origin, Source: r.kube.Exports})
 	}
 	if r.cfg.PublicDNS.Zone != "" {
@@ -205,7 +205,7 @@ func (r *Replica) openServers() (err error) {
 	}
 	server, err := replication.NewServer(replication.ServerConfig{
 		Region: r.info.Replica.Region, Replica: r.info.Replica.Name,
-		Exports: exports{Feed: r.feed, name: r.info.Replica.Region, region: r.region, rollback: r.follower.rollback},
+		Exports: exports{Feed: r.tee.Feed, name: r.info.Replica.Region, region: r.region, rollback: r.follower.rollback},
 		Caller:  callerOf, Removed: r.members.Removed, Heard: func(c replication.Caller, peerAddress, gossipAddress string) {
 			r.members.Heard(catalog.Replica{Name: c.Replica, Region: c.Region, PeerAddress: peerAddress, GossipAddress: gossipAddress})
 		},

@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -11,8 +12,10 @@ import (
 	"github.com/federator/federator/federation/internal/diagnose"
 	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/internal/api/livepb"
+	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/ui/live"
+	"github.com/federator/federator/kube"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
@@ -53,7 +56,9 @@ func (r *Replica) operatorServer() *operator.Server {
 		}
 		return r.dns.Ramp(service)
 	}
+	rights := cmp.Or(r.pod, &Pod{}).Rights
 	if r.kube != nil {
+		rights = r.kube.Rights
 		c.VIPs, c.Signing = r.kube.VIPs.Lookup, r.kube.Signer.Fault
 		c.PodZone = r.kube.PodZone
 		c.Imports = func() operator.Imports { return operator.Imports(r.kube.Writer.Status()) }
@@ -64,8 +69,8 @@ func (r *Replica) operatorServer() *operator.Server {
 	if r.pod != nil {
 		c.Pods = operator.Pods{Namespace: r.pod.Namespace, StatefulSet: r.pod.StatefulSet}
 	}
-	if r.rights != nil {
-		c.MissingRights = r.missingPermissions
+	if rights != nil {
+		c.MissingRights = func() []operator.MissingRight { return missingPermissions(rights) }
 	}
 	return operator.New(c)
 }
@@ -80,9 +85,9 @@ func (r *Replica) rotateKeyring(ctx context.Context, without []string) error {
 }
 
 // missingPermissions returns the permissions that the Kubernetes API server denies to this replica.
-func (r *Replica) missingPermissions() []operator.MissingRight {
+func missingPermissions(rights *kube.Rights) []operator.MissingRight {
 	var out []operator.MissingRight
-	for _, d := range r.rights.Denied() {
+	for _, d := range rights.Denied() {
 		out = append(out, operator.MissingRight{Right: d.Right(), Where: strings.Trim(d.Namespace+"/"+d.Name, "/"), Role: d.Role(), Since: d.Since})
 	}
 	return out
@@ -128,6 +133,7 @@ func (r *Replica) openLive(operators *operator.Server, access *rpc.Access) {
 	if r.kube != nil && r.cfg.Kubernetes.Sidecars.Enabled {
 		c.Pods = r.kube.Local.Catalog
 	}
-	r.live = live.New(c)
-	livepb.RegisterLiveServer(r.servers.Main, r.live)
+	server := live.New(c)
+	livepb.RegisterLiveServer(r.servers.Main, server)
+	r.features = append(r.features, feature.Feature{Run: []func(context.Context) error{server.Run}})
 }

@@ -48,9 +48,7 @@ import (
 	"github.com/federator/federator/internal/rollout/rolloutrun"
 	"github.com/federator/federator/internal/signals/health"
 	"github.com/federator/federator/internal/signals/loadreport"
-	"github.com/federator/federator/internal/ui/live"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/whatif"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/replication"
@@ -70,7 +68,6 @@ type Replica struct {
 	started time.Time
 	clock   *clock.Clock
 	lock    *datadir.Lock
-	unsaved error // why the card on disk has an older address; nil if it has not
 
 	schedule wait.Schedule // of its loops and streams
 
@@ -93,10 +90,8 @@ type Replica struct {
 	catalog   *catalog.Catalog
 	members   *membership.Members
 	cache     *replication.Cache
-	feed      *replication.Feed
 	tee       *replication.Tee
 	guard     *identity.Guard
-	gate      *port.Gate
 	port      *port.Port
 	socket    localSocket
 	http      net.Listener
@@ -116,18 +111,15 @@ type Replica struct {
 	pod       *Pod                  // nil where it runs in none
 	process   Process
 	moved     Advertise // set by the process, for the next run
-	rights    *kube.Rights
 	dns       *dns.Server
 	xds       *xdsserver.Server
 	servers   *rpc.Servers
 	founding  *datadir.Founding
 
 	probeFault probeFault
-	live       *live.Server
 	health     *health.Monitor
 
 	drills *drillrun.Runner
-	whatIf *whatif.Service
 	panics diagnose.Panics
 	addrs  addresses.Tracker
 	ready  *readiness.Readiness
@@ -179,9 +171,6 @@ func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, pr
 		r := &Replica{cfg: cfg, pod: pod, process: process, dir: datadir.Dir(cfg.DataDir), started: time.Now(), founded: make(chan struct{})}
 		r.addrs.Look = look
 		r.addrs.Resume(previous)
-		if pod != nil {
-			r.rights = pod.Rights
-		}
 		err := r.open(ctx, log)
 		if err == nil {
 			err = r.run(ctx)
@@ -200,8 +189,13 @@ func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, pr
 // open builds the components in dependency order, starting with the data directory.
 func (r *Replica) open(ctx context.Context, log *slog.Logger) error {
 	return inOrder(
-		r.openDirectory, func() error { return r.openIdentity(log) }, func() error { return r.openPort(ctx) },
-		r.openStorage, r.openImports, func() error { return r.openGossip(ctx) }, r.openIngress, r.openFeatures, r.openHealth, r.openXDS, r.openServers, func() error { return r.openListeners(ctx) },
+		func() error { return r.openDirectory(log) },
+		r.openIdentity,
+		func() error { return r.openPort(ctx) },
+		r.openStorage, r.openImports,
+		func() error { return r.openGossip(ctx) },
+		r.openIngress, r.openFeatures, r.openHealth, r.openXDS, r.openServers,
+		func() error { return r.openListeners(ctx) },
 	)
 }
 

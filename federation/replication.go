@@ -70,10 +70,10 @@ func (r *Replica) holdHealth(context.Context) error {
 func (r *Replica) contentChecks() feature.Feature {
 	d := r.follower.rollback
 	verifyCache := func(ctx context.Context) error {
-		return d.VerifyCache(ctx, r.feed, func() { wait.Wake(r.follower.repair) })
+		return d.VerifyCache(ctx, r.tee.Feed, func() { wait.Wake(r.follower.repair) })
 	}
 	return feature.Feature{
-		Run:      []func(context.Context) error{r.feed.KeepDigests, verifyCache},
+		Run:      []func(context.Context) error{r.tee.Feed.KeepDigests, verifyCache},
 		Snapshot: func() feature.Snapshot { return d.Snapshot(r.importer.Status()) },
 	}
 }

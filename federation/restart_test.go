@@ -33,10 +33,10 @@ func reopen(t *testing.T, a *agent) *Replica {
 	}
 	r := &Replica{cfg: a.cfg, dir: datadir.Dir(a.cfg.DataDir), started: time.Now()}
 	t.Cleanup(func() { _ = r.close() })
-	if err := r.openDirectory(); err != nil {
+	if err := r.openDirectory(slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
-	err := inOrder(func() error { return r.openIdentity(slog.New(slog.DiscardHandler)) }, func() error { return r.openPort(t.Context()) }, r.openStorage)
+	err := inOrder(r.openIdentity, func() error { return r.openPort(t.Context()) }, r.openStorage)
 	if err != nil {
 		t.Fatal(err)
 	}

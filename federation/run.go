@@ -85,7 +85,7 @@ func (r *Replica) loops() []func(context.Context) error {
 		// Certificates.
 		r.certs.FollowTrust, r.certs.Renewer.Run, r.certs.ApplyLeafLifetime, r.certs.Recertify, r.rotator.FollowSecrets, r.refusals.Run,
 		// From the sources to the clients.
-		r.publisher.Run, r.follower.run, r.follower.tick, r.importer.Run, r.cache.Run, r.observer.Run, r.answer, r.live.Run,
+		r.publisher.Run, r.follower.run, r.follower.tick, r.importer.Run, r.cache.Run, r.observer.Run, r.answer,
 		func(ctx context.Context) error { return r.panics.Run(ctx, r.members.Self, r.catalog) },
 		// The process.
 		r.applyReloads, limitHeapGrowth,

@@ -61,12 +61,7 @@ func (n serviceNames) Exists(name catalog.ServiceName) bool {
 	})
 }
 
-func (n serviceNames) Federated() (names []string) {
-	for _, s := range n.r.catalog.Services() {
-		names = append(names, s.Name.String())
-	}
-	return names
-}
+func (n serviceNames) Federated() []string { return apierror.ServiceNames(n.r.catalog) }
 
 func (n serviceNames) RoutedTo(backend catalog.ServiceName) []catalog.ServiceName {
 	return n.r.catalog.RoutedTo(backend)

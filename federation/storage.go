@@ -3,6 +3,7 @@ package federation
 import (
 	"cmp"
 	"errors"
+	"log/slog"
 	"os"
 	"time"
 
@@ -20,10 +21,11 @@ import (
 )
 
 // openDirectory locks the data directory and reads the replica's identity.
-func (r *Replica) openDirectory() (err error) {
+func (r *Replica) openDirectory(log *slog.Logger) (err error) {
 	if r.info, err = r.dir.ReplicaInfo(); err != nil {
 		return err
 	}
+	r.log = log.With("region", r.info.Replica.Region, "replica", r.info.Replica.Name)
 	// replica.json has the version that created it. The binary may have been upgraded since.
 	r.info.Replica.Build = cmp.Or(operator.Build(), r.info.Replica.Build)
 	if r.lock, err = r.dir.Lock(); err != nil {
@@ -36,7 +38,7 @@ func (r *Replica) openDirectory() (err error) {
 		return err
 	}
 	if err := r.moveTo(r.cfg.Advertise); files.NoRoom(err) {
-		r.unsaved = err // the address counts all the same, and is told at every start
+		r.log.Warn("the new address of this replica could not be written to its data directory", "error", err)
 	} else if err != nil {
 		return err
 	}
@@ -91,9 +93,9 @@ func (r *Replica) openCache() (err error) {
 
 // openCatalog fills the catalog from the cache.
 func (r *Replica) openCatalog() (err error) {
-	r.feed = replication.NewFeed(r.catalog)
-	r.feed.Local = r.info.Replica.Region
-	r.drills = &drillrun.Runner{Region: r.region, Members: r.members, Peers: r.peers, Catalog: r.catalog, Gate: r.gate, Log: r.log}
+	feed := replication.NewFeed(r.catalog)
+	feed.Local = r.info.Replica.Region
+	r.drills = &drillrun.Runner{Region: r.region, Members: r.members, Peers: r.peers, Catalog: r.catalog, Gate: r.peers.Dialer.Gate, Log: r.log}
 	r.drills.AlarmCredentials = r.cfg.AlarmCredentials
 	if r.drills.Metrics, err = drillrun.NewMetrics(r.metrics); err != nil {
 		return err
@@ -101,7 +103,7 @@ func (r *Replica) openCatalog() (err error) {
 	if err := r.metrics.Register(refusedExports(r.catalog)); err != nil {
 		return err
 	}
-	r.tee = &replication.Tee{View: r.catalog, Feed: r.feed, Cache: r.cache, Now: time.Now}
+	r.tee = &replication.Tee{View: r.catalog, Feed: feed, Cache: r.cache, Now: time.Now}
 	r.follower = &follower{
 		region:         r.region,
 		members:        r.members,
@@ -114,7 +116,7 @@ func (r *Replica) openCatalog() (err error) {
 		rollback:       &rollback.Detector{Region: r.region, Members: r.members, Peers: r.peers, Started: r.clock.Now(), Log: r.log},
 		repair:         make(chan struct{}, 1),
 	}
-	loader := &replication.Tee{View: sharingView{r.catalog, r}, Feed: r.feed, Cache: r.cache, Now: time.Now}
+	loader := &replication.Tee{View: sharingView{r.catalog, r}, Feed: feed, Cache: r.cache, Now: time.Now}
 	regions, err := loader.Restore()
 	if err != nil {
 		return err
