@@ -4,71 +4,58 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/scrape"
 )
 
 // Collector returns the metrics of gateways, paths and lanes. A federation that has only the default
 // network and no gateway has none.
 func (m *Monitor) Collector() prometheus.Collector {
-	return &collector{
-		monitor: m,
-		instances: prometheus.NewDesc("federator_gateway_instances",
-			"Gateways that this replica's region uses: ready, draining or unreachable.", []string{"state"}, nil),
-		paths: prometheus.NewDesc("federator_gateway_path_state",
-			"For each region in another network, 1 for the current state of the path and 0 for the others: up, down, "+
-				"no-local-gateway or no-remote-gateway.", []string{"region", "state"}, nil),
-		lanes: prometheus.NewDesc("federator_gateway_lanes",
-			"Lanes of this region's gateways: opening, open or released. A released lane keeps its ports for a while.", []string{"state"}, nil),
-		lanesLimit: prometheus.NewDesc("federator_gateway_lanes_limit", "The number of lanes that a region can have.", nil, nil),
-		failures:   prometheus.NewDesc("federator_gateway_probe_failures_total", "Failed probes of gateways and of paths.", []string{"target"}, nil),
-	}
-}
-
-type collector struct {
-	monitor                                       *Monitor
-	instances, paths, lanes, lanesLimit, failures *prometheus.Desc
-}
-
-func (c *collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.instances, c.paths, c.lanes, c.lanesLimit, c.failures} {
-		out <- d
-	}
-}
-
-func (c *collector) Collect(out chan<- prometheus.Metric) {
-	t := c.monitor.catalog.Conditions().Topology
-	if t == nil {
-		return
-	}
-	gauge := func(d *prometheus.Desc, value int, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), labels...)
-	}
-	gateways := map[catalog.GatewayState]int{}
-	for _, h := range t.Health {
-		gateways[h.State]++
-	}
-	for _, state := range []catalog.GatewayState{catalog.GatewayReady, catalog.GatewayDraining, catalog.GatewayUnreachable} {
-		gauge(c.instances, gateways[state], string(state))
-	}
-	for region, p := range t.Paths {
-		current := map[catalog.PathState]int{p.State: 1}
-		for _, state := range []catalog.PathState{catalog.PathUp, catalog.PathDown, catalog.PathNoLocalGateway, catalog.PathNoRemoteGateway} {
-			gauge(c.paths, current[state], region, string(state))
+	var descs scrape.Descs
+	instances := descs.NewDesc("federator_gateway_instances",
+		"Gateways that this replica's region uses: ready, draining or unreachable.", []string{"state"})
+	paths := descs.NewDesc("federator_gateway_path_state",
+		"For each region in another network, 1 for the current state of the path and 0 for the others: up, down, "+
+			"no-local-gateway or no-remote-gateway.", []string{"region", "state"})
+	laneStates := descs.NewDesc("federator_gateway_lanes",
+		"Lanes of this region's gateways: opening, open or released. A released lane keeps its ports for a while.", []string{"state"})
+	lanesLimit := descs.NewDesc("federator_gateway_lanes_limit", "The number of lanes that a region can have.", nil)
+	failedProbes := descs.NewDesc("federator_gateway_probe_failures_total", "Failed probes of gateways and of paths.", []string{"target"})
+	return descs.Collector(func(out chan<- prometheus.Metric) {
+		t := m.catalog.Conditions().Topology
+		if t == nil {
+			return
 		}
-	}
-	lanes := map[catalog.LaneState]int{}
-	if table := c.monitor.catalog.LaneTable(); table != nil {
-		for i := range table.Lanes {
-			lanes[table.Lanes[i].State]++
+		gauge := func(d *prometheus.Desc, value int, labels ...string) {
+			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), labels...)
 		}
-	}
-	for _, state := range []catalog.LaneState{catalog.LaneOpening, catalog.LaneOpen, catalog.LaneReleased} {
-		gauge(c.lanes, lanes[state], string(state))
-	}
-	gauge(c.lanesLimit, catalog.MaxLanes)
+		gateways := map[catalog.GatewayState]int{}
+		for _, h := range t.Health {
+			gateways[h.State]++
+		}
+		for _, state := range []catalog.GatewayState{catalog.GatewayReady, catalog.GatewayDraining, catalog.GatewayUnreachable} {
+			gauge(instances, gateways[state], string(state))
+		}
+		for region, p := range t.Paths {
+			current := map[catalog.PathState]int{p.State: 1}
+			for _, state := range []catalog.PathState{catalog.PathUp, catalog.PathDown, catalog.PathNoLocalGateway, catalog.PathNoRemoteGateway} {
+				gauge(paths, current[state], region, string(state))
+			}
+		}
+		lanes := map[catalog.LaneState]int{}
+		if table := m.catalog.LaneTable(); table != nil {
+			for i := range table.Lanes {
+				lanes[table.Lanes[i].State]++
+			}
+		}
+		for _, state := range []catalog.LaneState{catalog.LaneOpening, catalog.LaneOpen, catalog.LaneReleased} {
+			gauge(laneStates, lanes[state], string(state))
+		}
+		gauge(lanesLimit, catalog.MaxLanes)
 
-	c.monitor.mu.Lock()
-	failures := c.monitor.failures
-	c.monitor.mu.Unlock()
-	out <- prometheus.MustNewConstMetric(c.failures, prometheus.CounterValue, float64(failures.gateway), "gateway")
-	out <- prometheus.MustNewConstMetric(c.failures, prometheus.CounterValue, float64(failures.path), "path")
+		m.mu.Lock()
+		failures := m.failures
+		m.mu.Unlock()
+		out <- prometheus.MustNewConstMetric(failedProbes, prometheus.CounterValue, float64(failures.gateway), "gateway")
+		out <- prometheus.MustNewConstMetric(failedProbes, prometheus.CounterValue, float64(failures.path), "path")
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/callgraph"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/feature/apierror"
+	"github.com/federator/federator/internal/scrape"
 )
 
 // reuseFactor is for how many times its own duration the analysis of everything answers all readers. That limits its
@@ -107,23 +108,16 @@ func (w *World) parse(r *whatifpb.AnalyzeRequest) (places []catalog.Scope, only 
 
 // NewCollector exports the needs of the clusters in the replica's region. It reads the catalog when it is scraped.
 func NewCollector(c *catalog.Catalog) prometheus.Collector {
-	return collector{c, prometheus.NewDesc("federator_failover_endpoints_needed",
+	var descs scrape.Descs
+	needed := descs.NewDesc("federator_failover_endpoints_needed",
 		"Endpoints that a cluster of this region needs so that a service with a capacity survives the worst loss of one region or zone.",
-		[]string{"service", "cluster"}, nil)}
-}
-
-type collector struct {
-	catalog *catalog.Catalog
-	needed  *prometheus.Desc
-}
-
-func (c collector) Describe(out chan<- *prometheus.Desc) { out <- c.needed }
-
-func (c collector) Collect(out chan<- prometheus.Metric) {
-	conditions := c.catalog.Conditions()
-	for _, n := range Needs(c.catalog.Services(), conditions) {
-		if n.Region == conditions.Region {
-			out <- prometheus.MustNewConstMetric(c.needed, prometheus.GaugeValue, float64(n.Needed), n.Service.String(), n.Cluster)
+		[]string{"service", "cluster"})
+	return descs.Collector(func(out chan<- prometheus.Metric) {
+		conditions := c.Conditions()
+		for _, n := range Needs(c.Services(), conditions) {
+			if n.Region == conditions.Region {
+				out <- prometheus.MustNewConstMetric(needed, prometheus.GaugeValue, float64(n.Needed), n.Service.String(), n.Cluster)
+			}
 		}
-	}
+	})
 }

@@ -12,15 +12,8 @@ import (
 	"github.com/federator/federator/internal/policy/maintenance"
 )
 
-// Raft is the state of the replica's region.
-type Raft interface {
-	Read(func(*state.State))
-	Meta() state.Meta
-	Propose(context.Context, state.Meta, state.Command) (state.Result, error)
-}
-
 // Feature returns what a replica runs for maintenance. now is a clock that was checked against those of other replicas.
-func Feature(c *catalog.Catalog, raft Raft, now func() time.Time) feature.Feature {
+func Feature(c *catalog.Catalog, raft feature.Raft, now func() time.Time) feature.Feature {
 	collect := func(ctx context.Context) error { return deleteExpired(ctx, c, raft, now()) }
 	return feature.Feature{
 		Tasks:    []feature.Task{{Name: "delete expired maintenance", Every: 2 * time.Second, Do: collect}},
@@ -29,7 +22,7 @@ func Feature(c *catalog.Catalog, raft Raft, now func() time.Time) feature.Featur
 }
 
 // deleteExpired deletes the expired entries that this region wrote, which also records their end in the audit log.
-func deleteExpired(ctx context.Context, c *catalog.Catalog, raft Raft, now time.Time) error {
+func deleteExpired(ctx context.Context, c *catalog.Catalog, raft feature.Raft, now time.Time) error {
 	for _, e := range c.Maintenance() {
 		if !e.Expired(now) {
 			continue

@@ -5,74 +5,62 @@ import (
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/federator/federator/internal/scrape"
 )
 
 // maxNamedSeries limits the series of one metric that name a service or an object.
 const maxNamedSeries = 1000
 
-type collector struct {
-	monitor                                                  *Monitor
-	current, federation, services, service, object, problems *prometheus.Desc
-}
-
 // Collector exports the health and the problems. A scrape never waits for the checks.
 func (m *Monitor) Collector() prometheus.Collector {
-	return &collector{
-		monitor: m,
-		current: prometheus.NewDesc("federator_health_current",
-			"1 while the checks have a result from the last 30 s. Otherwise no problems are exported, and nothing is healthy.", nil, nil),
-		federation: prometheus.NewDesc("federator_health",
-			"1 for the health of the federation, and 0 for the other levels: healthy, unknown, degraded or unhealthy.",
-			[]string{"level"}, nil),
-		services: prometheus.NewDesc("federator_health_services", "Exported services by their health.", []string{"level"}, nil),
-		service: prometheus.NewDesc("federator_health_service",
-			"1 for each service that is not healthy, up to the worst 1,000.", []string{"service", "level"}, nil),
-		object: prometheus.NewDesc("federator_health_object",
-			"1 for each Gateway, route, external service or workload that is not healthy, up to the worst 1,000.",
-			[]string{"object", "level"}, nil),
-		problems: prometheus.NewDesc("federator_problems",
-			"Problems that check reports. The impact is users if calls fail or are slow, and otherwise none. "+
-				"Beyond 1,000 series, they name no service or object.",
-			[]string{"code", "severity", "impact", "service", "object"}, nil),
-	}
-}
-
-func (c *collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.current, c.federation, c.services, c.service, c.object, c.problems} {
-		out <- d
-	}
-}
-
-func (c *collector) Collect(out chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, value int, labels ...string) {
-		if m, err := prometheus.NewConstMetric(d, prometheus.GaugeValue, float64(value), labels...); err == nil {
-			out <- m
+	var descs scrape.Descs
+	current := descs.NewDesc("federator_health_current",
+		"1 while the checks have a result from the last 30 s. Otherwise no problems are exported, and nothing is healthy.", nil)
+	federation := descs.NewDesc("federator_health",
+		"1 for the health of the federation, and 0 for the other levels: healthy, unknown, degraded or unhealthy.",
+		[]string{"level"})
+	byLevel := descs.NewDesc("federator_health_services", "Exported services by their health.", []string{"level"})
+	service := descs.NewDesc("federator_health_service",
+		"1 for each service that is not healthy, up to the worst 1,000.", []string{"service", "level"})
+	object := descs.NewDesc("federator_health_object",
+		"1 for each Gateway, route, external service or workload that is not healthy, up to the worst 1,000.",
+		[]string{"object", "level"})
+	problems := descs.NewDesc("federator_problems",
+		"Problems that check reports. The impact is users if calls fail or are slow, and otherwise none. "+
+			"Beyond 1,000 series, they name no service or object.",
+		[]string{"code", "severity", "impact", "service", "object"})
+	return descs.Collector(func(out chan<- prometheus.Metric) {
+		gauge := func(d *prometheus.Desc, value int, labels ...string) {
+			if m, err := prometheus.NewConstMetric(d, prometheus.GaugeValue, float64(value), labels...); err == nil {
+				out <- m
+			}
 		}
-	}
-	r := c.monitor.scrape()
-	gauge(c.current, oneIf(r.unchecked.Level == Healthy))
-	for level := range Unhealthy + 1 {
-		gauge(c.federation, oneIf(r.Federation.Level == level), level.String())
-		gauge(c.services, r.ServicesByLevel[level], level.String())
-	}
-	var services, objects []part
-	for name, h := range r.services {
-		if h.Level > Healthy {
-			services = append(services, part{name.String(), h.Level})
+		r := m.scrape()
+		gauge(current, oneIf(r.unchecked.Level == Healthy))
+		for level := range Unhealthy + 1 {
+			gauge(federation, oneIf(r.Federation.Level == level), level.String())
+			gauge(byLevel, r.ServicesByLevel[level], level.String())
 		}
-	}
-	for name, h := range r.objects {
-		objects = append(objects, part{name, h.Level})
-	}
-	for _, p := range worst(services) {
-		gauge(c.service, 1, p.name, p.level.String())
-	}
-	for _, p := range worst(objects) {
-		gauge(c.object, 1, p.name, p.level.String())
-	}
-	for s, count := range countProblems(r.Examination) {
-		gauge(c.problems, count, s.code, s.severity, s.impact, s.service, s.object)
-	}
+		var services, objects []part
+		for name, h := range r.services {
+			if h.Level > Healthy {
+				services = append(services, part{name.String(), h.Level})
+			}
+		}
+		for name, h := range r.objects {
+			objects = append(objects, part{name, h.Level})
+		}
+		for _, p := range worst(services) {
+			gauge(service, 1, p.name, p.level.String())
+		}
+		for _, p := range worst(objects) {
+			gauge(object, 1, p.name, p.level.String())
+		}
+		for s, count := range countProblems(r.Examination) {
+			gauge(problems, count, s.code, s.severity, s.impact, s.service, s.object)
+		}
+	})
 }
 
 func oneIf(condition bool) int {

@@ -8,42 +8,30 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/scrape"
 )
 
 // maxObjectives is the number of services that a federation supports.
 const maxObjectives = 10_000
 
-type objectivesCollector struct {
-	objectives      func() map[catalog.ServiceName]*traffic.Objective
-	errors, latency *prometheus.Desc
-}
-
 // ObjectivesCollector exports the objectives that policies set, for the shipped alerts.
 func ObjectivesCollector(objectives func() map[catalog.ServiceName]*traffic.Objective) prometheus.Collector {
-	return &objectivesCollector{
-		objectives: objectives,
-		errors: prometheus.NewDesc("federator_objective_error_ratio",
-			"The share of a service's calls that may fail, if a TrafficPolicy sets it.", []string{"destination_service"}, nil),
-		latency: prometheus.NewDesc("federator_objective_latency_seconds",
-			"The limit of the 99th percentile of a service's latency, if a TrafficPolicy sets it.", []string{"destination_service"}, nil),
-	}
-}
-
-func (c *objectivesCollector) Describe(out chan<- *prometheus.Desc) {
-	out <- c.errors
-	out <- c.latency
-}
-
-func (c *objectivesCollector) Collect(out chan<- prometheus.Metric) {
-	all := c.objectives()
-	names := slices.SortedFunc(maps.Keys(all), catalog.ServiceName.Compare)
-	for _, name := range names[:min(len(names), maxObjectives)] {
-		o := all[name]
-		if o.MaxErrorPercent != nil {
-			out <- prometheus.MustNewConstMetric(c.errors, prometheus.GaugeValue, o.ErrorPercent()/100, name.String())
+	var descs scrape.Descs
+	errorRatio := descs.NewDesc("federator_objective_error_ratio",
+		"The share of a service's calls that may fail, if a TrafficPolicy sets it.", []string{"destination_service"})
+	latency := descs.NewDesc("federator_objective_latency_seconds",
+		"The limit of the 99th percentile of a service's latency, if a TrafficPolicy sets it.", []string{"destination_service"})
+	return descs.Collector(func(out chan<- prometheus.Metric) {
+		all := objectives()
+		names := slices.SortedFunc(maps.Keys(all), catalog.ServiceName.Compare)
+		for _, name := range names[:min(len(names), maxObjectives)] {
+			o := all[name]
+			if o.MaxErrorPercent != nil {
+				out <- prometheus.MustNewConstMetric(errorRatio, prometheus.GaugeValue, o.ErrorPercent()/100, name.String())
+			}
+			if o.MaxLatency != nil {
+				out <- prometheus.MustNewConstMetric(latency, prometheus.GaugeValue, o.Latency().Seconds(), name.String())
+			}
 		}
-		if o.MaxLatency != nil {
-			out <- prometheus.MustNewConstMetric(c.latency, prometheus.GaugeValue, o.Latency().Seconds(), name.String())
-		}
-	}
+	})
 }

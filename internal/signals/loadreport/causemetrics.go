@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/federator/federator/internal/scrape"
 	"github.com/federator/federator/internal/signals"
 )
 
@@ -18,15 +19,16 @@ type causeMetrics struct {
 }
 
 func newCauseMetrics(r prometheus.Registerer) *causeMetrics {
+	var descs scrape.Descs
 	labels := []string{"caller", "destination_kind", "destination_service", "protocol", "cause"}
 	m := &causeMetrics{
-		failures: prometheus.NewDesc("federator_traffic_failures_total",
-			"Errors of requests, and failures of TCP connections, by their cause.", labels, nil),
-		refusals: prometheus.NewDesc("federator_traffic_refusals_total",
-			"Requests and TCP connections that a policy refused. They are not among the errors.", append(labels, "rule"), nil),
+		failures: descs.NewDesc("federator_traffic_failures_total",
+			"Errors of requests, and failures of TCP connections, by their cause.", labels),
+		refusals: descs.NewDesc("federator_traffic_refusals_total",
+			"Requests and TCP connections that a policy refused. They are not among the errors.", append(labels, "rule")),
 		totals: newLabelSets[signals.Key, uint64](loadLabelLimits, causeLabels),
 	}
-	r.MustRegister(m)
+	r.MustRegister(descs.Collector(m.collect))
 	return m
 }
 
@@ -55,14 +57,7 @@ func (m *causeMetrics) count(now time.Time, reporter string, rows []signals.Row)
 	}
 }
 
-// Describe implements [prometheus.Collector].
-func (m *causeMetrics) Describe(out chan<- *prometheus.Desc) {
-	out <- m.failures
-	out <- m.refusals
-}
-
-// Collect implements [prometheus.Collector].
-func (m *causeMetrics) Collect(out chan<- prometheus.Metric) {
+func (m *causeMetrics) collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	m.totals.sweep(time.Now())
 	totals := make(map[signals.Key]uint64, len(m.totals.all))

@@ -49,7 +49,7 @@ func TestEachRequestIsInOneClassInEveryRegion(t *testing.T) {
 			80:  {"federator_traffic_failures_total"},
 			300: {"federator_traffic_requests_total"},
 		} {
-			if _, sum := scrape(t, n.replicas["west-0"], texts...); sum != want {
+			if _, sum := scrapeMetrics(t, n.replicas["west-0"], texts...); sum != want {
 				t.Errorf("%s: expected %g, found %g", texts, want, sum)
 			}
 		}

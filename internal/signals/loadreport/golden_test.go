@@ -307,8 +307,8 @@ func TestARolloutCanReadAStepOfAnHourAgo(t *testing.T) {
 	})
 }
 
-// scrape returns the number of lines of a replica's metrics that have all the texts, and the sum of their values.
-func scrape(t *testing.T, x *Exchange, texts ...string) (series int, sum float64) {
+// scrapeMetrics returns the number of lines of a replica's metrics that have all the texts, and the sum of their values.
+func scrapeMetrics(t *testing.T, x *Exchange, texts ...string) (series int, sum float64) {
 	t.Helper()
 	page := httptest.NewRecorder()
 	promhttp.HandlerFor(x.Metrics.(prometheus.Gatherer), promhttp.HandlerOpts{}).ServeHTTP(page, httptest.NewRequest("GET", "/", nil))
@@ -344,7 +344,7 @@ func TestWhatExceedsTheSeriesOfAnIdentityIsSaidEverywhere(t *testing.T) {
 		if u := west.Store.ReadGolden(Query{}); requestsIn(u, "modest") != 10 || u.Dropped != 70 {
 			t.Errorf("expected the modest caller's requests and 70 dropped ones, found %d and %d", requestsIn(u, "modest"), u.Dropped)
 		}
-		if _, sum := scrape(t, west, "federator_traffic_dropped_total", "refused"); sum != 70 {
+		if _, sum := scrapeMetrics(t, west, "federator_traffic_dropped_total", "refused"); sum != 70 {
 			t.Errorf("expected 70 refused requests in the metric, found %v", sum)
 		}
 	})
@@ -401,13 +401,13 @@ func TestGoldenMetricsAreBoundedAndLoseNoRequest(t *testing.T) {
 	}
 	impossible := answered("a", 1<<60, time.Second)
 	x.ReceiveGolden(reportOf("modest", "west", answered("a", 3, 200*time.Millisecond), impossible, answered("b", 1, 201*time.Millisecond)))
-	if found, sum := scrape(t, x, "federator_traffic_requests_total", "2xx"); found != 12+1+1 || sum != 104 {
+	if found, sum := scrapeMetrics(t, x, "federator_traffic_requests_total", "2xx"); found != 12+1+1 || sum != 104 {
 		t.Errorf("expected 104 requests in 14 series, found %v in %d", sum, found)
 	}
-	if _, sum := scrape(t, x, "federator_traffic_ignored_entries_total"); sum != 1 {
+	if _, sum := scrapeMetrics(t, x, "federator_traffic_ignored_entries_total"); sum != 1 {
 		t.Errorf("expected one ignored entry, found %v", sum)
 	}
-	if _, sum := scrape(t, x, "federator_traffic_request_duration_seconds_bucket", `"n/shop"`, `le="0.2"`); sum != 3 {
+	if _, sum := scrapeMetrics(t, x, "federator_traffic_request_duration_seconds_bucket", `"n/shop"`, `le="0.2"`); sum != 3 {
 		t.Errorf("expected three of the modest caller's four requests within 0.2 s, found %v", sum)
 	}
 }

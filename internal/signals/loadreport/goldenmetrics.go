@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/scrape"
 	"github.com/federator/federator/internal/signals"
 )
 
@@ -31,9 +32,10 @@ type goldenMetrics struct {
 }
 
 func newGoldenMetrics(r prometheus.Registerer, store *Store) *goldenMetrics {
+	var descs scrape.Descs
 	traffic := func(name, help string, more ...string) *prometheus.Desc {
 		labels := []string{"caller", "destination_kind", "destination_service", "destination_version", "destination_region", "encryption"}
-		return prometheus.NewDesc(name, help, append(labels, more...), nil)
+		return descs.NewDesc(name, help, append(labels, more...))
 	}
 	m := &goldenMetrics{
 		requests:    traffic("federator_traffic_requests_total", "Finished requests: 2xx, 3xx, 4xx, 5xx, or none without a response.", "status_class"),
@@ -44,11 +46,11 @@ func newGoldenMetrics(r prometheus.Registerer, store *Store) *goldenMetrics {
 		failures:    traffic("federator_traffic_tcp_failures_total", "TCP connections that could not be established, or were closed without a byte."),
 		bytes:       traffic("federator_traffic_tcp_bytes_total", "Bytes that the clients of TCP connections sent and received.", "direction"),
 		open:        traffic("federator_traffic_tcp_open_seconds_total", "Time for which TCP connections were open, summed over all of them."),
-		dropped: prometheus.NewDesc("federator_traffic_dropped_total",
+		dropped: descs.NewDesc("federator_traffic_dropped_total",
 			"Requests and connections that were dropped at a limit: in an envoy, refused by the replica, or evicted early. "+
-				"Each replica counts those of its whole region, so do not sum it.", []string{"reason"}, nil),
-		series: prometheus.NewDesc("federator_traffic_series", "Series in memory, of at most 30,000.", nil, nil),
-		memory: prometheus.NewDesc("federator_traffic_stored_bytes", "Size of their counts, of at most 96 MiB.", nil, nil),
+				"Each replica counts those of its whole region, so do not sum it.", []string{"reason"}),
+		series: descs.NewDesc("federator_traffic_series", "Series in memory, of at most 30,000.", nil),
+		memory: descs.NewDesc("federator_traffic_stored_bytes", "Size of their counts, of at most 96 MiB.", nil),
 		ignored: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "federator_traffic_ignored_entries_total",
 			Help: "Entries of golden signals with an unknown destination or an impossible value.",
@@ -57,7 +59,7 @@ func newGoldenMetrics(r prometheus.Registerer, store *Store) *goldenMetrics {
 		causes: newCauseMetrics(r),
 		totals: newLabelSets[signals.Key, signals.Counts](goldenLabelLimits, goldenLabels),
 	}
-	r.MustRegister(m, m.ignored)
+	r.MustRegister(descs.Collector(m.collect), m.ignored)
 	return m
 }
 
@@ -91,18 +93,7 @@ func (m *goldenMetrics) count(now time.Time, reporter string, rows []signals.Row
 	}
 }
 
-// Describe implements [prometheus.Collector].
-func (m *goldenMetrics) Describe(out chan<- *prometheus.Desc) {
-	all := []*prometheus.Desc{
-		m.requests, m.errors, m.grpcErrors, m.duration, m.connections, m.failures, m.bytes, m.open, m.dropped, m.series, m.memory,
-	}
-	for _, d := range all {
-		out <- d
-	}
-}
-
-// Collect implements [prometheus.Collector].
-func (m *goldenMetrics) Collect(out chan<- prometheus.Metric) {
+func (m *goldenMetrics) collect(out chan<- prometheus.Metric) {
 	m.collectStore(out)
 	m.mu.Lock()
 	m.totals.sweep(time.Now())

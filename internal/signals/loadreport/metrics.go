@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/scrape"
 )
 
 // Beyond these numbers of label sets, requests are counted under the caller "other". Beyond
@@ -32,18 +33,19 @@ type metrics struct {
 }
 
 func newMetrics(r prometheus.Registerer, store *Store) *metrics {
+	var descs scrape.Descs
 	labels := []string{"caller", "client_kind", "destination_service", "destination_version", "destination_region", "destination_cluster"}
 	ignored := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "federator_load_ignored_entries_total",
 		Help: "Entries of reports that were invalid, or over a limit."}, []string{"reason"})
 	m := &metrics{
-		requests: prometheus.NewDesc("federator_load_requests_total", "Finished requests that the xDS clients of this replica reported.", labels, nil),
-		errors:   prometheus.NewDesc("federator_load_errors_total", "Failed requests that the xDS clients of this replica reported.", labels, nil),
-		latency: prometheus.NewDesc("federator_load_latency_seconds",
-			"Sum and count of the handling times that servers sent through ORCA.", labels, nil),
+		requests: descs.NewDesc("federator_load_requests_total", "Finished requests that the xDS clients of this replica reported.", labels),
+		errors:   descs.NewDesc("federator_load_errors_total", "Failed requests that the xDS clients of this replica reported.", labels),
+		latency: descs.NewDesc("federator_load_latency_seconds",
+			"Sum and count of the handling times that servers sent through ORCA.", labels),
 		invalid: ignored.WithLabelValues("invalid"), overLimit: ignored.WithLabelValues("limit"),
 		totals: newLabelSets[Key, Counts](loadLabelLimits, loadLabels),
 	}
-	r.MustRegister(m, ignored, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "federator_load_series",
+	r.MustRegister(descs.Collector(m.collect), ignored, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "federator_load_series",
 		Help: "Series in memory, of at most 10,000."}, func() float64 {
 		store.loads.mu.RLock()
 		defer store.loads.mu.RUnlock()
@@ -73,15 +75,7 @@ func loadLabels(k Key) (named, unnamed, rest Key) {
 	return k, unnamed, Key{Caller: other, Kind: other, Locality: catalog.Locality{Region: other}, Cluster: other}
 }
 
-// Describe implements [prometheus.Collector].
-func (m *metrics) Describe(out chan<- *prometheus.Desc) {
-	out <- m.requests
-	out <- m.errors
-	out <- m.latency
-}
-
-// Collect implements [prometheus.Collector].
-func (m *metrics) Collect(out chan<- prometheus.Metric) {
+func (m *metrics) collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	m.totals.sweep(time.Now())
 	rows := make(Rows, 0, len(m.totals.all))

@@ -35,7 +35,7 @@ func TestEveryRegionHasTheFiguresOfRulesAndCountsNoRequestTwice(t *testing.T) {
 				t.Errorf("%s: expected 3 requests a second in 3 rules, found %s in %v", name, found, rules)
 			}
 		}
-		if _, sum := scrape(t, n.replicas["west-1"], "federator_traffic_requests_total"); sum != 12*15 {
+		if _, sum := scrapeMetrics(t, n.replicas["west-1"], "federator_traffic_requests_total"); sum != 12*15 {
 			t.Errorf("the metrics have %v requests, want %d", sum, 12*15)
 		}
 		for _, batch := range n.replicas["west-1"].unread(&loadpb.ReportsRequest{GoldenAfter: &loadpb.Cursor{}}).GetGolden().GetBatches() {

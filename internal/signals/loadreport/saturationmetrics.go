@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/federator/federator/internal/scrape"
 	"github.com/federator/federator/internal/signals"
 )
 
@@ -22,12 +23,13 @@ type saturationMetrics struct {
 }
 
 func newSaturationMetrics(r prometheus.Registerer, store *Store) *saturationMetrics {
+	var descs scrape.Descs
 	counter := func(name, help string) *prometheus.Desc {
-		return prometheus.NewDesc(name, help, []string{"caller", "destination_kind", "destination_service"}, nil)
+		return descs.NewDesc(name, help, []string{"caller", "destination_kind", "destination_service"})
 	}
 	gauge := func(name, help string) *prometheus.Desc {
 		const ofRegion = " Each replica has the last 10 seconds of its whole region, so do not sum it."
-		return prometheus.NewDesc(name, help+ofRegion, []string{"destination_kind", "destination_service"}, nil)
+		return descs.NewDesc(name, help+ofRegion, []string{"destination_kind", "destination_service"})
 	}
 	m := &saturationMetrics{
 		open: counter("federator_saturation_open_request_seconds_total",
@@ -45,7 +47,7 @@ func newSaturationMetrics(r prometheus.Registerer, store *Store) *saturationMetr
 		store:     store,
 		totals:    newLabelSets[Edge, signals.Saturation](goldenLabelLimits, saturationLabels),
 	}
-	r.MustRegister(m)
+	r.MustRegister(descs.Collector(m.collect))
 	return m
 }
 
@@ -64,15 +66,7 @@ func (m *saturationMetrics) count(now time.Time, entries []entry[Key, packed]) {
 	}
 }
 
-// Describe implements [prometheus.Collector].
-func (m *saturationMetrics) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.open, m.waiting, m.queued, m.connections, m.retries, m.overflows, m.hanging, m.breaker, m.ejected} {
-		out <- d
-	}
-}
-
-// Collect implements [prometheus.Collector].
-func (m *saturationMetrics) Collect(out chan<- prometheus.Metric) {
+func (m *saturationMetrics) collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	m.totals.sweep(time.Now())
 	totals := make(map[Edge]signals.Saturation, len(m.totals.all))

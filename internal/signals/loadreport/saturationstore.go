@@ -194,24 +194,13 @@ func decodeSaturationSummary(encoded *loadpb.SaturationSummary) []entry[Key, pac
 func decodeSaturationRows(rows []*loadpb.GoldenRow) []entry[Key, packed] {
 	entries := make([]entry[Key, packed], 0, len(rows))
 	for _, r := range rows {
-		k := r.GetKey()
-		service, serviceErr := catalog.ParseServiceName(k.GetService())
-		version, versionErr := catalog.ParseServiceName(k.GetVersion())
+		key, keyErr := decodeKey(r.GetKey())
 		_, countsErr := signals.UnpackSaturation(r.GetCounts())
-		key := Key{
-			Caller:       k.GetCaller(),
-			Kind:         ClientKind(k.GetClientKind()),
-			ClientRegion: k.GetClientRegion(),
-			Service:      service,
-			Version:      version,
-			Locality:     catalog.Locality{Region: k.GetRegion(), Zone: k.GetZone()},
-			Cluster:      k.GetCluster(),
-		}
 		invalidLabel := slices.ContainsFunc([]string{key.ClientRegion, key.Locality.Region, key.Locality.Zone}, func(s string) bool {
 			return s != "" && !isLabel(s)
 		})
 		validKey := !invalidLabel && key.Kind.countsRequests() && len(key.Caller) <= maxCallerBytes && (key.Cluster == "" || isCluster(key.Cluster))
-		if validKey && cmp.Or(serviceErr, versionErr, countsErr) == nil && len(r.GetCounts()) <= maxSaturationRowBytes {
+		if validKey && cmp.Or(keyErr, countsErr) == nil && len(r.GetCounts()) <= maxSaturationRowBytes {
 			entries = append(entries, entry[Key, packed]{key, r.GetCounts()})
 		}
 	}

@@ -1,6 +1,7 @@
 package loadreport
 
 import (
+	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -36,25 +37,27 @@ func encodeCounts(c Counts) *loadpb.Counts {
 	}
 }
 
-// decodeRow returns false for a row that no replica of this release would send.
-func decodeRow(k *loadpb.Key, c *loadpb.Counts) (Row, bool) {
+func decodeKey(k *loadpb.Key) (Key, error) {
 	service, serviceErr := catalog.ParseServiceName(k.GetService())
 	version, versionErr := catalog.ParseServiceName(k.GetVersion())
-	r := Row{
-		Key{
-			Caller:       k.GetCaller(),
-			Kind:         ClientKind(k.GetClientKind()),
-			ClientRegion: k.GetClientRegion(),
-			Service:      service,
-			Version:      version,
-			Locality:     catalog.Locality{Region: k.GetRegion(), Zone: k.GetZone()},
-			Cluster:      k.GetCluster(),
-		},
-		Counts{c.GetRequests(), c.GetErrors(), c.GetTimed(), c.GetSeconds(), c.GetCoveredRequests(), c.GetCoveredErrors()},
-	}
+	return Key{
+		Caller:       k.GetCaller(),
+		Kind:         ClientKind(k.GetClientKind()),
+		ClientRegion: k.GetClientRegion(),
+		Service:      service,
+		Version:      version,
+		Locality:     catalog.Locality{Region: k.GetRegion(), Zone: k.GetZone()},
+		Cluster:      k.GetCluster(),
+	}, cmp.Or(serviceErr, versionErr)
+}
+
+// decodeRow returns false for a row that no replica of this release would send.
+func decodeRow(k *loadpb.Key, c *loadpb.Counts) (Row, bool) {
+	key, err := decodeKey(k)
+	r := Row{key, Counts{c.GetRequests(), c.GetErrors(), c.GetTimed(), c.GetSeconds(), c.GetCoveredRequests(), c.GetCoveredErrors()}}
 	isCount := r.Kind.countsRequests() && isLabel(r.Locality.Region) && isCluster(r.Cluster) && (r.Locality.Zone == "" || isLabel(r.Locality.Zone))
 	isSignal := r.Kind.isSignal() && r.Locality == catalog.Locality{} && r.Cluster == ""
-	validKey := serviceErr == nil && versionErr == nil && len(r.Caller) <= maxCallerBytes && isLabel(r.ClientRegion) && (isCount || isSignal)
+	validKey := err == nil && len(r.Caller) <= maxCallerBytes && isLabel(r.ClientRegion) && (isCount || isSignal)
 	validCover := r.Covered <= r.Requests && r.CoveredErrors <= min(r.Errors, r.Covered) && r.Errors-r.CoveredErrors <= r.Requests-r.Covered
 	validTimes := r.Timed <= r.Requests && within(r.Seconds, float64(r.Timed)*maxLatency.Seconds())
 	return r, validKey && r.Requests <= maxRequests && r.Errors <= r.Requests && validCover && validTimes

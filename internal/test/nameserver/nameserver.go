@@ -19,7 +19,6 @@ type Server struct {
 	mu      sync.Mutex
 	records []dns.RR
 	failing []uint16
-	queries map[string]int
 }
 
 // New starts a server on loopback. It stops when the test ends.
@@ -40,7 +39,7 @@ func New(t testing.TB) *Server {
 
 // On starts a server that uses only UDP.
 func On(t testing.TB, packets net.PacketConn) *Server {
-	s := &Server{t: t, udp: packets.LocalAddr().String(), queries: map[string]int{}}
+	s := &Server{t: t, udp: packets.LocalAddr().String()}
 	s.serve(&dns.Server{PacketConn: packets})
 	return s
 }
@@ -88,20 +87,12 @@ func (s *Server) Fail(types ...uint16) {
 	s.failing = types
 }
 
-// Queries returns how many queries a name has had.
-func (s *Server) Queries(name string) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.queries[dns.Fqdn(name)]
-}
-
 func (s *Server) answer(w dns.ResponseWriter, query *dns.Msg) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	question, reply := query.Question[0], new(dns.Msg).SetReply(query)
 	reply.RecursionAvailable, reply.Rcode = true, dns.RcodeNameError
 	name := dns.CanonicalName(question.Name)
-	s.queries[name]++
 	for _, record := range s.records { // an alias comes before its target
 		if record.Header().Name != name {
 			continue

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 	"github.com/federator/federator/internal/xds/translate/envoy"
@@ -310,9 +311,7 @@ func (q *sequencer) wakeAtDeadline() {
 	first := q.role.deadline()
 	for k := range translate.Kinds {
 		for _, deadline := range q.subscriptions[k].delayed {
-			if first.IsZero() || deadline.Before(first) {
-				first = deadline
-			}
+			first = wait.Earliest(first, deadline)
 		}
 	}
 	q.stopTimer()

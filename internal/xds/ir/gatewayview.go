@@ -141,10 +141,7 @@ func exportsOfService(s *catalog.Service, t *catalog.Topology) map[string]Export
 		return nil
 	}
 	exports := map[string]Export{}
-	for _, version := range append(slices.Collect(maps.Values(s.Versions)), s) {
-		if version == nil {
-			continue
-		}
+	for _, version := range withVersions(s) {
 		for _, b := range version.Backends {
 			if b.Set.Headless || t.Networks[b.Region] != t.Network() {
 				continue

@@ -50,10 +50,7 @@ func (o *Config) SidecarServers(p catalog.Port) []string {
 
 // sidecarIdentities returns the SPIFFE IDs of the sidecars of a service and of its versions.
 func sidecarIdentities(s *catalog.Service, trustDomain string) (ids []string) {
-	for _, version := range append(slices.Collect(maps.Values(s.Versions)), s) {
-		if version == nil {
-			continue
-		}
+	for _, version := range withVersions(s) {
 		for _, b := range version.Backends {
 			previous := ""
 			for i := range b.Set.Endpoints {
@@ -70,10 +67,7 @@ func sidecarIdentities(s *catalog.Service, trustDomain string) (ids []string) {
 
 // hasEndpointWithoutSidecar looks at a service and at its versions.
 func hasEndpointWithoutSidecar(s *catalog.Service) bool {
-	for _, version := range append(slices.Collect(maps.Values(s.Versions)), s) {
-		if version == nil {
-			continue
-		}
+	for _, version := range withVersions(s) {
 		for _, b := range version.Backends {
 			if slices.ContainsFunc(b.Set.Endpoints, func(e catalog.Endpoint) bool { return e.Sidecar == "" }) {
 				return true
@@ -117,4 +111,10 @@ func (l *PriorityList) MarkSidecars() {
 			e.Metadata.FilterMetadata["envoy.transport_socket_match"] = mark
 		}
 	}
+}
+
+// withVersions returns the existing versions of a service, and then the service.
+func withVersions(s *catalog.Service) []*catalog.Service {
+	isMissing := func(version *catalog.Service) bool { return version == nil }
+	return append(slices.DeleteFunc(slices.Collect(maps.Values(s.Versions)), isMissing), s)
 }
