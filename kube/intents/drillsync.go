@@ -38,7 +38,7 @@ func (r *Registrar) stepDrills(ctx context.Context) {
 		Cluster: r.cfg.Cluster, Region: r.cfg.Region, Known: r.cfg.Federation.Drills(), Report: r.cfg.Federation.Report, Refuses: r.refuses,
 		Refusals: r.attempts.refused, Stuck: r.attempts.stuck, Missing: r.attempts.missing, Now: now,
 	}
-	in.Objects, in.Whole = read(r, v1alpha1.ResourceDrills, r.drills, now)
+	in.Objects, in.Whole = read(r, v1alpha1.ResourceDrills, r.drills)
 	plan := in.Plan()
 	r.attempts.missing = plan.Missing
 	r.attempts.keep(in.Objects)

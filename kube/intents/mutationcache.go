@@ -11,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+
+	"github.com/federator/federator/internal/kube/crdsync"
 )
 
 const (
@@ -43,9 +45,7 @@ func newMutationCache[T object](informer cache.SharedIndexInformer) *mutationCac
 
 // listen calls fn whenever the informer's objects change.
 func (c *mutationCache[T]) listen(fn func()) error {
-	handler, err := c.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc: func(any) { fn() }, UpdateFunc: func(any, any) { fn() }, DeleteFunc: func(any) { fn() },
-	})
+	handler, err := c.informer.AddEventHandler(crdsync.OnChange(fn))
 	if err == nil {
 		c.synced = handler.HasSynced
 	}

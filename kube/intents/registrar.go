@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kube/crdsync"
 	"github.com/federator/federator/internal/kube/writelimit"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
@@ -44,9 +45,6 @@ const (
 	changeEvery  = 10 * time.Second
 	changeBurst  = MaxPoliciesPerNamespace
 	changesEvery = time.Second
-	// uninstalledAfter is how long a kind must be missing before its objects count as deleted.
-	// An API server that is starting may not serve it yet.
-	uninstalledAfter = time.Minute
 	// maxUnwritten limits how many failed status updates are remembered.
 	maxUnwritten = 1000
 )
@@ -133,9 +131,11 @@ func New(cfg Config) (*Registrar, error) {
 	if err := errors.Join(r.policies.listen(r.Look), r.drills.listen(r.Look)); err != nil {
 		return nil, fmt.Errorf("kubernetes intents: %w", err)
 	}
-	r.metrics = newRegistrarMetrics(r)
-	if err := r.metrics.register(cfg.Metrics); err != nil {
-		return nil, fmt.Errorf("kubernetes intents: %w", err)
+	r.metrics = newRegistrarMetrics()
+	for _, c := range []prometheus.Collector{r.metrics.statuses, r.metrics.records, r.policyCollector()} {
+		if err := cfg.Metrics.Register(c); err != nil {
+			return nil, fmt.Errorf("kubernetes intents: %w", err)
+		}
 	}
 	return r, nil
 }
@@ -190,7 +190,7 @@ func (r *Registrar) stepPolicies(ctx context.Context) {
 		Written: r.cfg.Federation.Policies(), Standings: r.cfg.Catalog.ClusterPolicies(),
 		Stuck: r.stuck, Now: metav1.NewTime(now.Truncate(time.Second)),
 	}
-	in.Objects, in.Whole = read(r, v1alpha1.ResourceResolutionPolicies, r.policies, now)
+	in.Objects, in.Whole = read(r, v1alpha1.ResourceResolutionPolicies, r.policies)
 	plan := in.Plan()
 	r.standing.Store(&plan.Standing)
 	clear(r.stuck)
@@ -212,23 +212,15 @@ func (r *Registrar) stepPolicies(ctx context.Context) {
 	}
 }
 
-// read returns the objects of a kind, and whether the list is complete. A kind whose CRD has
-// been missing for a while has no objects.
-func read[T object](r *Registrar, resource string, from *mutationCache[T], now time.Time) (objects []T, whole bool) {
-	since, err := r.cfg.Link.Lacking(resource)
-	if says := fmt.Sprint(err); err != nil && says != r.lacking[resource] {
-		r.cfg.Logger.Info("cannot read a kind of object from the cluster", "cluster", r.cfg.Cluster, "kind", resource, "reason", says)
-		r.lacking[resource] = says
+// read is [crdsync.List], and logs once why a kind cannot be read.
+func read[T object](r *Registrar, resource string, from *mutationCache[T]) (objects []T, whole bool) {
+	if _, err := r.cfg.Link.Lacking(resource); err == nil {
+		delete(r.lacking, resource)
+	} else if err.Error() != r.lacking[resource] {
+		r.cfg.Logger.Info("cannot read a kind of object from the cluster", "cluster", r.cfg.Cluster, "kind", resource, "reason", err.Error())
+		r.lacking[resource] = err.Error()
 	}
-	switch {
-	case errors.Is(err, kube.ErrNotInstalled) && now.Sub(since) > uninstalledAfter:
-		return nil, true
-	case err != nil:
-		return from.objects(), false
-	}
-	delete(r.lacking, resource)
-	_, away := r.cfg.Link.State()
-	return from.objects(), away == nil && from.synced()
+	return crdsync.List(r.cfg.Link, resource, from.synced(), from.objects)
 }
 
 // put makes one write to the federation. p is nil for a deletion. It returns false if the

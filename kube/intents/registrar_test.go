@@ -255,6 +255,10 @@ func TestTheRegistrarKeepsPoliciesWhileItCannotReadTheCluster(t *testing.T) {
 		"the kind may not be read":         func() { o.link.lack(errors.New("forbidden"), time.Hour) },
 		"the kind is missing for a moment": func() { o.link.lack(kube.ErrNotInstalled, time.Second) },
 		"another replica is the writer":    func() { o.leading.Store(false) },
+		"the kind is missing during an outage": func() {
+			o.link.lack(kube.ErrNotInstalled, time.Hour)
+			o.link.away = errors.New("away")
+		},
 	} {
 		change()
 		o.stepPolicies(ctx)

@@ -18,6 +18,8 @@
 // The package also has what [Syncer] shares with the Kubernetes side of ingress: [ClusterAPI] keeps one informer for each
 // resource, and [StatusWriter] writes the statuses of both.
 //
+// ResolutionPolicies and Drills are left to kube/intents, whose typed plans and write rate are released API.
+//
 // A second writer is harmless, because a write to the federation names the version that it
 // replaces, and a status update carries a resourceVersion.
 package objectsync

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kube/crdsync"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
 )
@@ -211,7 +212,7 @@ func TestOnlyTheGatewayAPIMayBeMissingWhenSidecarsAreFirstServed(t *testing.T) {
 	if !w.listed([]*kind{route}) || w.listed([]*kind{route, policy}) {
 		t.Error("expected to wait for the policies, and not for the routes")
 	}
-	w.missingSince[policy] = time.Now().Add(-2 * uninstalledAfter)
+	w.missingSince[policy] = time.Now().Add(-2 * crdsync.UninstalledAfter)
 	if !w.listed([]*kind{route, policy}) {
 		t.Error("still waits for a kind that is not installed")
 	}

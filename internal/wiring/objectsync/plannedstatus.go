@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/federator/federator/internal/kube/crdsync"
 	"github.com/federator/federator/internal/kube/writelimit"
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -70,7 +71,7 @@ func (p *plannedStatuses) next(kind traffic.Kind, name traffic.Name) *StatusUpda
 }
 
 func (p *plannedStatuses) attempted(ctx context.Context, kind traffic.Kind, u *StatusUpdate, err error) {
-	p.metrics.statuses.WithLabelValues(string(kind), result(err)).Inc()
+	p.metrics.statuses.WithLabelValues(string(kind), crdsync.Result(err)).Inc()
 	if err == nil {
 		p.recordEvent(ctx, u)
 	}

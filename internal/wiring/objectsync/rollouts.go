@@ -16,6 +16,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/kube/crdsync"
 	"github.com/federator/federator/internal/kube/writelimit"
 	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -165,7 +166,7 @@ func (s *Syncer) replaceRollout(ctx context.Context, object *unstructured.Unstru
 	plan, err := s.Rollouts.Start(ctx, document, since, strategy)
 	if err == nil && plan.Unneeded == "" {
 		s.rollouts.limit.Take(namespace, time.Now())
-		s.metrics.records.WithLabelValues(string(s.rollouts.kind.name), result(nil)).Inc()
+		s.metrics.records.WithLabelValues(string(s.rollouts.kind.name), crdsync.Result(nil)).Inc()
 		s.Log.Info("started the rollout of a Rollout object", "object", document, "rollout", plan.Rollout.ID)
 	}
 	return plan, err

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/kube/crdsync"
 	"github.com/federator/federator/internal/kube/writelimit"
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -154,7 +155,7 @@ func (s *Syncer) put(ctx context.Context, w write) (bool, error) {
 		seen = w.old.Version
 	}
 	err := s.Federation.PutObject(ctx, w.key, w.spec, seen)
-	s.metrics.records.WithLabelValues(string(w.kind.name), result(err)).Inc()
+	s.metrics.records.WithLabelValues(string(w.kind.name), crdsync.Result(err)).Inc()
 	return err == nil, err
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/egress"
 	"github.com/federator/federator/internal/egress/external"
+	"github.com/federator/federator/internal/kube/crdsync"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/wait"
@@ -110,7 +111,7 @@ func New(c Config) (*Syncer, error) {
 }
 
 // ExportHandler returns a handler for the informer of ServiceExports.
-func (s *Syncer) ExportHandler() cache.ResourceEventHandler { return onChange(s.wakeUp) }
+func (s *Syncer) ExportHandler() cache.ResourceEventHandler { return crdsync.OnChange(s.wakeUp) }
 
 func (s *Syncer) wakeUp() {
 	wait.Wake(s.wake)
@@ -302,11 +303,4 @@ func newMetrics() metrics {
 			"Writes of the cluster's routes, grants, policies and rollouts to the federation: ok or failed (will be retried)."),
 		statuses: counter("federator_kube_object_statuses_total", "Updates of the status of routes, policies and rollouts in the API server, by kind and result."),
 	}
-}
-
-func result(err error) string {
-	if err != nil {
-		return "failed"
-	}
-	return "ok"
 }

@@ -3,7 +3,6 @@ package objectsync
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/federator/federator/internal/kube/crdsync"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
 )
@@ -24,16 +24,11 @@ import (
 const (
 	// discoverEvery is how often the API server is asked for the kinds that are not watched yet.
 	discoverEvery = 5 * time.Second
-	// uninstalledAfter is how long a kind must be missing before its objects count as deleted.
-	// An API server that is starting may not serve it yet.
-	uninstalledAfter = time.Minute
 )
 
 // API is the cluster's API server.
 type API interface {
-	// State, Lacking and NewInformer are those of [kube.Cluster].
-	State() (since time.Time, err error)
-	Lacking(resource string) (since time.Time, err error)
+	crdsync.Link
 	NewInformer(schema.GroupVersionResource) cache.SharedIndexInformer
 	Resource(schema.GroupVersionResource) dynamic.NamespaceableResourceInterface
 	// Served returns the resources of an API version. The list is empty if it is not installed.
@@ -147,7 +142,7 @@ func (w *watcher) run(ctx context.Context) {
 				return false
 			}
 			i := w.api.NewInformer(resource)
-			_, _ = i.AddEventHandler(onChange(w.changed)) // fails only for a stopped informer
+			_, _ = i.AddEventHandler(crdsync.OnChange(w.changed)) // fails only for a stopped informer
 			running.Go(func() { i.RunWithContext(ctx) })
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -159,10 +154,6 @@ func (w *watcher) run(ctx context.Context) {
 			return
 		}
 	}
-}
-
-func onChange(fn func()) cache.ResourceEventHandler {
-	return cache.ResourceEventHandlerFuncs{AddFunc: func(any) { fn() }, UpdateFunc: func(any, any) { fn() }, DeleteFunc: func(any) { fn() }}
 }
 
 // discover returns the resource of a kind, or false if it cannot be watched yet. served caches the
@@ -228,7 +219,7 @@ func (w *watcher) listed(kinds []*kind) bool {
 		i, watched := w.informers[k]
 		since, missing := w.missingSince[k]
 		if !watched {
-			return !missing || k.Group() != GatewayGroup && time.Since(since) <= uninstalledAfter
+			return !missing || k.Group() != GatewayGroup && time.Since(since) <= crdsync.UninstalledAfter
 		}
 		_, lacking := w.api.Lacking(k.Plural)
 		return !i.HasSynced() && (k.Group() != GatewayGroup || lacking == nil)
@@ -241,16 +232,12 @@ func (w *watcher) list(k *kind) (objects []*unstructured.Unstructured, current b
 	i, watched := w.informers[k]
 	missingSince, missing := w.missingSince[k]
 	w.mu.Unlock()
-	_, outage := w.api.State()
 	if !watched {
-		return nil, outage == nil && missing && time.Since(missingSince) > uninstalledAfter
+		_, outage := w.api.State()
+		return nil, outage == nil && missing && time.Since(missingSince) > crdsync.UninstalledAfter
 	}
-	since, lacking := w.api.Lacking(k.Plural)
-	if errors.Is(lacking, kube.ErrNotInstalled) && time.Since(since) > uninstalledAfter {
-		return nil, outage == nil
-	}
-	current = outage == nil && lacking == nil && i.HasSynced()
-	for _, object := range i.GetStore().List() {
+	listed, current := crdsync.List(w.api, k.Plural, i.HasSynced(), i.GetStore().List)
+	for _, object := range listed {
 		objects = append(objects, object.(*unstructured.Unstructured))
 	}
 	return objects, current
