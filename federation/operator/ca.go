@@ -2,6 +2,9 @@ package operator
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
@@ -54,4 +57,17 @@ func (s *Server) ChangeCA(ctx context.Context, r *pb.ChangeCARequest) (*pb.Chang
 		return s.credentials().Keep(ctx, r)
 	}
 	return s.Rotations.Change(ctx, r, s.callers().Actor(ctx), s.callers().Origin(ctx))
+}
+
+// GetTrust returns the roots and the other facts with which a pod verifies this replica.
+func (s *Server) GetTrust(context.Context, *pb.GetTrustRequest) (*pb.GetTrustResponse, error) {
+	out := &pb.GetTrustResponse{TrustDomain: s.TrustDomain, Region: s.Self.Region, Cluster: s.Self.Cluster}
+	for _, root := range s.Trust.Roots() {
+		out.Roots = append(out.Roots, root.Raw)
+		out.Pins = append(out.Pins, identity.CertKeyID(root).String())
+	}
+	if ca, ok := s.Signer(); ok {
+		out.SigningVersion = fmt.Sprintf("%.16x", sha256.Sum256(slices.Concat(append(s.Rotations.Bundle(), ca.Certificate.Raw)...)))
+	}
+	return out, nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/internal/callgraph"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
+	"github.com/federator/federator/internal/kinds/objectapi"
 	"github.com/federator/federator/internal/region/membership"
 	"github.com/federator/federator/internal/rollout/rolloutrun"
 	"github.com/federator/federator/internal/sidecar/strictmtls"
@@ -221,4 +222,23 @@ func New(c Config) *Server {
 		c.Known = &membership.Members{Self: c.Self, TrustDomain: c.TrustDomain, Catalog: c.Catalog}
 	}
 	return &Server{Config: c}
+}
+
+func (s *Server) callers() provenance.Callers {
+	return provenance.Callers{Replica: s.Self.Name, Tracker: s.Provenance}
+}
+
+// store returns the region's state, for changes in the caller's name.
+func (s *Server) store() *objectapi.Store {
+	return &objectapi.Store{
+		Self:        s.Self,
+		TrustDomain: s.TrustDomain,
+		Started:     s.Started,
+		Now:         s.Now,
+		Catalog:     s.Catalog,
+		Known:       s.Known,
+		Raft:        s.Raft,
+		Proposer:    s.Proposer,
+		Meta:        s.callers().Meta,
+	}
 }

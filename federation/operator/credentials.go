@@ -6,6 +6,7 @@ import (
 	"github.com/federator/federator/federation/internal/ca/credentials"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/peering/token"
 )
 
 func (s *Server) credentials() *credentials.Service {
@@ -71,3 +72,13 @@ func (s *Server) DeleteOperator(ctx context.Context, r *pb.DeleteOperatorRequest
 func (s *Server) SignSVID(ctx context.Context, r *pb.SignSVIDRequest) (*pb.SignSVIDResponse, error) {
 	return s.credentials().SignSVID(ctx, r)
 }
+
+// JoinPurpose restricts what a join token can be used for.
+type JoinPurpose = token.JoinPurpose
+
+// Redeemer identifies the replica that used a token.
+type Redeemer = token.Redeemer
+
+// ParsePurpose reads the text form of a [JoinPurpose]; false if the token is for something
+// else.
+func ParsePurpose(s string) (JoinPurpose, bool) { return token.ParsePurpose(s) }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
+	"github.com/federator/federator/internal/egressgateway/egressxds"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -69,4 +70,17 @@ func gatewayStats() []Document {
 		patterns = append(patterns, Document{"exact": name})
 	}
 	return patterns
+}
+
+// Egress returns the bootstrap of an Envoy of an egress gateway. admin must be on loopback.
+func (b *Config) Egress(node egressxds.Node, admin netip.AddrPort) Document {
+	stats := []Document{{"prefix": "cluster.servers.upstream_cx_"}}
+	for _, name := range []string{
+		"server.uptime", "server.memory_allocated", "control_plane.connected_state",
+		"cluster_manager.cds.update_rejected", "listener_manager.lds.update_rejected",
+		"listener.egress.downstream_cx_active", "listener.egress.ssl.fail_verify_error", "http.egress.rbac.denied",
+	} {
+		stats = append(stats, Document{"exact": name})
+	}
+	return b.tunnelGateway(b.Node, Document{egressxds.MetadataKey: node}, node.Secrets, admin, stats)
 }

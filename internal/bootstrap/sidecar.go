@@ -125,3 +125,8 @@ func statusChain(routes *routev3.RouteConfiguration) []*listenerv3.FilterChain {
 		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(envoy.MetricsIdleTimeout)},
 	}, nil)
 }
+
+// NoteOutOfMemory makes the next Envoy with a bootstrap tell the replicas that its predecessor was killed.
+func NoteOutOfMemory(bootstrap Document, at time.Time) {
+	bootstrap["node"].(Document)["metadata"].(Document)[ir.OutOfMemoryKey] = at.UTC().Format(time.RFC3339)
+}

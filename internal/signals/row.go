@@ -3,6 +3,7 @@ package signals
 import (
 	"cmp"
 	"strings"
+	"time"
 
 	"github.com/federator/federator/federation/catalog"
 )
@@ -164,3 +165,6 @@ type Report struct {
 	// the rule, which has the lower limit, or for the service.
 	DroppedRoutes uint64
 }
+
+// ReportInterval is how often an Envoy sends its signals. Printed bootstraps contain it, so it must not change.
+const ReportInterval = 5 * time.Second

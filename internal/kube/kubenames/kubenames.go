@@ -2,6 +2,12 @@
 // Kubernetes client also needs.
 package kubenames
 
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
 const (
 	// DefaultNamespace is the default namespace of an installation.
 	DefaultNamespace = "federator-system"
@@ -10,3 +16,21 @@ const (
 	// IdentitiesAnnotation lists the service accounts that serve an export.
 	IdentitiesAnnotation = "federator.dev/identities"
 )
+
+// CreateBeforeKey, in the ConfigMap federator-init, is the time from which that ConfigMap is ignored. A cluster that is later
+// rebuilt from the same manifests then waits for a join token, and does not create a second federation with the same name.
+const CreateBeforeKey = "createBefore"
+
+// FoundingExpired reports whether the data of that ConfigMap have a time that has come. A date stands for its start in UTC.
+func FoundingExpired(data map[string]string, now time.Time) (bool, error) {
+	text := strings.TrimSpace(data[CreateBeforeKey])
+	if text == "" {
+		return false, nil
+	}
+	for _, layout := range []string{time.DateOnly, time.RFC3339} {
+		if end, err := time.Parse(layout, text); err == nil {
+			return !now.Before(end), nil
+		}
+	}
+	return false, fmt.Errorf("%s: expected a date such as 2030-01-31, or a time such as 2030-01-31T18:00:00Z, found %.60q", CreateBeforeKey, text)
+}

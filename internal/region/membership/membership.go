@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -249,4 +250,70 @@ func SameRecord(a, b catalog.Replica) bool {
 // SameAddress reports whether two records are of one replica at the same addresses.
 func SameAddress(a, b catalog.Replica) bool {
 	return a.Region == b.Region && a.RaftID() == b.RaftID() && a.PeerAddress == b.PeerAddress && a.GossipAddress == b.GossipAddress
+}
+
+// registry is an index of the authority region's list of regions. Every stream and every forwarded
+// health change looks up a region, so reading the whole list each time would cost the square of its length.
+type registry struct {
+	source  registrySource
+	regions []*catalog.Region // ordered by name
+	byName  map[string]*catalog.Region
+}
+
+// registrySource identifies the records that an index was built from.
+type registrySource struct {
+	authority string
+	version   catalog.Version
+	partial   bool
+	repairs   uint64
+}
+
+// currentRegistry returns the index, and rebuilds it if the authority region has published anything since.
+func (m *Members) currentRegistry() *registry {
+	authority := m.Authority()
+	// The version is read before the records, so the index is never older than its source says.
+	source := registrySource{authority, m.Catalog.Version(authority), m.Catalog.Partial(authority), m.Catalog.Repairs()}
+	if cached := m.registry.Load(); cached != nil && cached.source == source {
+		return cached
+	}
+	index := &registry{source: source, byName: map[string]*catalog.Region{}}
+	m.Catalog.Records(authority, catalog.RecordRegion, func(rec *catalog.Record) bool {
+		index.regions = append(index.regions, rec.Region)
+		index.byName[rec.Region.Name] = rec.Region
+		return true
+	})
+	m.registry.Store(index)
+	return index
+}
+
+// PodAddresses returns the addresses inside the local cluster of a replica that advertises the
+// given peer address. It returns none for the replicas of other clusters. The first address is the
+// replica's DNS name. The second is the pod's IP address on record, in case the cluster's DNS is down.
+func (m *Members) PodAddresses(region, name, advertised string) []string {
+	if m.Nearby == "" || region != m.Self.Region {
+		return nil
+	}
+	named := strings.ReplaceAll(m.Nearby, SiblingName, name)
+	_, port, _ := net.SplitHostPort(named)
+	for _, s := range m.Siblings() {
+		switch {
+		case s.Name != name:
+		case s.Cluster != m.Self.Cluster:
+			return nil
+		case hostOf(s.DNSAddress) == "":
+			return []string{named}
+		default:
+			return []string{named, net.JoinHostPort(hostOf(s.DNSAddress), port)}
+		}
+	}
+	// A replica that is leaving has no record, but still votes. It is behind the same load balancer.
+	if hostOf(advertised) == hostOf(m.Self.PeerAddress) {
+		return []string{named}
+	}
+	return nil
+}
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return host
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/internal/feature"
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/signals"
 )
@@ -157,4 +158,53 @@ func problemOf(to Destination, code problem.Code) feature.Problem {
 		p.Affects = feature.Scope{Objects: []string{feature.ExternalName(to.Name)}}
 	}
 	return p
+}
+
+// checkOwnAnswers reports a gateway that fails requests which reach no service. Its other answers, such as 404 to a
+// scanner, say nothing about how many may fail.
+func checkOwnAnswers(to Destination, t Traffic) []feature.Problem {
+	failed := t.recent().where(func(o Outcome) bool { return o.Cause.IsError() })
+	if len(failed) == 0 || t.Errors < minFailures {
+		return nil
+	}
+	leading := common(mostFrequent(failed, func(o Outcome) string { return string(o.Cause) }))
+	return []feature.Problem{{
+		Severity: feature.Warning,
+		Code:     codeRequestsFailing,
+		Subject:  "gateway " + to.Name.String(),
+		Expected: "it answers no request with an error of its own",
+		Found:    fmt.Sprintf("it has failed %d requests itself recently: %s", total(failed), leading.Cause.Meaning()),
+		Action:   nextStep(to, leading) + "; see which rules fail: federator top " + to.Name.String() + " --by route,cause",
+		Affects:  feature.Scope{Objects: []string{feature.GatewayName(traffic.Name(to.Name))}},
+	}}
+}
+
+var codeRequestsRejected = problem.Declare("requests-rejected", problem.Warning|problem.Info, "Service rejects nearly all requests",
+	"A service answers nearly all its requests with a 4xx status. It is a warning if it declares identities and is called in "+
+		"plaintext, because a server that expects TLS answers so.")
+
+// minRejected is how many recent requests must have got a 4xx status from the server.
+const minRejected = 20
+
+// MayRejectAll reports whether the servers may have answered nearly all recent requests with a 4xx status.
+func (t Traffic) MayRejectAll() bool { return t.Rejected >= minRejected && 4*t.Rejected >= t.Requests }
+
+// checkRejected reports a service that serves nearly nobody, although it has no errors. Some 4xx are routine.
+func checkRejected(to Destination, t Traffic) []feature.Problem {
+	recent := t.recent()
+	if recent.Rejected < minRejected || !isTotal(recent.Rejected, recent.Requests) {
+		return nil
+	}
+	p := problemOf(to, codeRequestsRejected)
+	p.Severity = feature.Info
+	p.Expected = "it serves some of its requests"
+	p.Found = fmt.Sprintf("it has answered %d of %d recent requests with a 4xx status", recent.Rejected, recent.Requests)
+	p.Action = "unless its callers expect that, see the paths and statuses: federator tap " + to.Name.String() + " --failed"
+	if t.Expected.Servers.declareIdentities() && isTotal(recent.RejectedInPlaintext, recent.Rejected) {
+		p.Severity = feature.Warning
+		p.Found += "; it declares identities but does not require mTLS, so it is called in plaintext, which a server that expects TLS rejects"
+		p.Action = "if its servers expect TLS, run federator mtls require " + to.Name.String() + "; otherwise see the statuses: " +
+			"federator tap " + to.Name.String() + " --failed"
+	}
+	return []feature.Problem{p}
 }

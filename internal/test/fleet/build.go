@@ -108,3 +108,6 @@ var lookAtSources = sync.OnceFunc(func() {
 		}
 	}
 })
+
+// Use makes the fleet start another federator from now on. What runs already is not affected.
+func (f *Fleet) Use(binary string) { f.binary = binary }

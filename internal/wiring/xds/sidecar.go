@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	alsv3 "github.com/envoyproxy/go-control-plane/envoy/service/accesslog/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/structpb"
@@ -213,4 +214,17 @@ func (q *sequencer) beforeClosing(name string) *translate.Resource {
 		return nil
 	}
 	return cmp.Or(q.subscriptions[translate.LDS].held[name].resource, keepInherited)
+}
+
+// plaintextLog admits the streams of the access log service, and passes them to [Server.Plaintext].
+type plaintextLog struct{ *Server }
+
+func (s plaintextLog) StreamAccessLogs(stream alsv3.AccessLogService_StreamAccessLogsServer) error {
+	id, _ := connOf(stream.Context()).Peer()
+	c := &client{server: s.Server, Client: translate.Client{Identity: id.String()}}
+	if err := c.charge(0); err != nil {
+		return err
+	}
+	defer c.close()
+	return s.Plaintext.Serve(stream, id)
 }

@@ -1,11 +1,13 @@
 package envoy
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	logdatav3 "github.com/envoyproxy/go-control-plane/envoy/data/accesslog/v3"
 	statslogv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/access_loggers/stats/v3"
@@ -15,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/signals"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -241,4 +244,11 @@ func both(first, second *accesslogv3.AccessLogFilter) *accesslogv3.AccessLogFilt
 	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_AndFilter{
 		AndFilter: &accesslogv3.AndFilter{Filters: []*accesslogv3.AccessLogFilter{first, second}},
 	}}
+}
+
+// GaugeBreaker makes Envoy send the gauges of a cluster with a circuit breaker, if they are needed. breaker may be nil.
+func (a Observer) GaugeBreaker(c *clusterv3.Cluster, breaker *traffic.CircuitBreaker) {
+	if limits := ir.LimitsOf(breaker); a.Saturation && limits.NeedGauges(c.GetName()) {
+		c.AltStatName = cmp.Or(c.GetAltStatName(), c.GetName()) + limits.Suffix()
+	}
 }
