@@ -187,6 +187,11 @@ func keepRunning(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, pr
 }
 
 // open builds the components in dependency order, starting with the data directory.
+//
+// The directory is locked before anything is written, so that two processes never share a Raft log. The peer port precedes
+// Raft and gossip, which take their listeners from it. Some components refer to later ones through closures, which must not
+// be called before [Replica.run]. Raft is the exception, because it dials as soon as it is open; see the field clocks.
+// Any step may fail, so [Replica.close] must accept a replica that is only partly built.
 func (r *Replica) open(ctx context.Context, log *slog.Logger) error {
 	return inOrder(
 		func() error { return r.openDirectory(log) },

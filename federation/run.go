@@ -18,6 +18,11 @@ import (
 )
 
 // run runs all components until ctx ends or an essential component fails.
+//
+// All loops start together, and each waits for what it needs. None may wait indefinitely for another region, because a replica
+// must start while the others are down. At shutdown a leader tries to hand over without waiting for the loops, so that the
+// region need not wait for an election timeout. Raft and the cache stay open until every loop has returned, because a loop
+// may still be writing. [Replica.close] stops them, and releases the directory's lock last.
 func (r *Replica) run(ctx context.Context) error {
 	r.log.Info("replica starts", "cluster", r.info.Replica.Cluster, "peer", r.port.Addr(), "build", r.info.Replica.Build)
 	g, ctx := errgroup.WithContext(r.schedule.In(ctx))

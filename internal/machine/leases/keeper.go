@@ -233,6 +233,10 @@ func (k *Keeper) follow(t *table, changes catalog.Changes, now time.Time) {
 const catchUpTimeout = 5 * time.Second
 
 // complete waits until the table has every endpoint that an earlier owner has published. Until then, the publisher removes none.
+//
+// A new owner's catalog may lag behind Raft. If the table counted as complete at once, the publisher would delete the
+// endpoints that were registered last. After catching up, every service is reported again, so that the removals that were
+// held back take effect.
 func (k *Keeper) complete(ctx context.Context, t *table) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, catchUpTimeout)

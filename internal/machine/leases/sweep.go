@@ -18,6 +18,12 @@ const (
 )
 
 // sweep applies the passing of time. replicas are the current addresses of the region.
+//
+// Silence must end the lease of a dead machine within seconds, but a fault near the replica must not empty a service. Three
+// signs point to such a fault: this process was paused and could not read renewals, it has no Raft leader and may be cut
+// off, or many machines fell silent together. Overdue leases are then held and probed. All clients are counted before any
+// is judged, because the first machines of a partition would otherwise expire as single failures. The suspicion outlasts
+// its last sign by faultLasts, so that the machines have time to reconnect.
 func (t *table) sweep(now time.Time, hasLeader bool, replicas []string) {
 	wasPaused := !t.swept.IsZero() && now.Sub(t.swept) >= pauseAfter
 	t.swept = now

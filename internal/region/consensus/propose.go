@@ -25,6 +25,11 @@ const proposeRetry = 50 * time.Millisecond
 // Propose applies a command, and forwards it to the leader if necessary. It retries until ctx ends. All
 // attempts have the same ID, so the command takes effect only once. It refuses a new route or policy beyond
 // the supported limit.
+//
+// An error must never claim that a command failed if it may still commit. A leader can append the command and then lose its
+// leadership or its connection, so such an attempt is remembered, and [outcome] reports the uncertainty even if later attempts
+// find no leader. The first forwarded call has a short timeout, so that a dead leader does not use up the deadline. The
+// timeout then doubles, or a leader with a slow disk could never answer in time.
 func (r *Region) Propose(ctx context.Context, meta state.Meta, cmd state.Command) (state.Result, error) {
 	if put, ok := cmd.(*state.PutObject); ok {
 		if err := limits.CheckObject(r.members.Catalog, r.members.Regions, put); err != nil {

@@ -48,6 +48,10 @@ const maxBuilds = 3
 
 // get builds the resources if they are stale. A change during the build makes them stale again, and wakes the
 // watchers again. Such a build may have read one part of the change without another, so it is repeated.
+//
+// The entry is marked fresh before the build. Marking it afterwards would erase an invalidation that arrived meanwhile, and
+// clients would keep the old resources. The first wait keeps a build from starting on a half-updated view. The second lets
+// an update that overlapped the build invalidate the entry before the loop tests it.
 func (e *entry) get() []*translate.Resource {
 	e.mu.Lock()
 	defer e.mu.Unlock()

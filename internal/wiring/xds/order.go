@@ -79,6 +79,17 @@ type staged struct {
 }
 
 // makeBeforeBreak applies steps 1 to 3.
+//
+// The client must never hold a route without its cluster, nor endpoints that its cluster or its routes do not expect. xDS
+// sends each kind of resource separately, so each case holds one back. In their order, the cases prevent these failures:
+//
+//   - The endpoints of a new split arrive before the routes that leave the cluster, and requests reach the wrong version.
+//   - A client that has reconnected loses a cluster that its old routes still name. This stream has never seen those
+//     resources, so it holds them by sending nothing.
+//   - Endpoints with a new identity arrive before the cluster that accepts it, and their handshakes fail.
+//   - A cluster, its endpoints or the internal listener behind it are removed while a route still leads there.
+//
+// All other resources are listeners and routes. They are removed at once, and changed when their clusters are usable.
 func (q *sequencer) makeBeforeBreak(k translate.Kind, name string, latest *translate.Resource) staged {
 	s := &q.subscriptions[k]
 	switch held := s.held[name].resource; {
