@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/internal/ca/provenance"
 	"github.com/federator/federator/federation/internal/ca/rotator"
 	"github.com/federator/federator/internal/feature"
 	"github.com/federator/federator/internal/region/consensus"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/rpc"
@@ -171,3 +173,18 @@ func (r *Replica) found(ctx context.Context) error {
 	close(r.founded)
 	return r.dir.RemoveFounding()
 }
+
+// onSchedule lets the loops of streaming calls share the wake-ups of the replica's own loops.
+func onSchedule(s *wait.Schedule) grpc.StreamServerInterceptor {
+	return func(server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+		return handle(server, scheduledStream{stream, s.In(stream.Context())})
+	}
+}
+
+type scheduledStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+// Context implements [grpc.ServerStream].
+func (s scheduledStream) Context() context.Context { return s.ctx }

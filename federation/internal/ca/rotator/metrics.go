@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/scrape"
 )
 
 // Metrics returns the collector of the rotation metrics.
@@ -16,7 +17,7 @@ func (r *Rotator) Metrics() prometheus.Collector {
 	waits := prometheus.NewDesc("federator_ca_waiting",
 		"What rotations are waiting for, by reason: silent, outdated, behind, files, old-client, caches, unsigned, "+
 			"paused, window or crowded.", []string{"level", "region", "reason"}, nil)
-	return collector{[]*prometheus.Desc{left, keys, waits}, func(out chan<- prometheus.Metric) {
+	return scrape.Descs{left, keys, waits}.Collector(func(out chan<- prometheus.Metric) {
 		chain, _ := identity.ParseCertificates(r.Certs.Source.Chain())
 		for i, c := range chain {
 			out <- prometheus.MustNewConstMetric(left, prometheus.GaugeValue, time.Until(c.NotAfter).Seconds(), string(chainLevels[i]))
@@ -36,18 +37,5 @@ func (r *Rotator) Metrics() prometheus.Collector {
 		for labels, n := range waiting {
 			out <- prometheus.MustNewConstMetric(waits, prometheus.GaugeValue, n, labels[:]...)
 		}
-	}}
-}
-
-type collector struct {
-	descriptions []*prometheus.Desc
-	collect      func(chan<- prometheus.Metric)
-}
-
-func (c collector) Collect(out chan<- prometheus.Metric) { c.collect(out) }
-
-func (c collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range c.descriptions {
-		out <- d
-	}
+	})
 }
