@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestADrainWithdrawsTheGatewayMovesItsCallersAndDeletesIt(t *testing.T) {
@@ -78,10 +79,10 @@ func TestTheAuthorityDeletesTheObjectsOfRemovedRegions(t *testing.T) {
 			return []catalog.ObjectKey{catalog.GatewayKey(region, "x"), catalog.LanePageKey(region, 0), {Kind: catalog.KindTunnelGeneration, Name: region}}
 		}
 		for _, key := range append(keys("east"), keys("removed")...) {
-			w.must(w.Write(w.ctx, &state.PutObject{ObjectKey: key, Spec: []byte("{}")}))
+			must.OK(w.t, w.Write(w.ctx, &state.PutObject{ObjectKey: key, Spec: []byte("{}")}))
 		}
 		leader := Leader{Raft: w, Regions: func() []string { return []string{"west", "east"} }, Log: w.logger()}
-		w.must(leader.ForgetRemoved(w.ctx))
+		must.OK(w.t, leader.ForgetRemoved(w.ctx))
 		for region, want := range map[string]bool{"east": false, "removed": true} {
 			for _, key := range keys(region) {
 				if got := read(w, key).Deleted; got != want {

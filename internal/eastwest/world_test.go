@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -65,7 +66,7 @@ func inWorld(t *testing.T, test func(*world)) {
 			w.locked(func() { now = time.Now().Add(w.clockAhead) })
 			return now
 		}
-		w.must(w.Write(ctx, &state.Found{TrustDomain: "x", Region: "west", Epoch: 1, Founder: "f", Authority: true, Replica: catalog.Replica{
+		must.OK(w.t, w.Write(ctx, &state.Found{TrustDomain: "x", Region: "west", Epoch: 1, Founder: "f", Authority: true, Replica: catalog.Replica{
 			Name: "a", Region: "west", Cluster: "west-1", DiskID: "d", PeerAddress: "127.0.0.1:1", Recipient: "age1", PublicKey: []byte("k"), MinProtocol: 1, MaxProtocol: state.Protocol,
 		}}))
 		w.addRemoteRegion("east")
@@ -85,7 +86,7 @@ func (w *world) registrar() *Registrar {
 }
 
 func (w *world) addRemoteRegion(name string) {
-	w.must(w.catalog.Reset(catalog.Snapshot{Region: name, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{
+	must.OK(w.t, w.catalog.Reset(catalog.Snapshot{Region: name, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{
 		{Replica: &catalog.Replica{Name: "a", Region: name, Network: name}},
 		{Object: &catalog.Object{ObjectKey: catalog.GatewayKey(name, "g"), Version: catalog.ObjectVersion{Generation: 1, Region: name}, Spec: []byte(`{"address":"10.0.0.1","advertise":["192.0.2.1:7445"]}`)}},
 	}}, time.Now()))
@@ -167,13 +168,6 @@ func (w *world) expectAlways(d time.Duration, what string, holds func() bool) {
 
 func (w *world) pathIs(want catalog.PathState) func() bool {
 	return func() bool { return w.pathState() == want }
-}
-
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
 }
 
 func (w *world) locked(f func()) {

@@ -11,27 +11,23 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func two() []*x509.Certificate {
-	return []*x509.Certificate{must(identity.NewRoot("a.example", time.Now())).Certificate, must(identity.NewRoot("b.example", time.Now())).Certificate}
+	return []*x509.Certificate{must.Get(identity.NewRoot("a.example", time.Now())).Certificate, must.Get(identity.NewRoot("b.example", time.Now())).Certificate}
 }
 
 // pkcs7 is a SignedData without signers, as openssl crl2pkcs7 writes it.
 func pkcs7(certificates ...[]byte) []byte {
 	tagged := func(class, tag int, content ...[]byte) []byte {
-		return must(asn1.Marshal(asn1.RawValue{Class: class, Tag: tag, IsCompound: true, Bytes: slices.Concat(content...)}))
+		return must.Get(asn1.Marshal(asn1.RawValue{Class: class, Tag: tag, IsCompound: true, Bytes: slices.Concat(content...)}))
 	}
-	oid := func(last int) []byte { return must(asn1.Marshal(asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, last})) }
+	oid := func(last int) []byte {
+		return must.Get(asn1.Marshal(asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, last}))
+	}
 	empty := tagged(0, asn1.TagSet)
-	signed := tagged(0, asn1.TagSequence, must(asn1.Marshal(1)), empty, tagged(0, asn1.TagSequence, oid(1)), tagged(asn1.ClassContextSpecific, 0, certificates...), empty)
+	signed := tagged(0, asn1.TagSequence, must.Get(asn1.Marshal(1)), empty, tagged(0, asn1.TagSequence, oid(1)), tagged(asn1.ClassContextSpecific, 0, certificates...), empty)
 	return tagged(0, asn1.TagSequence, oid(2), tagged(asn1.ClassContextSpecific, 0, signed))
 }
 

@@ -12,20 +12,22 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // openByHand exports a service whose endpoints are written by the test.
 func (s *shop) openByHand(c *cluster, name string, addresses []string) *discoveryv1.EndpointSlice {
 	s.Helper()
 	_, err := c.Core.CoreV1().Services(s.namespace).Create(s.Context(), serviceByHand(name, ""), metav1.CreateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	made, err := c.Core.DiscoveryV1().EndpointSlices(s.namespace).Create(s.Context(), &discoveryv1.EndpointSlice{
 		ObjectMeta:  metav1.ObjectMeta{Name: name + "-1", Labels: map[string]string{discoveryv1.LabelServiceName: name}},
 		AddressType: discoveryv1.AddressTypeIPv4,
 		Ports:       []discoveryv1.EndpointPort{{Name: new("http"), Port: new(int32(80))}},
 		Endpoints:   endpointsByHand(addresses),
 	}, metav1.CreateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	s.export(c, name)
 	return made
 }
@@ -49,20 +51,20 @@ func (s *shop) has(c *cluster, slice *discoveryv1.EndpointSlice, addresses []str
 	s.Helper()
 	slices := c.Core.DiscoveryV1().EndpointSlices(s.namespace)
 	now, err := slices.Get(s.Context(), slice.Name, metav1.GetOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	now.Endpoints = endpointsByHand(addresses)
 	_, err = slices.Update(s.Context(), now, metav1.UpdateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 }
 
 // become changes the Service checkout.
 func (s *shop) become(c *cluster, change func(*corev1.Service)) {
 	s.Helper()
 	now, err := c.Core.CoreV1().Services(s.namespace).Get(s.Context(), "checkout", metav1.GetOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	change(now)
 	_, err = c.Core.CoreV1().Services(s.namespace).Update(s.Context(), now, metav1.UpdateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 }
 
 // lists waits until the import of a service in a cluster lists so many endpoints, and
@@ -98,7 +100,7 @@ func (s *shop) withdraw(c *cluster, service string) {
 func (s *shop) says(want string, args ...string) {
 	s.Helper()
 	out, err := s.federator(s.Context(), args...)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	if !strings.Contains(out, want) {
 		s.Errorf("federator %s: expected it to say %q, found %q", strings.Join(args, " "), want, out)
 	}

@@ -15,6 +15,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -31,7 +32,7 @@ func meshConformance(t *testing.T, f *federation, c *cluster) {
 	crds := filepath.Join(moduleDir(t, root, "sigs.k8s.io/gateway-api"), "config/crd/standard")
 	for _, kind := range []string{"httproutes", "grpcroutes", "referencegrants"} {
 		_, err := f.world.Kubectl(t.Context(), c.name, "apply", "--server-side", "-f", crds+"/gateway.networking.k8s.io_"+kind+".yaml")
-		ok(t, err)
+		must.OK(t, err)
 	}
 	c.injectedSpace(t, "webhook-is-ready")
 
@@ -45,8 +46,8 @@ func meshConformance(t *testing.T, f *federation, c *cluster) {
 	}
 	if *conformanceFlags == "" {
 		report, err := os.ReadFile(dir + "/report.yaml")
-		ok(t, err)
-		ok(t, os.WriteFile(root+"/test/conformance/mesh/report.yaml", report, 0o644))
+		must.OK(t, err)
+		must.OK(t, os.WriteFile(root+"/test/conformance/mesh/report.yaml", report, 0o644))
 	}
 }
 
@@ -74,16 +75,16 @@ func (c *cluster) deleteAfter(t *testing.T, namespaces ...string) {
 // if they are out of date.
 func buildEcho(t *testing.T) controlplane.Image {
 	cache, err := os.UserCacheDir()
-	ok(t, err)
+	must.OK(t, err)
 	module, files := root+"/test/conformance/echo", filepath.Join(cache, "federator", "conformance-echo")
 	programs := files + "/usr/local/bin/"
-	ok(t, os.MkdirAll(programs, 0o755))
+	must.OK(t, os.MkdirAll(programs, 0o755))
 	goIn(t, module, "build", "-trimpath", "-o", programs, "tool")
 	certificates := filepath.Join(moduleDir(t, module, "istio.io/istio"), "tests/testdata/certs/dns")
 	for name, source := range map[string]string{"cert.crt": "cert-chain.pem", "cert.key": "key.pem"} {
 		content, err := os.ReadFile(filepath.Join(certificates, source))
-		ok(t, err)
-		ok(t, os.WriteFile(filepath.Join(files, name), content, 0o644))
+		must.OK(t, err)
+		must.OK(t, os.WriteFile(filepath.Join(files, name), content, 0o644))
 	}
 	return controlplane.Image{Names: []string{echoImage}, Program: programs + "server", Root: files, User: "1338"}
 }
@@ -100,6 +101,6 @@ func goIn(t *testing.T, dir string, args ...string) string {
 	cmd.Dir = dir
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
-	ok(t, err)
+	must.OK(t, err)
 	return string(out)
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/egress/gateway"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -43,7 +44,7 @@ func podsLeaveThroughAnEgressGateway(t *testing.T, f *federation, c *cluster) {
 	}
 	applyGateway := func(allowed string) {
 		file := filepath.Join(t.TempDir(), "gateway.yaml")
-		ok(t, os.WriteFile(file, fmt.Appendf(nil, "{apiVersion: federator.dev/v1alpha1, kind: EgressGateway, metadata: {name: exit}, spec: "+
+		must.OK(t, os.WriteFile(file, fmt.Appendf(nil, "{apiVersion: federator.dev/v1alpha1, kind: EgressGateway, metadata: {name: exit}, spec: "+
 			"{namespaces: [leaving], regions: [{name: us-west, exitAddresses: [%q]}], allowedNetworks: [%s]}}", partner, allowed), 0o600))
 		s.expect("egressgateway/exit", "apply", "-f", file)
 	}

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/controlplane"
@@ -47,7 +48,7 @@ func (e *exposed) operate(c *cluster, args ...string) {
 	e.Helper()
 	e.Logf("%s %s: federator %s", time.Now().Format(time.TimeOnly), c.name, strings.Join(args, " "))
 	_, err := e.federator(e.Context(), append(args, "--context", c.context)...)
-	ok(e.T, err)
+	must.OK(e.T, err)
 }
 
 func (e *exposed) installAndJoin() {
@@ -57,7 +58,7 @@ func (e *exposed) installAndJoin() {
 	e.operate(e.hostPort, "join", "--to", e.balanced.context, "--install", "--expose", "hostport", "--replicas", "1", "--skip-network-check")
 	for _, c := range e.clusters {
 		e.operate(c, "dns", "install", "--yes")
-		ok(e.T, c.makeNamespace(e.Context(), e.namespace))
+		must.OK(e.T, c.makeNamespace(e.Context(), e.namespace))
 	}
 	e.knownAt(e.shared, e.sharedAddresses(e.balancerAddress(e.shared, pod.SharedService), 3)...)
 	e.knownAt(e.balanced, e.ownBalancers(e.balancerAddress)...)
@@ -68,9 +69,9 @@ func (e *exposed) installAndJoin() {
 
 func (e *exposed) moveBalancers() {
 	for _, name := range []string{firstPod, pod.GossipService(firstPod)} {
-		ok(e.T, e.balanced.real.MoveBalancer(e.Context(), namespace, name))
+		must.OK(e.T, e.balanced.real.MoveBalancer(e.Context(), namespace, name))
 	}
-	ok(e.T, e.shared.real.MoveBalancer(e.Context(), namespace, pod.SharedService))
+	must.OK(e.T, e.shared.real.MoveBalancer(e.Context(), namespace, pod.SharedService))
 	e.knownAt(e.balanced, e.ownBalancers(e.balancerAddress)...)
 	e.knownAt(e.shared, e.sharedAddresses(e.balancerAddress(e.shared, pod.SharedService), 3)...)
 	e.healthy()
@@ -79,28 +80,28 @@ func (e *exposed) moveBalancers() {
 // useHostNames has the load balancers report host names, whose addresses then change.
 func (e *exposed) useHostNames() {
 	name := func(c *cluster, service string) string { return c.real.BalancerHostName(namespace, service) }
-	ok(e.T, e.shared.real.SetBalancers(e.Context(), controlplane.BalancersByName))
-	ok(e.T, e.balanced.real.SetBalancers(e.Context(), controlplane.BalancersByName))
+	must.OK(e.T, e.shared.real.SetBalancers(e.Context(), controlplane.BalancersByName))
+	must.OK(e.T, e.balanced.real.SetBalancers(e.Context(), controlplane.BalancersByName))
 	e.knownAt(e.shared, e.sharedAddresses(name(e.shared, pod.SharedService), 3)...)
 	e.knownAt(e.balanced, e.ownBalancers(name)...)
-	ok(e.T, e.shared.real.MoveBalancer(e.Context(), namespace, pod.SharedService))
-	ok(e.T, e.balanced.real.MoveBalancer(e.Context(), namespace, pod.GossipService(firstPod)))
+	must.OK(e.T, e.shared.real.MoveBalancer(e.Context(), namespace, pod.SharedService))
+	must.OK(e.T, e.balanced.real.MoveBalancer(e.Context(), namespace, pod.GossipService(firstPod)))
 	e.healthy()
 }
 
 func (e *exposed) loseSharedBalancer() {
 	c, ctx := e.shared, e.Context()
-	ok(e.T, c.real.SetBalancers(ctx, controlplane.BalancersBlocked))
+	must.OK(e.T, c.real.SetBalancers(ctx, controlplane.BalancersBlocked))
 	e.hasQuorum(c)
 
-	ok(e.T, c.Core.CoreV1().Services(namespace).Delete(ctx, pod.SharedService, metav1.DeleteOptions{}))
+	must.OK(e.T, c.Core.CoreV1().Services(namespace).Delete(ctx, pod.SharedService, metav1.DeleteOptions{}))
 	e.restartAtOnce(c)
 	e.hasQuorum(c)
 	if err := e.problems(ctx, c); err == nil || !strings.Contains(err.Error(), "no-balancer") {
 		e.Errorf("without the Service, check found %v; want the problem no-balancer", err)
 	}
 
-	ok(e.T, c.real.SetBalancers(ctx, controlplane.BalancersByAddress))
+	must.OK(e.T, c.real.SetBalancers(ctx, controlplane.BalancersByAddress))
 	e.operate(c, "install")
 	e.knownAt(c, e.sharedAddresses(e.balancerAddress(c, pod.SharedService), 3)...)
 	e.healthy()
@@ -113,10 +114,10 @@ func (e *exposed) scaleAndChangeMode() {
 	e.knownAt(c, e.sharedAddresses(address, 1)...)
 
 	// New replicas join although their cluster cannot reach the load balancer.
-	ok(e.T, c.real.SetBalancers(ctx, controlplane.BalancersBlocked))
+	must.OK(e.T, c.real.SetBalancers(ctx, controlplane.BalancersBlocked))
 	e.operate(c, "install", "--replicas", "3")
 	e.hasQuorum(c)
-	ok(e.T, c.real.SetBalancers(ctx, controlplane.BalancersByAddress))
+	must.OK(e.T, c.real.SetBalancers(ctx, controlplane.BalancersByAddress))
 	e.knownAt(c, e.sharedAddresses(address, 3)...)
 
 	e.operate(e.balanced, "install", "--expose", "shared-loadbalancer")
@@ -187,7 +188,7 @@ func (e *exposed) healthy() {
 		name := fmt.Sprintf("%s-%d", from.name, e.exports)
 		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}}
 		_, err := from.Core.CoreV1().Services(e.namespace).Create(e.Context(), service, metav1.CreateOptions{})
-		ok(e.T, err)
+		must.OK(e.T, err)
 		e.export(from, name)
 		for _, c := range e.clusters {
 			eventually(e.T, 3*time.Minute, c.name+" to import "+name, func(ctx context.Context) error {
@@ -195,7 +196,7 @@ func (e *exposed) healthy() {
 				return err
 			})
 		}
-		ok(e.T, from.MCS.MulticlusterV1beta1().ServiceExports(e.namespace).Delete(e.Context(), name, metav1.DeleteOptions{}))
+		must.OK(e.T, from.MCS.MulticlusterV1beta1().ServiceExports(e.namespace).Delete(e.Context(), name, metav1.DeleteOptions{}))
 	}
 	for _, c := range e.clusters {
 		eventually(e.T, 3*time.Minute, "check to find nothing in "+c.name, func(ctx context.Context) error { return e.problems(ctx, c) })
@@ -245,12 +246,12 @@ func (e *exposed) restartAtOnce(c *cluster) {
 	e.Helper()
 	pods, ofReplicas := c.Core.CoreV1().Pods(namespace), metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=federator"}
 	list, err := pods.List(e.Context(), ofReplicas)
-	ok(e.T, err)
+	must.OK(e.T, err)
 	old := map[types.UID]bool{}
 	for _, p := range list.Items {
 		old[p.UID] = true
 	}
-	ok(e.T, pods.DeleteCollection(e.Context(), metav1.DeleteOptions{GracePeriodSeconds: new(int64(1))}, ofReplicas))
+	must.OK(e.T, pods.DeleteCollection(e.Context(), metav1.DeleteOptions{GracePeriodSeconds: new(int64(1))}, ofReplicas))
 	eventually(e.T, 3*time.Minute, "the pods to be replaced", func(ctx context.Context) error {
 		list, err := pods.List(ctx, ofReplicas)
 		if err == nil && (len(list.Items) != len(old) || slices.ContainsFunc(list.Items, func(p corev1.Pod) bool { return old[p.UID] })) {

@@ -8,14 +8,16 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // whileCutOff has a cluster lose all packets to and from the others.
 func (m *meshed) whileCutOff(name string, do func()) {
-	defer func() { ok(m.T, m.world.Heal()) }()
+	defer func() { must.OK(m.T, m.world.Heal()) }()
 	for _, c := range m.clusters {
 		if c.name != name {
-			ok(m.T, m.world.Cut(m.cluster(name).real, c.real))
+			must.OK(m.T, m.world.Cut(m.cluster(name).real, c.real))
 		}
 	}
 	do()

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/federator/federator/internal/host/cpuwait"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -106,7 +107,7 @@ func (m *measure) flip() (each []time.Duration, known, still time.Duration) {
 	m.pulse.longest()
 	began := time.Now()
 	updated, err := m.home.Core.DiscoveryV1().EndpointSlices(m.namespace).Update(m.Context(), m.slice, metav1.UpdateOptions{})
-	ok(m.T, err)
+	must.OK(m.T, err)
 	m.slice = updated
 	known = awaitFlip(m.T, m.control, ready).Sub(began)
 	for _, ch := range m.seen {
@@ -187,9 +188,9 @@ type seenFlip struct {
 func (s *shop) flipsOf(c *cluster, label, address string) chan seenFlip {
 	s.Helper()
 	core, err := controlplane.ForWatches(c.config)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	w, err := core.DiscoveryV1().EndpointSlices(s.namespace).Watch(s.Context(), metav1.ListOptions{LabelSelector: label})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	s.Cleanup(w.Stop)
 	out := make(chan seenFlip, 1000)
 	go func() {

@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/pod"
 )
 
@@ -92,7 +93,7 @@ func TestNoTokenStaysInACluster(t *testing.T) {
 		})
 	}
 	init, err := f.clusters[0].Core.CoreV1().ConfigMaps(namespace).Get(t.Context(), pod.InitName, metav1.GetOptions{})
-	ok(t, err)
+	must.OK(t, err)
 	if init.Annotations[pod.FoundedAnnotation] == "" {
 		t.Error("expected a mark on the ConfigMap that founded the trust domain, so that it founds no second one")
 	}
@@ -102,12 +103,12 @@ func TestPodsRunWithoutPrivileges(t *testing.T) {
 	f := need(t)
 	for _, c := range f.clusters {
 		ns, err := c.Core.CoreV1().Namespaces().Get(t.Context(), namespace, metav1.GetOptions{})
-		ok(t, err)
+		must.OK(t, err)
 		if ns.Labels["pod-security.kubernetes.io/enforce"] != "restricted" {
 			t.Errorf("%s: found the labels %v", c.name, ns.Labels)
 		}
 		pods, err := c.Core.CoreV1().Pods(namespace).List(t.Context(), metav1.ListOptions{})
-		ok(t, err)
+		must.OK(t, err)
 		for _, p := range pods.Items {
 			for _, s := range p.Status.ContainerStatuses {
 				if s.RestartCount != 0 {
@@ -128,15 +129,15 @@ func TestAReplicaTakesNoMoreMemoryThanItRequests(t *testing.T) {
 	f := needWorld(t)
 	for _, c := range f.clusters {
 		pods, err := c.Core.CoreV1().Pods(namespace).List(t.Context(), metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=federator"})
-		ok(t, err)
+		must.OK(t, err)
 		for _, p := range pods.Items {
 			if asks := p.Spec.Containers[0].Resources.Requests.Memory().Value(); asks != requested {
 				t.Errorf("%s %s: expected a request of %d bytes, found %d", c.name, p.Name, requested, asks)
 			}
 			memory, err := gauge(t.Context(), p.Status.PodIP, "process_resident_memory_bytes")
-			ok(t, err)
+			must.OK(t, err)
 			cpu, err := gauge(t.Context(), p.Status.PodIP, "process_cpu_seconds_total")
-			ok(t, err)
+			must.OK(t, err)
 			t.Logf("%s %s: %.0f MiB resident, %.1f s of CPU in %s", c.name, p.Name, memory/(1<<20), cpu, time.Since(p.Status.StartTime.Time).Round(time.Second))
 			if memory > requested {
 				t.Errorf("%s %s has %.0f bytes, it requests %d", c.name, p.Name, memory, requested)

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -29,7 +30,7 @@ func podsHaveNames(t *testing.T) {
 	s.resolves(other, all, pods...)
 
 	t.Log("the readiness probe of web-0 fails")
-	ok(t, controlplane.SetReady(t.Context(), pods[0], false))
+	must.OK(t, controlplane.SetReady(t.Context(), pods[0], false))
 	s.resolves(other, zero)
 	s.resolves(other, all, pods[1])
 	s.resolves(other, one, pods[1])
@@ -37,7 +38,7 @@ func podsHaveNames(t *testing.T) {
 	t.Log("pods that are not ready are to be known, too")
 	patch := []byte(`{"spec":{"publishNotReadyAddresses":true}}`)
 	_, err := home.Core.CoreV1().Services(s.namespace).Patch(t.Context(), "web", "application/merge-patch+json", patch, metav1.PatchOptions{})
-	ok(t, err)
+	must.OK(t, err)
 	s.resolves(other, zero, pods[0])
 	s.resolves(other, all, pods...)
 }
@@ -53,7 +54,7 @@ func (s *shop) openStateful(c *cluster, name string, pods int32) {
 			Ports: []corev1.ServicePort{{Name: "http", Port: controlplane.WorkloadPort, TargetPort: intstr.FromInt32(controlplane.WorkloadPort)}},
 		},
 	}, metav1.CreateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	_, err = c.Core.AppsV1().StatefulSets(s.namespace).Create(ctx, &appsv1.StatefulSet{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: appsv1.StatefulSetSpec{
@@ -61,7 +62,7 @@ func (s *shop) openStateful(c *cluster, name string, pods int32) {
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: controlplane.WorkloadSpec()},
 		},
 	}, metav1.CreateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	s.export(c, name)
 }
 

@@ -17,6 +17,7 @@ import (
 
 	federator "github.com/federator/federator/federation"
 	"github.com/federator/federator/internal/test/installed"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -57,35 +58,35 @@ func (r releases) sync(c *cluster, values ...string) {
 	r.Helper()
 	values = append(values, "region="+c.name, "dns.configureCoreDNS=true")
 	out, err := r.helm(c, "upgrade", "--install", "federator", root+"/deploy/chart", "--reuse-values", "--wait", "--timeout", "8m", "--set", strings.Join(values, ","))
-	ok(r.T, err)
+	must.OK(r.T, err)
 	r.Log(out)
 }
 
 // found installs the first cluster, which already has the CRDs of the Multi-Cluster Services API.
 func (r releases) found() {
-	ok(r.T, r.each(r.Context(), func(ctx context.Context, c *cluster) error {
+	must.OK(r.T, r.each(r.Context(), func(ctx context.Context, c *cluster) error {
 		labels := map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}
 		_, err := c.Core.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace, Labels: labels}}, metav1.CreateOptions{})
 		return err
 	}))
 	crds, err := kustomize(r.Context(), root+"/deploy/clusters/crds")
-	ok(r.T, err)
+	must.OK(r.T, err)
 	for i, crd := range crds {
 		if strings.HasSuffix(crd.GetName(), ".multicluster.x-k8s.io") {
-			ok(r.T, r.west.apply(r.Context(), crds[i:i+1]))
+			must.OK(r.T, r.west.apply(r.Context(), crds[i:i+1]))
 		}
 	}
 	_, recipient, err := federator.NewRecoveryKey()
-	ok(r.T, err)
+	must.OK(r.T, err)
 	r.sync(r.west, "trustDomain="+trustDomain, "recoveryRecipient="+recipient)
 }
 
 func (r releases) joinWithSyncedToken() {
 	token, err := r.federator(r.Context(), "token", "create", "--context", r.west.context, "--region", r.central.name, "--cluster", r.central.name)
-	ok(r.T, err)
+	must.OK(r.T, err)
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "federator-join"}, StringData: map[string]string{"token": token}}
 	_, err = r.central.Core.CoreV1().Secrets(namespace).Create(r.Context(), secret, metav1.CreateOptions{})
-	ok(r.T, err)
+	must.OK(r.T, err)
 	r.sync(r.central)
 	r.checkPasses()
 	r.says("is already linked", "join", "--context", r.central.context, "--to", r.west.context)
@@ -106,8 +107,8 @@ func (r releases) checkPasses() {
 }
 
 func (r releases) exportAndResolve() {
-	ok(r.T, r.each(r.Context(), func(ctx context.Context, c *cluster) error { return c.makeNamespace(ctx, r.namespace) }))
-	ok(r.T, r.west.startCaller(r.Context()))
+	must.OK(r.T, r.each(r.Context(), func(ctx context.Context, c *cluster) error { return c.makeNamespace(ctx, r.namespace) }))
+	must.OK(r.T, r.west.startCaller(r.Context()))
 	r.open(r.central, "checkout", 1)
 	eventually(r.T, 4*time.Minute, "a call by name from us-west to eu-central", func(ctx context.Context) error {
 		return r.west.expect(ctx, "http://"+r.name("checkout"), "checkout-eu-central-")
@@ -117,7 +118,7 @@ func (r releases) exportAndResolve() {
 // identities lists when each replica of a cluster joined, which changes if it loses its data.
 func (r releases) identities(c *cluster) string {
 	members, err := c.members(r.Context(), c.name)
-	ok(r.T, err)
+	must.OK(r.T, err)
 	var out strings.Builder
 	for _, m := range members {
 		fmt.Fprintln(&out, m.GetReplica().GetName(), m.GetReplica().GetJoinedAt().AsTime())
@@ -142,7 +143,7 @@ func (r releases) upgrade() {
 		}
 	}
 	init, err := r.west.Core.CoreV1().ConfigMaps(namespace).Get(r.Context(), pod.InitName, metav1.GetOptions{})
-	ok(r.T, err)
+	must.OK(r.T, err)
 	if init.Annotations[pod.FoundedAnnotation] == "" {
 		r.Error("the upgrade removed the record that the trust domain was created")
 	}
@@ -157,9 +158,9 @@ func (r releases) upgrade() {
 func (r releases) loseFirstDisk() {
 	core, before := r.central.Core.CoreV1(), r.identities(r.central)
 	_, err := core.Secrets(namespace).Get(r.Context(), "federator-join", metav1.GetOptions{})
-	ok(r.T, err)
-	ok(r.T, core.PersistentVolumeClaims(namespace).Delete(r.Context(), "data-"+firstPod, metav1.DeleteOptions{}))
-	ok(r.T, core.Pods(namespace).Delete(r.Context(), firstPod, metav1.DeleteOptions{}))
+	must.OK(r.T, err)
+	must.OK(r.T, core.PersistentVolumeClaims(namespace).Delete(r.Context(), "data-"+firstPod, metav1.DeleteOptions{}))
+	must.OK(r.T, core.Pods(namespace).Delete(r.Context(), firstPod, metav1.DeleteOptions{}))
 	eventually(r.T, 6*time.Minute, "the first pod to join again", func(ctx context.Context) error { return r.central.isReady(ctx, firstPod) })
 	if r.identities(r.central) == before {
 		r.Error("the first pod did not join as a new replica")
@@ -170,7 +171,7 @@ func (r releases) remove() {
 	c := r.central
 	r.says("was removed", "unlink", "--context", c.context, "--from", r.west.context, "--drain", "1s", "--yes")
 	_, err := r.helm(c, "uninstall", "federator", "--wait")
-	ok(r.T, err)
+	must.OK(r.T, err)
 	r.says("needs no change", "dns", "delete", "--context", c.context)
 	for _, name := range []string{"federator-coredns-install", "federator-coredns-delete"} {
 		if _, err := c.Core.RbacV1().RoleBindings("kube-system").Get(r.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
@@ -178,8 +179,8 @@ func (r releases) remove() {
 		}
 	}
 	_, err = c.MCS.MulticlusterV1beta1().ServiceExports(r.namespace).Get(r.Context(), "checkout", metav1.GetOptions{})
-	ok(r.T, err)
+	must.OK(r.T, err)
 	_, err = c.dynamic.Resource(schema.GroupVersionResource{Group: "federator.dev", Version: "v1alpha1", Resource: "drills"}).List(r.Context(), metav1.ListOptions{})
-	ok(r.T, err)
+	must.OK(r.T, err)
 	r.says("uninstalled from", "uninstall", "--context", c.context, "--force", "--yes")
 }

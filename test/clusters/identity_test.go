@@ -12,6 +12,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -50,7 +51,7 @@ func (s *shop) startPod(c *cluster, containers ...string) {
 	s.apply(c, s.command(c, "svid", "trust"))
 	s.apply(c, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: checkout}}`)
 	page, err := os.ReadFile(root + "/docs/identity.md")
-	ok(s.T, err)
+	must.OK(s.T, err)
 	_, rest, _ := strings.Cut(string(page), "```yaml\napiVersion: v1\nkind: Pod\n")
 	pod, _, found := strings.Cut(rest, "  containers:\n")
 	if !found {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // get returns the body of a response with status 200. Each call has a connection of its own.
@@ -54,7 +56,7 @@ func TestAGatewayUsesMTLSAndFailsOverToAnotherRegion(t *testing.T) {
 	here := west.injectedSpace(t, s.namespace)
 	central.injectedSpace(t, s.namespace)
 	t.Cleanup(func() { // before the namespaces are deleted
-		ok(t, f.each(context.Background(), s.clear))
+		must.OK(t, f.each(context.Background(), s.clear))
 	})
 	west.useSmallGateways(t)
 	s.open(west, "web", 1)

@@ -21,6 +21,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/link"
 )
 
@@ -29,7 +30,7 @@ func (f *federation) installIngress(t *testing.T, c *cluster) {
 	t.Helper()
 	_, err := f.federator(t.Context(), "install", "--context", c.context, "--trust-domain", trustDomain,
 		"--recovery-key-file", t.TempDir()+"/recovery.key", "--replicas", "1", "--ingress", "--ingress-envoy-image", envoyImage)
-	ok(t, err)
+	must.OK(t, err)
 }
 
 // installGatewayAPI applies the CRDs of a channel.

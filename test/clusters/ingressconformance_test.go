@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/test/controlplane"
@@ -22,12 +23,12 @@ var conformanceSample = []string{
 
 func gatewayConformance(t *testing.T, f *federation, c *cluster) {
 	// Retries are not in the standard channel yet.
-	ok(t, c.installGatewayAPI(t.Context(), "experimental"))
+	must.OK(t, c.installGatewayAPI(t.Context(), "experimental"))
 	f.installIngress(t, c)
 	flags := strings.Fields(*conformanceFlags)
 	if len(flags) == 0 {
 		report, err := filepath.Abs(root + "/test/conformance/gateway/report.yaml")
-		ok(t, err)
+		must.OK(t, err)
 		flags = []string{"-report-output", report}
 	}
 	f.runGatewaySuite(t, c, append(flags, "-test.v")...)
@@ -45,7 +46,7 @@ func TestASampleOfTheGatewayConformanceSuite(t *testing.T) {
 func (f *federation) runGatewaySuite(t *testing.T, c *cluster, flags ...string) {
 	// The programs stay in the user's cache, where Go links them again only if they are out of date.
 	cache, err := os.UserCacheDir()
-	ok(t, err)
+	must.OK(t, err)
 	module, programs := root+"/test/conformance", filepath.Join(cache, "federator", "conformance-gateway")
 	goIn(t, module, "test", "-trimpath", "-c", "-o", programs+"/suite", "./gateway")
 	goIn(t, module, "build", "-trimpath", "-o", programs+"/", "tool")
@@ -55,8 +56,8 @@ func (f *federation) runGatewaySuite(t *testing.T, c *cluster, flags ...string) 
 		{Names: []string{"registry.k8s.io/coredns/coredns:v1.12.2"}, Program: f.world.Program("coredns")},
 	} {
 		tar := filepath.Join(t.TempDir(), "image.tar")
-		ok(t, controlplane.WriteImage(tar, image))
-		ok(t, c.real.Load(t.Context(), tar))
+		must.OK(t, controlplane.WriteImage(tar, image))
+		must.OK(t, c.real.Load(t.Context(), tar))
 	}
 	c.useSmallGateways(t)
 

@@ -21,6 +21,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -57,19 +58,19 @@ func ingressFromInstallationToRemoval(t *testing.T, f *federation, c *cluster) {
 func (s *ingressStory) applyExample(heading string) {
 	s.Helper()
 	page, err := os.ReadFile(root + "/docs/ingress.md")
-	ok(s.T, err)
+	must.OK(s.T, err)
 	_, section, _ := strings.Cut(string(page), "\n### "+heading+"\n")
 	_, example, _ := strings.Cut(section, "```yaml\n")
 	example, _, _ = strings.Cut(example, "```")
 	for object := range strings.SplitSeq(example, "---\n") {
-		ok(s.T, s.tryApply(object))
+		must.OK(s.T, s.tryApply(object))
 	}
 }
 
 func (s *ingressStory) kubectl(args ...string) string {
 	s.Helper()
 	out, err := s.f.world.Kubectl(s.Context(), s.name, append([]string{"--namespace", s.namespace}, args...)...)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	return out
 }
 
@@ -97,7 +98,7 @@ func (s *ingressStory) reports(code string) {
 
 func (s *ingressStory) start() {
 	s.reports("ingress-crds")
-	ok(s.T, s.installGatewayAPI(s.Context(), "standard"))
+	must.OK(s.T, s.installGatewayAPI(s.Context(), "standard"))
 	s.useSmallGateways(s.T)
 	(&shop{s.T, s.f, s.namespace}).run(s.cluster, "web", 1)
 	s.kubectl("rollout", "status", "deployment/web-"+s.name, "--timeout=2m")
@@ -121,12 +122,12 @@ func (s *ingressStory) gatewayPods() string {
 // issue writes the listener's Secret, as cert-manager would.
 func (s *ingressStory) issue(serial int64) {
 	key, err := identity.NewKey()
-	ok(s.T, err)
+	must.OK(s.T, err)
 	template := &x509.Certificate{SerialNumber: big.NewInt(serial), DNSNames: []string{shopHost}, NotAfter: time.Now().Add(time.Hour)}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	der, err := identity.MarshalKey(key)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	s.apply(`{apiVersion: v1, kind: Secret, type: %s, metadata: {name: shop-example-com}, stringData: {tls.crt: %q, tls.key: %q}}`,
 		corev1.SecretTypeTLS, identity.PEM(certificate), identity.KeyPEM(der))
 }
@@ -225,7 +226,7 @@ func (s *ingressStory) underLoad(action func()) {
 	}()
 	action()
 	cancel()
-	ok(s.T, <-failure)
+	must.OK(s.T, <-failure)
 }
 
 func (s *ingressStory) pods() []string {
@@ -254,7 +255,7 @@ func (s *ingressStory) withoutController() {
 		s.kubectl("--namespace", namespace, "scale", "deployment/federator-ingress", "--replicas=0")
 		s.reports("ingress-controller")
 		s.kubectl("--namespace", namespace, "delete", "pod", firstPod)
-		ok(s.T, s.podReady(s.Context(), firstPod))
+		must.OK(s.T, s.podReady(s.Context(), firstPod))
 		s.issue(3)
 		s.serves(2)
 		s.kubectl("--namespace", namespace, "scale", "deployment/federator-ingress", "--replicas=1")
@@ -264,7 +265,7 @@ func (s *ingressStory) withoutController() {
 
 func (s *ingressStory) remove() {
 	_, err := s.f.federator(s.Context(), "install", "--context", s.context, "--ingress=false")
-	ok(s.T, err)
+	must.OK(s.T, err)
 	eventually(s.T, time.Minute, "the roles and the class to go", func(context.Context) error {
 		if left := s.kubectl("get", "clusterroles,gatewayclasses", "-o", "name"); strings.Contains(left, "ingress") || strings.Contains(left, "gateway") {
 			return errors.New("found " + left)
@@ -273,7 +274,7 @@ func (s *ingressStory) remove() {
 	})
 	s.reports("ingress-disabled")
 	_, err = s.f.federator(s.Context(), "uninstall", "--context", s.context, "--yes")
-	ok(s.T, err)
+	must.OK(s.T, err)
 	if status := s.kubectl("get", "gateways,httproutes", "-o", "jsonpath={.items[*].status}"); strings.Contains(status, "observedGeneration") {
 		s.Errorf("expected no status of federator, found %s", status)
 	}

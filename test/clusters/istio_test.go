@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -29,7 +30,7 @@ type movedApplication struct {
 func TestAnApplicationForIstioBehavesAlikeAfterItsConversion(t *testing.T) {
 	f := openClustersWithIngress(t)
 	program := filepath.Join(t.TempDir(), "podprogram")
-	ok(t, controlplane.BuildStatic(t.Context(), "podprogram", program))
+	must.OK(t, controlplane.BuildStatic(t.Context(), "podprogram", program))
 	f.loadImage(t, controlplane.Image{Names: []string{programImage}, Program: program})
 	converted := convertForTest(t, f)
 	var applications []movedApplication
@@ -40,7 +41,7 @@ func TestAnApplicationForIstioBehavesAlikeAfterItsConversion(t *testing.T) {
 		applications = append(applications, movedApplication{space: c.injectedSpace(t, "moved")})
 		kubectl := func(args ...string) {
 			_, err := f.world.Kubectl(context.Background(), name, args...)
-			ok(t, err)
+			must.OK(t, err)
 		}
 		kubectl("apply", "-n", "moved", "-f", "testdata/istio/application.yaml")
 		t.Cleanup(func() { kubectl("delete", "--ignore-not-found", "-f", converted) })
@@ -74,7 +75,7 @@ func TestAnApplicationForIstioBehavesAlikeAfterItsConversion(t *testing.T) {
 // openClustersWithIngress returns two clusters with sidecars and ingress. Only one of the shared federation's has ingress.
 func openClustersWithIngress(t *testing.T) *federation {
 	f := ownWorld(t, controlplane.Options{Clusters: []string{"us-west", "eu-central"}, LoadBalancers: true})
-	ok(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error {
+	must.OK(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error {
 		if err := c.installGatewayAPI(ctx, "standard"); err != nil {
 			return err
 		}
@@ -90,7 +91,7 @@ func openClustersWithIngress(t *testing.T) *federation {
 		}
 		return c.startCaller(ctx)
 	}))
-	ok(t, f.join(t.Context(), f.clusters[1]))
+	must.OK(t, f.join(t.Context(), f.clusters[1]))
 	return f
 }
 
@@ -105,7 +106,7 @@ func convertForTest(t *testing.T, f *federation) string {
 		t.Fatalf("want one warning, got:\n%s", remarks)
 	}
 	file := filepath.Join(t.TempDir(), "converted.yaml")
-	ok(t, os.WriteFile(file, out, 0o600))
+	must.OK(t, os.WriteFile(file, out, 0o600))
 	return file
 }
 

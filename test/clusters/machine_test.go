@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -27,24 +28,24 @@ func TestAMachineCallsAPodAndIsCalledByOne(t *testing.T) {
 	f := needWorld(t)
 	s, west, machine := newShop(t, f, "machines"), f.cluster("us-west"), f.cluster("asia-east").real
 	here := west.injectedSpace(t, s.namespace)
-	t.Cleanup(func() { ok(t, f.each(context.Background(), s.clear)) }) // before the namespace is deleted
+	t.Cleanup(func() { must.OK(t, f.each(context.Background(), s.clear)) }) // before the namespace is deleted
 	s.open(west, "web", 1)
 	client := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "client"}, Spec: controlplane.SteadyWorkloadSpec()}
 	_, err := west.Core.CoreV1().Pods(s.namespace).Create(t.Context(), client, metav1.CreateOptions{})
-	ok(t, err)
+	must.OK(t, err)
 
 	admin := func(args ...string) string {
 		t.Helper()
 		out, err := f.federator(context.Background(), append(args, "--context", west.context)...)
-		ok(t, err)
+		must.OK(t, err)
 		return out
 	}
 	dir, address := filepath.Join(f.dir, "machine"), machine.NodeAddress().String()
-	ok(t, os.Mkdir(dir, 0o700))
+	must.OK(t, os.Mkdir(dir, 0o700))
 	token := admin("svid", "token", "create", s.namespace+"/ledger", "--service", s.namespace+"/ledger", "--cidr", address)
-	ok(t, os.WriteFile(dir+"/token", []byte(token), 0o600))
-	ok(t, os.WriteFile(dir+"/index.html", []byte("ledger on a machine"), 0o600))
-	ok(t, os.WriteFile(dir+"/resolv.conf", []byte("nameserver 127.0.0.1\n"), 0o644))
+	must.OK(t, os.WriteFile(dir+"/token", []byte(token), 0o600))
+	must.OK(t, os.WriteFile(dir+"/index.html", []byte("ledger on a machine"), 0o600))
+	must.OK(t, os.WriteFile(dir+"/resolv.conf", []byte("nameserver 127.0.0.1\n"), 0o644))
 	meshed := func(args ...string) []string {
 		return append([]string{
 			"unshare", "--mount", "sh", "-ec", `mount --bind "$0/resolv.conf" /etc/resolv.conf; exec "$@"`, dir, // no query leaves the node
@@ -88,7 +89,7 @@ func TestAMachineCallsAPodAndIsCalledByOne(t *testing.T) {
 func serveOnNode(t *testing.T, node *controlplane.Cluster, dir string, argv []string) {
 	script := []string{"sh", "-c", `echo $$ >"$0/pid"; exec "$@" >"$0/log" 2>&1`, dir}
 	cmd := node.OnNode(context.Background(), append(script, argv...)...)
-	ok(t, cmd.Start())
+	must.OK(t, cmd.Start())
 	t.Cleanup(func() {
 		if node.OnNode(context.Background(), "sh", "-c", `kill "$(cat "$0/pid")"`, dir).Run() != nil {
 			_ = cmd.Process.Signal(syscall.SIGKILL) // it has not started, or has ended

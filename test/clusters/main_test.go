@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -35,18 +36,11 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func ok(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // eventually ends the test unless try succeeds within the limit. It logs a wait of more than a second.
 func eventually(t *testing.T, within time.Duration, what string, try func(context.Context) error) {
 	t.Helper()
 	began, last := time.Now(), error(nil)
-	ok(t, controlplane.Until(t.Context(), within, what, func(ctx context.Context) error {
+	must.OK(t, controlplane.Until(t.Context(), within, what, func(ctx context.Context) error {
 		err := try(ctx)
 		if err != nil {
 			last = err

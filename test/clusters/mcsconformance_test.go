@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -25,8 +26,8 @@ func mcsConformance(t *testing.T, f *federation) {
 	dir := t.TempDir()
 	const module = root + "/test/conformance/mcs"
 	goIn(t, module, "test", "-trimpath", "-c", "-o", dir+"/suite")
-	ok(t, controlplane.WriteDebianImage(t.Context(), dir+"/image.tar", mcsImage))
-	ok(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.real.Load(ctx, dir+"/image.tar") }))
+	must.OK(t, controlplane.WriteDebianImage(t.Context(), dir+"/image.tar", mcsImage))
+	must.OK(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.real.Load(ctx, dir+"/image.tar") }))
 
 	flags := strings.Fields(*conformanceFlags)
 	cmd := exec.CommandContext(t.Context(), dir+"/suite", append([]string{
@@ -40,7 +41,7 @@ func mcsConformance(t *testing.T, f *federation) {
 	}
 	if len(flags) == 0 {
 		report, err := os.ReadFile(dir + "/report.yaml")
-		ok(t, err)
-		ok(t, os.WriteFile(module+"/report.yaml", report, 0o644))
+		must.OK(t, err)
+		must.OK(t, os.WriteFile(module+"/report.yaml", report, 0o644))
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -50,7 +51,7 @@ func newMeshed(t *testing.T, f *federation, namespace string) *meshed {
 	}
 	// What is printed for one cluster is applied in the others.
 	printed := filepath.Join(m.dir, namespace+".yaml")
-	ok(t, os.WriteFile(printed, []byte(m.mesh(m.clusters[0], "checkout")), 0o600))
+	must.OK(t, os.WriteFile(printed, []byte(m.mesh(m.clusters[0], "checkout")), 0o600))
 	m.mesh(m.clusters[0], "checkout", "--apply")
 	for _, c := range m.clusters[1:] {
 		m.kubectl(c, "apply", "--server-side", "--field-manager", "federator-mesh", "-f", printed)
@@ -110,13 +111,13 @@ func (m *meshed) require(service, caller string) {
 func (m *meshed) kubectl(c *cluster, args ...string) string {
 	m.Helper()
 	out, err := m.world.Kubectl(m.Context(), c.name, append([]string{"-n", m.namespace}, args...)...)
-	ok(m.T, err)
+	must.OK(m.T, err)
 	return out
 }
 
 func (m *meshed) pods(c *cluster, deployment string, n int) {
 	_, err := c.Core.AppsV1().Deployments(m.namespace).Patch(m.Context(), deployment, "application/merge-patch+json", fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, n), metav1.PatchOptions{})
-	ok(m.T, err)
+	must.OK(m.T, err)
 }
 
 // running waits for the one pod of a Deployment.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -41,7 +42,7 @@ func openTwoNetworks(t *testing.T) twoNetworks {
 		Clusters: []string{"us-west", "eu-central"}, LoadBalancers: true, HostPorts: true, SeparateNetworks: true, SamePodCIDR: true,
 	})
 	curl, err := exec.LookPath("curl")
-	ok(t, err)
+	must.OK(t, err)
 	n := twoNetworks{&meshed{shop: &shop{t, f, "shop"}}, f.clusters[0], f.clusters[1]}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -98,11 +99,11 @@ func TestNetworksFromEmptyClustersToCallsAndRemoval(t *testing.T) {
 func (n twoNetworks) callWithCurl() {
 	for _, c := range n.clusters {
 		n.succeeds("", "dns install --yes --context "+c.context)
-		ok(n.T, c.makeNamespace(n.Context(), n.namespace))
+		must.OK(n.T, c.makeNamespace(n.Context(), n.namespace))
 	}
 	n.run(n.central, "web", 2)
 	n.succeeds("exported", "export web -n shop --context eu-central")
-	ok(n.T, n.west.startCaller(n.Context()))
+	must.OK(n.T, n.west.startCaller(n.Context()))
 	n.kubectl(n.west, "run", "curl", "--image", curlImage, "--restart", "Never", "--",
 		"-fsS", "--max-time", "5", "--retry", "100", "--retry-all-errors", "--retry-delay", "2", "http://"+n.name("web"))
 	eventually(n.T, 5*time.Minute, "curl to succeed in us-west", func(ctx context.Context) error {
@@ -208,9 +209,9 @@ func (n twoNetworks) restartGateways(grpc client) {
 	for _, c := range n.clusters {
 		n.losing(0, "a rolling restart of the gateways in "+c.name, func() {
 			old, err := n.gatewayPods(n.Context(), c)
-			ok(n.T, err)
+			must.OK(n.T, err)
 			_, err = n.world.Kubectl(n.Context(), c.name, "-n", namespace, "rollout", "restart", "deployment", gateways)
-			ok(n.T, err)
+			must.OK(n.T, err)
 			eventually(n.T, 5*time.Minute, "the old gateways in "+c.name+" to be gone", func(ctx context.Context) error {
 				names, err := n.gatewayPods(ctx, c)
 				if slices.ContainsFunc(names, func(name string) bool { return slices.Contains(old, name) }) {
@@ -239,13 +240,13 @@ func (n twoNetworks) moreCalls(c client, count int) {
 // pauseReplicas stops every replica of both clusters. The gateways must stay ready, and keep carrying calls.
 func (n twoNetworks) pauseReplicas(grpc client) {
 	n.losing(0, "all replicas down", func() {
-		ok(n.T, n.each(n.Context(), func(ctx context.Context, c *cluster) error {
+		must.OK(n.T, n.each(n.Context(), func(ctx context.Context, c *cluster) error {
 			_, err := n.world.Kubectl(ctx, c.name, "-n", namespace, "scale", "statefulset", statefulSet, "--replicas=0")
 			return errors.Join(err, controlplane.Until(ctx, 3*time.Minute, "the replicas to stop", func(ctx context.Context) error { return c.areReady(ctx, 0) }))
 		}))
 		n.moreCalls(grpc, 50) // longer than it takes the readiness probe to fail
 		n.webAnswers()
-		ok(n.T, n.each(n.Context(), func(ctx context.Context, c *cluster) error { _, err := n.gatewayPods(ctx, c); return err }))
+		must.OK(n.T, n.each(n.Context(), func(ctx context.Context, c *cluster) error { _, err := n.gatewayPods(ctx, c); return err }))
 	})
 	for _, c := range n.clusters {
 		n.succeeds("with 2 gateway(s)", "install --replicas 3 --context "+c.context)

@@ -8,18 +8,19 @@ import (
 	"testing"
 
 	federator "github.com/federator/federator/federation"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // The first cluster starts without a network, as in an existing federation.
 func TestNetworksAreAddedToAHelmInstallation(t *testing.T) {
 	n := openTwoNetworks(t)
 	r := releases{n.shop, n.west, n.central}
-	ok(t, n.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.makeNamespace(ctx, namespace) }))
+	must.OK(t, n.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.makeNamespace(ctx, namespace) }))
 	_, recipient, err := federator.NewRecoveryKey()
-	ok(t, err)
+	must.OK(t, err)
 	r.sync(n.west, "replicas=1", "trustDomain="+trustDomain, "recoveryRecipient="+recipient)
 	_, err = r.helm(n.central, "install", "federator", root+"/deploy/chart", "--set", "region=eu-central,replicas=1,network=gcp-eu")
-	ok(t, err)
+	must.OK(t, err)
 	n.fails("set network=default and expose=shared-loadbalancer", "join --context eu-central --to us-west")
 
 	r.sync(n.west, "network=default")

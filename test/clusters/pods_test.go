@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -20,8 +21,8 @@ func TestAPodThatComesBackElsewhereIsKnownInAllClusters(t *testing.T) {
 	f := need(t)
 	home, pods := f.cluster("asia-east"), f.cluster("asia-east").Core.CoreV1().Pods(namespace)
 	old, err := pods.Get(t.Context(), firstPod, metav1.GetOptions{})
-	ok(t, err)
-	ok(t, pods.Delete(t.Context(), firstPod, metav1.DeleteOptions{}))
+	must.OK(t, err)
+	must.OK(t, pods.Delete(t.Context(), firstPod, metav1.DeleteOptions{}))
 	eventually(t, 2*time.Minute, "the pod to come back", func(ctx context.Context) error {
 		p, err := pods.Get(ctx, firstPod, metav1.GetOptions{})
 		if err == nil && (p.UID == old.UID || p.Status.PodIP == "") {
@@ -34,7 +35,7 @@ func TestAPodThatComesBackElsewhereIsKnownInAllClusters(t *testing.T) {
 	})
 	home.replicasReady(t, replicas)
 	f.allKnow(t, home, replicas)
-	ok(t, f.quiet(t.Context()))
+	must.OK(t, f.quiet(t.Context()))
 }
 
 func TestReplicasThatAreScaledAwayLeaveAndComeBackAsNewOnes(t *testing.T) {
@@ -49,14 +50,14 @@ func TestReplicasThatAreScaledAwayLeaveAndComeBackAsNewOnes(t *testing.T) {
 	}
 	home.scaleFederator(t, replicas) // its disk is still there, of a replica that has left
 	f.allKnow(t, home, replicas)
-	ok(t, f.quiet(t.Context()))
+	must.OK(t, f.quiet(t.Context()))
 }
 
 // scaleFederator says how many replicas a cluster is to have, and waits for them.
 func (c *cluster) scaleFederator(t *testing.T, want int32) {
 	t.Helper()
 	_, err := c.Core.AppsV1().StatefulSets(namespace).Patch(t.Context(), statefulSet, "application/merge-patch+json", fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, want), metav1.PatchOptions{})
-	ok(t, err)
+	must.OK(t, err)
 	c.replicasReady(t, want)
 }
 

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/controlplane"
@@ -206,7 +207,7 @@ func (s policySite) file(p kubectlPolicy, spec string) string {
 		metadata += ", namespace: " + policyNamespace
 	}
 	path := filepath.Join(s.TempDir(), "policy.yaml")
-	ok(s.T, os.WriteFile(path, fmt.Appendf(nil, "apiVersion: federator.dev/v1alpha1\nkind: %s\nmetadata: {%s}\nspec: %s\n", p.kind, metadata, spec), 0o600))
+	must.OK(s.T, os.WriteFile(path, fmt.Appendf(nil, "apiVersion: federator.dev/v1alpha1\nkind: %s\nmetadata: {%s}\nspec: %s\n", p.kind, metadata, spec), 0o600))
 	return path
 }
 

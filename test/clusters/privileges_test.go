@@ -20,6 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -88,13 +89,13 @@ func (c *cluster) grants(ctx context.Context) ([]grant, error) {
 func (c *cluster) requests(t *testing.T) (all []request) {
 	t.Helper()
 	text, err := os.ReadFile(c.real.AuditLog())
-	ok(t, err)
+	must.OK(t, err)
 	for line := range bytes.Lines(text) {
 		if !bytes.HasSuffix(line, []byte("\n")) {
 			break // still being written
 		}
 		var r request
-		ok(t, json.Unmarshal(line, &r))
+		must.OK(t, json.Unmarshal(line, &r))
 		if r.User.Username == "system:serviceaccount:"+namespace+":federator" && r.ObjectRef != nil {
 			all = append(all, r)
 		}
@@ -123,7 +124,7 @@ func TestEverythingThatIsGrantedIsUsedAndNothingElseIsAskedFor(t *testing.T) {
 	used, unused := map[grant]int{}, map[grant]bool{}
 	for _, c := range f.clusters {
 		granted, err := c.grants(t.Context())
-		ok(t, err)
+		must.OK(t, err)
 		for _, g := range granted {
 			// These are checked within other requests; test/kube shows that they are needed.
 			// It also shows that those of routes and their policies are used.
@@ -193,7 +194,7 @@ func (s *shop) live() {
 	s.gone(home, "checkout")
 	taken := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{Name: name}, AddressType: discoveryv1.AddressTypeIPv4}
 	_, err := slices.Create(s.Context(), taken, metav1.CreateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	s.export(home, "checkout")
 	s.until(home, "an Event about the slice of somebody else", func(ctx context.Context) error {
 		events, err := home.Core.CoreV1().Events(s.namespace).List(ctx, metav1.ListOptions{FieldSelector: "reason=ForeignObject"})
@@ -218,7 +219,7 @@ func (s *shop) turnHeadless(home, other *cluster) {
 		return home.MCS.MulticlusterV1beta1().ServiceImports(s.namespace).Get(ctx, "checkout", metav1.GetOptions{})
 	}
 	_, err := other.Core.CoreV1().Services(s.namespace).Create(s.Context(), serviceByHand("checkout", corev1.ClusterIPNone), metav1.CreateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	s.export(other, "checkout")
 	s.until(home, "the import to be of two clusters", func(ctx context.Context) error {
 		i, err := imported(ctx)
@@ -227,7 +228,7 @@ func (s *shop) turnHeadless(home, other *cluster) {
 		}
 		return err
 	})
-	ok(s.T, home.MCS.MulticlusterV1beta1().ServiceExports(s.namespace).Delete(s.Context(), "checkout", metav1.DeleteOptions{}))
+	must.OK(s.T, home.MCS.MulticlusterV1beta1().ServiceExports(s.namespace).Delete(s.Context(), "checkout", metav1.DeleteOptions{}))
 	s.until(home, "the import to be headless", func(ctx context.Context) error {
 		i, err := imported(ctx)
 		if err == nil && i.Spec.Type != mcs.Headless {

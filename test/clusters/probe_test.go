@@ -13,6 +13,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -43,7 +44,7 @@ func TestProbeCallsEveryClusterWithMTLSAndLeavesNothing(t *testing.T) {
 	if !strings.Contains(string(out), "ok in "+both+": calls between injected pods use mTLS") || strings.Contains(string(out), "(probe") {
 		t.Error("the probe has not passed")
 	}
-	ok(t, f.probeIsGone(t.Context()))
+	must.OK(t, f.probeIsGone(t.Context()))
 }
 
 func TestProbeNamesTheStepThatFails(t *testing.T) {
@@ -51,10 +52,10 @@ func TestProbeNamesTheStepThatFails(t *testing.T) {
 	f := need(t)
 	broken := f.clusters[1]
 	_, err := f.federator(t.Context(), "dns", "delete", "--yes", "--context", broken.context)
-	ok(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() {
 		_, err := f.federator(context.Background(), "dns", "install", "--yes", "--context", broken.context)
-		ok(t, err)
+		must.OK(t, err)
 	})
 	out, err := probeCommand(t, f, "--probe-timeout", "30s").CombinedOutput()
 	t.Logf("%s", out)
@@ -62,7 +63,7 @@ func TestProbeNamesTheStepThatFails(t *testing.T) {
 	if err == nil || !strings.Contains(string(out), want) || strings.Count(string(out), "(probe") != 1 {
 		t.Errorf("got %v, want one problem of the probe: %s", err, want)
 	}
-	ok(t, f.probeIsGone(t.Context()))
+	must.OK(t, f.probeIsGone(t.Context()))
 }
 
 func TestProbeLeavesNothingWhenItIsStopped(t *testing.T) {
@@ -71,7 +72,7 @@ func TestProbeLeavesNothingWhenItIsStopped(t *testing.T) {
 	for _, signal := range []os.Signal{os.Interrupt, os.Kill} {
 		name := "probe-" + signal.String()
 		cmd := probeCommand(t, f, "--probe-namespace", name, "--probe-timeout", "20s") // its pods live for 160 s
-		ok(t, cmd.Start())
+		must.OK(t, cmd.Start())
 		for _, c := range f.clusters[:2] {
 			eventually(t, time.Minute, "the probe's pod", func(ctx context.Context) error {
 				pod, err := c.Core.CoreV1().Pods(name).Get(ctx, "plain", metav1.GetOptions{})
@@ -81,7 +82,7 @@ func TestProbeLeavesNothingWhenItIsStopped(t *testing.T) {
 				return err
 			})
 		}
-		ok(t, cmd.Process.Signal(signal))
+		must.OK(t, cmd.Process.Signal(signal))
 		if err := cmd.Wait(); err == nil {
 			t.Errorf("the probe succeeded after the signal %s", signal)
 		}

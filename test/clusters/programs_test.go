@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -75,7 +76,7 @@ func startApplication(t *testing.T) *application {
 		loadDebianImage(t, c)
 	}
 	_, err := f.federator(t.Context(), "install", "--context", c.context, "--replicas", fmt.Sprint(replicas))
-	ok(t, err)
+	must.OK(t, err)
 	c.injectedSpace(t, "trial") // waits for the webhook
 	a := &application{space: c.plainSpace(t, "shop"), federation: f, legacy: c.plainSpace(t, "legacy")}
 	a.kubectl("apply", "-f", "testdata/programs.yaml")
@@ -88,8 +89,8 @@ func startApplication(t *testing.T) *application {
 
 func loadDebianImage(t *testing.T, c *cluster) {
 	image := filepath.Join(t.TempDir(), "debian.tar")
-	ok(t, controlplane.WriteSampleImage(t.Context(), image))
-	ok(t, c.real.Load(t.Context(), image))
+	must.OK(t, controlplane.WriteSampleImage(t.Context(), image))
+	must.OK(t, c.real.Load(t.Context(), image))
 }
 
 // expect lets the test go on after an error, because the steps before the next one take minutes.
@@ -193,7 +194,7 @@ func (a *application) awaitRollout(deployments ...string) {
 func (a *application) pod(deployment string) *corev1.Pod {
 	a.Helper()
 	pods, err := a.Core.CoreV1().Pods(a.namespace).List(a.Context(), metav1.ListOptions{LabelSelector: "app=" + deployment})
-	ok(a.T, err)
+	must.OK(a.T, err)
 	if len(pods.Items) == 0 {
 		a.Fatalf("Deployment %s has no pod", deployment)
 	}
@@ -229,7 +230,7 @@ func (a *application) awaitDenial(from space, pod string, p program) {
 // rotateRoot returns when the old root is no longer trusted.
 func (a *application) rotateRoot() {
 	status, err := a.tryFederator(a.Context(), "ca", "status")
-	ok(a.T, err)
+	must.OK(a.T, err)
 	old := regexp.MustCompile(`(?m)^root +(\w+) +active`).FindStringSubmatch(status)
 	if old == nil {
 		a.Fatalf("found no root in:\n%s", status)

@@ -16,6 +16,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -118,7 +119,7 @@ type steadyLoad struct {
 
 func (a *application) startLoad() *steadyLoad {
 	front, err := a.Core.CoreV1().Services(a.namespace).Get(a.Context(), "front", metav1.GetOptions{})
-	ok(a.T, err)
+	must.OK(a.T, err)
 	address := net.JoinHostPort(a.pod("front").Status.HostIP, fmt.Sprint(front.Spec.Ports[0].NodePort))
 	l := &steadyLoad{application: a}
 	var senders sync.WaitGroup

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -35,7 +36,7 @@ const portableDeployment = `{apiVersion: apps/v1, kind: Deployment, metadata: {n
 // cluster with two nodes, the callers are on one and the server on the other.
 func (h hosted) startApplications() {
 	policy := filepath.Join(h.dir, "policy.yaml")
-	ok(h.T, os.WriteFile(policy, []byte("kind: Policy\nname: default\nspec: {ramp: 1s}\n"), 0o600))
+	must.OK(h.T, os.WriteFile(policy, []byte("kind: Policy\nname: default\nspec: {ramp: 1s}\n"), 0o600))
 	h.command(h.clusters[0], "policy", "apply", "-f", policy)
 	for _, c := range h.clusters {
 		c.injectedSpace(h.T, h.namespace)
@@ -90,7 +91,7 @@ func (h hosted) whileNotReady(c *cluster, do func()) {
 	setReady := func(ready bool) {
 		pod := h.pod(c, webServer)
 		_, err := c.execIn(h.Context(), h.namespace, pod.Name, "app", "/program", "ready", fmt.Sprint(ready))
-		ok(h.T, err)
+		must.OK(h.T, err)
 	}
 	setReady(false)
 	do()

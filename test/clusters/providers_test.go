@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	federator "github.com/federator/federator/federation"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -98,7 +99,7 @@ func testProviders(t *testing.T, with installer, providers ...provider) {
 	h.checkPasses()
 
 	for _, c := range h.clusters {
-		ok(t, c.real.Tag(t.Context(), imageRepository+":dev", imageRepository+":"+nextTag))
+		must.OK(t, c.real.Tag(t.Context(), imageRepository+":dev", imageRepository+":"+nextTag))
 		if h.providers[c].profile.AdmissionsEnforcer {
 			c.letEnforcerEditWebhook(t)
 		}
@@ -122,7 +123,7 @@ func openProviders(t *testing.T, providers []provider) hosted {
 	h := hosted{&shop{t, f, "shop"}, map[*cluster]provider{}}
 	for i, c := range f.clusters {
 		h.providers[c] = providers[i]
-		ok(t, c.real.Tag(t.Context(), envoyImage, officialEnvoy))
+		must.OK(t, c.real.Tag(t.Context(), envoyImage, officialEnvoy))
 	}
 	return h
 }
@@ -184,11 +185,11 @@ func (withHelm) form(h hosted) {
 			flags = append(flags, "--set", value)
 		}
 		_, err := releases{shop: h.shop}.helm(c, append([]string{"install", "federator", root + "/deploy/chart", "--create-namespace"}, flags...)...)
-		ok(h.T, err)
+		must.OK(h.T, err)
 	}
 	first, second := h.clusters[0], h.clusters[1]
 	_, recipient, err := federator.NewRecoveryKey()
-	ok(h.T, err)
+	must.OK(h.T, err)
 	install(first, "--wait", "--set", "trustDomain="+trustDomain+",recoveryRecipient="+recipient)
 	install(second)
 	h.succeeds("is linked", "join --context "+second.context+" --to "+first.context)
@@ -196,7 +197,7 @@ func (withHelm) form(h hosted) {
 
 func (withHelm) upgrade(h hosted, c *cluster) {
 	_, err := releases{shop: h.shop}.helm(c, "upgrade", "federator", root+"/deploy/chart", "--reuse-values", "--wait", "--set", "image.tag="+nextTag)
-	ok(h.T, err)
+	must.OK(h.T, err)
 }
 
 // runsOnly waits until every pod of federator itself has an image, and is ready. Applications keep their sidecars.
@@ -264,7 +265,7 @@ func (h hosted) checkMissesDNSRule(c *cluster) {
 // and names the command that restores it.
 func (h hosted) updateDNSAddOns() {
 	for _, c := range h.clusters {
-		ok(h.T, c.real.UpdateDNSAddOn(h.Context()))
+		must.OK(h.T, c.real.UpdateDNSAddOn(h.Context()))
 		if !h.providers[c].losesDNSRule {
 			h.succeeds("needs no change", "dns install --context "+c.context)
 			continue
@@ -288,7 +289,7 @@ func (h hosted) probe() {
 	for _, c := range h.clusters {
 		var err error
 		before[c], err = objects(h.Context(), c)
-		ok(h.T, err)
+		must.OK(h.T, err)
 	}
 	began := time.Now()
 	report, err := h.check(h.Context(), h.clusters, "--probe")

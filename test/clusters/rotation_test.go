@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -75,7 +76,7 @@ func podsCallWhileEveryKeyRotates(t *testing.T, f *federation) {
 		m.losing(0, "new connections of old and new pods to "+serving, func() {
 			for _, service := range m.services {
 				file := filepath.Join(t.TempDir(), "policy.yaml")
-				ok(t, os.WriteFile(file, fmt.Appendf(nil, "{kind: Policy, name: rotation/%s, spec: {failoverRegions: [%s], ramp: 1s}}", service, serving), 0o600))
+				must.OK(t, os.WriteFile(file, fmt.Appendf(nil, "{kind: Policy, name: rotation/%s, spec: {failoverRegions: [%s], ramp: 1s}}", service, serving), 0o600))
 				m.command(west, "policy", "apply", "-f", file)
 			}
 			m.reach(map[string]string{"us-west": serving, "eu-central": serving, "asia-east": serving})

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -102,7 +103,7 @@ func ownClusters(t *testing.T, options controlplane.Options) *federation {
 	t.Helper()
 	suite.Full.Require(t)
 	t.Parallel()
-	ok(t, closeShared())
+	must.OK(t, closeShared())
 	slots := int64(len(options.Clusters))
 	if *existingClusters != "" {
 		if shared.started {
@@ -110,14 +111,14 @@ func ownClusters(t *testing.T, options controlplane.Options) *federation {
 		}
 		slots = maxClusters
 	}
-	ok(t, clusterSlots.Acquire(t.Context(), slots))
+	must.OK(t, clusterSlots.Acquire(t.Context(), slots))
 	t.Cleanup(func() { clusterSlots.Release(slots) })
 	f := open(t.Context(), t, options)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(f.logs(40))
 		}
-		ok(t, f.close())
+		must.OK(t, f.close())
 	})
 	return f
 }
@@ -159,7 +160,7 @@ func TestIPv4Federation(t *testing.T) {
 	f := ownWorld(t, options)
 	ctx, cancel := context.WithTimeout(t.Context(), formTimeout)
 	defer cancel()
-	ok(t, f.form(ctx, shortCertificates))
+	must.OK(t, f.form(ctx, shortCertificates))
 	t.Run("MCSConformance", func(t *testing.T) { mcsConformance(t, f) })
 	t.Run("PodsCallWhileEveryKeyRotates", func(t *testing.T) { podsCallWhileEveryKeyRotates(t, f) })
 }

@@ -12,6 +12,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/kube/imports"
 )
@@ -26,12 +27,12 @@ func TestCallersLeaveARegionThatIsCutOffWhichServesItsOwn(t *testing.T) {
 	s.prefer(west, "checkout", lost, central)
 	whole := map[string]string{"us-west": "asia-east", "eu-central": "eu-central", "asia-east": "asia-east"}
 	s.answered("checkout", whole)
-	ok(t, f.quiet(t.Context())) // every region sees the others, which it has to lose
+	must.OK(t, f.quiet(t.Context())) // every region sees the others, which it has to lose
 	gone, alone := west.told(t, "asia-east", "LinkLost", "RegionOut"), lost.told(t, "", "RegionIsolated")
 
-	t.Cleanup(func() { ok(t, f.world.Heal()) })
-	ok(t, f.world.Cut(lost.real, west.real))
-	ok(t, f.world.Cut(lost.real, central.real))
+	t.Cleanup(func() { must.OK(t, f.world.Heal()) })
+	must.OK(t, f.world.Cut(lost.real, west.real))
+	must.OK(t, f.world.Cut(lost.real, central.real))
 	gone("that the region is lost")
 	alone("that no other region answers")
 	s.answered("checkout", map[string]string{"us-west": "eu-central", "eu-central": "eu-central", "asia-east": "asia-east"})
@@ -43,12 +44,12 @@ func TestCallersLeaveARegionThatIsCutOffWhichServesItsOwn(t *testing.T) {
 	s.answered("checkout", map[string]string{"us-west": "eu-central", "eu-central": "eu-central", "asia-east": "asia-east"})
 
 	back, together := west.told(t, "asia-east", "LinkRestored"), lost.told(t, "", "RegionConnected")
-	ok(t, f.world.Heal())
+	must.OK(t, f.world.Heal())
 	back("that the region is back")
 	together("that other regions answer")
 	s.answered("checkout", whole)
 	f.allKnow(t, lost, replicas)
-	ok(t, f.quiet(t.Context()))
+	must.OK(t, f.quiet(t.Context()))
 }
 
 // prefer has users of a cluster send callers elsewhere in an order of clusters, and waits
@@ -70,7 +71,7 @@ func (s *shop) prefer(c *cluster, service string, order ...*cluster) {
 func (c *cluster) told(t *testing.T, region string, reasons ...string) (wait func(what string)) {
 	t.Helper()
 	before, err := c.notices(t.Context(), region, reasons)
-	ok(t, err)
+	must.OK(t, err)
 	return func(what string) {
 		t.Helper()
 		eventually(t, 2*time.Minute, c.name+" to be told "+what, func(ctx context.Context) error {

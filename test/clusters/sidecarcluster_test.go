@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -32,7 +33,7 @@ func openSidecarCluster(t *testing.T) (*federation, *cluster) {
 	}
 	_, err := f.federator(t.Context(), "install", "--context", c.context, "--trust-domain", trustDomain,
 		"--recovery-key-file", f.dir+"/recovery.key", "--replicas", "1", "--sidecars", "--sidecar-envoy-image", envoyImage)
-	ok(t, err)
+	must.OK(t, err)
 	return f, c
 }
 
@@ -43,8 +44,8 @@ func (f *federation) loadImage(t *testing.T, image controlplane.Image) {
 		return
 	}
 	tar := filepath.Join(t.TempDir(), "image.tar")
-	ok(t, controlplane.WriteImage(tar, image))
-	ok(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.real.Load(ctx, tar) }))
+	must.OK(t, controlplane.WriteImage(tar, image))
+	must.OK(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.real.Load(ctx, tar) }))
 }
 
 // space is a namespace of one cluster.
@@ -60,7 +61,7 @@ func (c *cluster) injectedSpace(t *testing.T, name string) space {
 	s := c.plainSpace(t, name)
 	label := fmt.Appendf(nil, `{"metadata":{"labels":{%q:%q}}}`, inject.InjectLabel, inject.Enabled)
 	_, err := c.Core.CoreV1().Namespaces().Patch(t.Context(), name, "application/merge-patch+json", label, metav1.PatchOptions{})
-	ok(t, err)
+	must.OK(t, err)
 	eventually(t, 2*time.Minute, "the webhook to inject a pod", func(ctx context.Context) error {
 		pod, err := s.tryPod(ctx)
 		if err == nil && !inject.Has(pod) {
@@ -75,7 +76,7 @@ func (c *cluster) injectedSpace(t *testing.T, name string) space {
 func (c *cluster) plainSpace(t *testing.T, name string) space {
 	t.Helper()
 	s := space{t, c, name}
-	ok(t, c.makeNamespace(t.Context(), name))
+	must.OK(t, c.makeNamespace(t.Context(), name))
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
@@ -112,7 +113,7 @@ func (s space) tryApply(text string) error {
 
 func (s space) apply(format string, args ...any) {
 	s.Helper()
-	ok(s.T, s.tryApply(fmt.Sprintf(format, args...)))
+	must.OK(s.T, s.tryApply(fmt.Sprintf(format, args...)))
 }
 
 // await waits until a pod meets a condition, and returns it.

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/performance/result"
 )
 
@@ -48,16 +49,16 @@ func (s podSuite) measure() {
 
 func (s podSuite) timeToStart(name, metadata, sidecars string) time.Duration {
 	pod := &corev1.Pod{}
-	ok(s.T, yaml.Unmarshal([]byte(podYAML(name, metadata, sidecars+`restartPolicy: Never, containers: [{$app, args: [read, /]}]`)), pod))
+	must.OK(s.T, yaml.Unmarshal([]byte(podYAML(name, metadata, sidecars+`restartPolicy: Never, containers: [{$app, args: [read, /]}]`)), pod))
 	began := time.Now()
 	_, err := s.Core.CoreV1().Pods(s.namespace).Create(s.Context(), pod, metav1.CreateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	s.succeeds(name)
 	out, err := s.said(s.Context(), s.namespace, name, "app", 10)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	var started int64
 	_, err = fmt.Sscanf(out, "started %d", &started)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	s.delete(name)
 	return time.UnixMilli(started).Sub(began).Round(10 * time.Millisecond)
 }

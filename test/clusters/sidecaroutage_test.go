@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -22,7 +23,7 @@ import (
 func (s podSuite) rootRotation() {
 	roots := func(ctx context.Context) []string {
 		config, err := s.Core.AdmissionregistrationV1().MutatingWebhookConfigurations().Get(ctx, inject.ConfigurationName, metav1.GetOptions{})
-		ok(s.T, err)
+		must.OK(s.T, err)
 		return strings.SplitAfter(string(config.Webhooks[0].ClientConfig.CABundle), "-----END CERTIFICATE-----\n")
 	}
 	s.command("ca", "set", "--workload", "30s", "--yes")
@@ -60,7 +61,7 @@ func (s podSuite) replicasDown() {
 	s.pod("unaffected", "labels: {federator.dev/inject: disabled}", "containers: [{$app, args: [serve]}]")
 	release := []byte(`{"spec":{"schedulingGates":null}}`)
 	_, err := s.Core.CoreV1().Pods(s.namespace).Patch(s.Context(), "late", "application/merge-patch+json", release, metav1.PatchOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	eventually(s.T, 3*time.Minute, "the late pod to say what it waits for", func(ctx context.Context) error {
 		out, err := s.said(ctx, s.namespace, "late", inject.AgentContainer, 100)
 		if err == nil && !strings.Contains(out, "containers cannot start yet") {
@@ -81,18 +82,18 @@ func (s podSuite) scaleReplicas(n int32) {
 	defer cancel()
 	patch := fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, n)
 	_, err := s.Core.AppsV1().StatefulSets(namespace).Patch(ctx, statefulSet, "application/merge-patch+json", patch, metav1.PatchOptions{})
-	ok(s.T, err)
-	ok(s.T, controlplane.Until(ctx, 3*time.Minute, fmt.Sprint(n, " replicas"), func(ctx context.Context) error { return s.areReady(ctx, n) }))
+	must.OK(s.T, err)
+	must.OK(s.T, controlplane.Until(ctx, 3*time.Minute, fmt.Sprint(n, " replicas"), func(ctx context.Context) error { return s.areReady(ctx, n) }))
 }
 
 // certificateLeft returns how long the certificate of a pod's sidecar is still valid, by its agent's log.
 func (s podSuite) certificateLeft(pod string) time.Duration {
 	out, err := s.said(s.Context(), s.namespace, pod, inject.AgentContainer, 100)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	var line struct{ Until time.Time }
 	for text := range strings.Lines(out) {
 		if strings.Contains(text, "installed a certificate") {
-			ok(s.T, json.Unmarshal([]byte(text), &line))
+			must.OK(s.T, json.Unmarshal([]byte(text), &line))
 		}
 	}
 	return time.Until(line.Until)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -38,14 +39,14 @@ type podSuite struct {
 
 func sidecarsKeepWhatPodFieldsMean(t *testing.T, f *federation, c *cluster) {
 	program := filepath.Join(t.TempDir(), "podprogram")
-	ok(t, controlplane.BuildStatic(t.Context(), "podprogram", program))
+	must.OK(t, controlplane.BuildStatic(t.Context(), "podprogram", program))
 	f.loadImage(t, controlplane.Image{Names: []string{programImage}, Program: program})
 	s := podSuite{space: c.injectedSpace(t, fmt.Sprint("pods-", time.Now().Unix())), f: f}
 	s.service("server")
 	s.pod("server", "", "containers: [{$app, args: [serve]}]")
 	s.requireMTLS(s.ready("server"))
 	service, err := c.Core.CoreV1().Services(s.namespace).Get(t.Context(), "server", metav1.GetOptions{})
-	ok(t, err)
+	must.OK(t, err)
 	s.serverIP = service.Spec.ClusterIP
 
 	t.Run("start and memory", s.run(podSuite.measure))
@@ -75,7 +76,7 @@ func sidecarsKeepWhatPodFieldsMean(t *testing.T, f *federation, c *cluster) {
 				return nil
 			})
 		}
-		ok(t, running.Wait())
+		must.OK(t, running.Wait())
 	})
 	t.Run("replicas down", s.run(podSuite.replicasDown))
 	t.Run("root rotation", s.run(podSuite.rootRotation))
@@ -100,7 +101,7 @@ func podYAML(name, metadata, spec string) string {
 
 func (s podSuite) pod(name, metadata, spec string) {
 	s.Helper()
-	ok(s.T, s.tryApply(podYAML(name, metadata, spec)))
+	must.OK(s.T, s.tryApply(podYAML(name, metadata, spec)))
 }
 
 func (s podSuite) refuses(want, object string) {
@@ -134,7 +135,7 @@ func (s podSuite) requireMTLS(pod *corev1.Pod) {
 func (s podSuite) command(args ...string) string {
 	s.Helper()
 	out, err := s.f.federator(s.Context(), append(args, "--context", s.context)...)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	return out
 }
 
@@ -194,7 +195,7 @@ func restarts(pod *corev1.Pod) (n int32) {
 
 func (s podSuite) delete(name string) {
 	s.Helper()
-	ok(s.T, s.Core.CoreV1().Pods(s.namespace).Delete(s.Context(), name, metav1.DeleteOptions{}))
+	must.OK(s.T, s.Core.CoreV1().Pods(s.namespace).Delete(s.Context(), name, metav1.DeleteOptions{}))
 }
 
 // The first connection of an init container succeeds, the pod's own sidecar has a probe, and the Job ends.
@@ -330,7 +331,7 @@ func (s podSuite) sharedProcesses() {
 	s.ready("shared")
 	program := func(args ...string) string {
 		out, err := s.execIn(s.Context(), s.namespace, "shared", "app", append([]string{"/program"}, args...)...)
-		ok(s.T, err)
+		must.OK(s.T, err)
 		return out
 	}
 	files := map[string]bool{"/etc/hosts": true, inject.Directory + "/svid/key.pem": false, "/var/run/secrets/federator/token": false}
@@ -414,14 +415,14 @@ func (s podSuite) kubectlCommands() {
 	}
 	forward := s.kubectl("port-forward", "--address", "127.0.0.1", "server", ":8080")
 	out, err := forward.StdoutPipe()
-	ok(s.T, err)
-	ok(s.T, forward.Start())
+	must.OK(s.T, err)
+	must.OK(s.T, forward.Start())
 	s.Cleanup(func() { _ = forward.Wait() }) // the end of the test has killed it
 	var address string
 	_, err = fmt.Fscanf(out, "Forwarding from %s", &address)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	response, err := http.Get("http://" + address)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	defer response.Body.Close()
 	if body, err := io.ReadAll(response.Body); err != nil || string(body) != "server" {
 		s.Errorf("through port-forward: got %q, %v", body, err)

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -24,7 +25,7 @@ func TestSidecarsFindTheReplicasAfterHelmHasRecreatedTheirService(t *testing.T) 
 	helm := func(args ...string) {
 		t.Helper()
 		_, err := releases{shop: &shop{t, f, "shop"}}.helm(s.cluster, append(args, "--wait", "--timeout", "5m")...)
-		ok(t, err)
+		must.OK(t, err)
 	}
 	key := s.expect("age1", "recovery-key", f.dir+"/helm.key")
 	values := "region=us-west,replicas=1,sidecars.enabled=true,sidecars.envoyImage=" + envoyImage +

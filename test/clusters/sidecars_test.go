@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -25,13 +26,13 @@ func TestInjectedPodsUseMTLSAndFollowARoute(t *testing.T) {
 	here := west.injectedSpace(t, s.namespace)
 	central.injectedSpace(t, s.namespace)
 	t.Cleanup(func() { // before the namespaces are deleted
-		ok(t, f.each(context.Background(), s.clear))
+		must.OK(t, f.each(context.Background(), s.clear))
 	})
 	s.open(west, "web", 1)
 	s.open(central, "web-v2", 1)
 	client := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "client"}, Spec: controlplane.SteadyWorkloadSpec()}
 	_, err := west.Core.CoreV1().Pods(s.namespace).Create(t.Context(), client, metav1.CreateOptions{})
-	ok(t, err)
+	must.OK(t, err)
 	if client = here.ready("client"); !inject.Has(client) {
 		t.Fatalf("the client has no sidecar: it is %s", stateOf(client))
 	}
@@ -55,8 +56,8 @@ func TestInjectedPodsUseMTLSAndFollowARoute(t *testing.T) {
 	// A caller without a sidecar is served until the ports are strict. After that, only mTLS can explain an answer.
 	for service, url := range map[string]string{"web": local, "web-v2": canary} {
 		eventually(t, time.Minute, "a plaintext call of "+service, func(ctx context.Context) error { return west.expect(ctx, url, service) })
-		ok(t, run("mtls", "require", s.namespace+"/"+service, "--force"))
-		t.Cleanup(func() { ok(t, run("mtls", "delete", s.namespace+"/"+service)) })
+		must.OK(t, run("mtls", "require", s.namespace+"/"+service, "--force"))
+		t.Cleanup(func() { must.OK(t, run("mtls", "delete", s.namespace+"/"+service)) })
 		eventually(t, time.Minute, "plaintext to be refused by "+service, func(ctx context.Context) error {
 			if _, err := west.fetch(ctx, url); err == nil {
 				return errors.New("it is answered")
@@ -68,7 +69,7 @@ func TestInjectedPodsUseMTLSAndFollowARoute(t *testing.T) {
 	answers(federated, "web-us-west-")
 
 	route := filepath.Join(t.TempDir(), "route.yaml")
-	ok(t, os.WriteFile(route, fmt.Appendf(nil, `
+	must.OK(t, os.WriteFile(route, fmt.Appendf(nil, `
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata: {name: web, namespace: %s}
@@ -79,8 +80,8 @@ spec:
       backendRefs: [{name: web-v2, port: 80}]
     - backendRefs: [{name: web, port: 80}]
 `, s.namespace), 0o600))
-	ok(t, run("apply", "-f", route))
-	t.Cleanup(func() { ok(t, run("delete", "httproute", s.namespace+"/web")) })
+	must.OK(t, run("apply", "-f", route))
+	t.Cleanup(func() { must.OK(t, run("delete", "httproute", s.namespace+"/web")) })
 	answers(federated+"/?version=2", "web-v2-eu-central-")
 	answers(federated, "web-us-west-")
 }

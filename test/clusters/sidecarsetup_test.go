@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/sidecar/cni"
 	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/components"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -87,7 +88,7 @@ func (s setup) aPodWaitsForTheDaemon() {
 	})
 	s.plainSpace(s.T, "plain")
 	_, err := s.real.RunWorkload(s.Context(), "plain", "web", nil)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	if s.onNode("pgrep", "-c", "-f", "^/program serve") != "2" {
 		s.Error("want only the programs of the pods early and web to run")
 	}
@@ -99,7 +100,7 @@ func (s setup) aPodWaitsForTheDaemon() {
 		s.Errorf("want a repair without restarts, got %s, and the log %s", state, s.daemonLog())
 	}
 	_, err = s.real.Fetch(s.Context(), late.Status.PodIP, fmt.Sprintf("http://%s:%d/", s.ready("early").Status.PodIP, controlplane.WorkloadPort))
-	ok(s.T, err)
+	must.OK(s.T, err)
 }
 
 func (s setup) helmKeepsTheBundle() {
@@ -109,7 +110,7 @@ func (s setup) helmKeepsTheBundle() {
 	upgrade := func(values string) string {
 		out, err := r.helm(s.cluster, "upgrade", "--install", "federator", root+"/deploy/chart", "--create-namespace", "--take-ownership",
 			"--force-conflicts", "--reuse-values", "--wait", "--timeout", "8m", "--set", values)
-		ok(s.T, err)
+		must.OK(s.T, err)
 		return out
 	}
 	upgrade("region=us-west,replicas=1,trustDomain=" + trustDomain + ",recoveryRecipient=" + recipient +
@@ -222,7 +223,7 @@ func (s setup) run(ctx context.Context, args ...string) (string, error) {
 func (s setup) kubectl(args ...string) string {
 	s.Helper()
 	out, err := s.f.world.Kubectl(s.Context(), s.name, args...)
-	ok(s.T, err)
+	must.OK(s.T, err)
 	return out
 }
 

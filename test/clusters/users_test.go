@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 func policySends(t *testing.T) {
@@ -24,7 +26,7 @@ func policySends(t *testing.T) {
 	s.policy(f.cluster("asia-east"), "eu-central")
 	s.answered("checkout", map[string]string{"us-west": "eu-central", "eu-central": "eu-central", "asia-east": "eu-central"})
 	policies := f.cluster("asia-east").dynamic.Resource(federatorResource("resolutionpolicies")).Namespace(s.namespace)
-	ok(t, policies.Delete(t.Context(), "only", metav1.DeleteOptions{}))
+	must.OK(t, policies.Delete(t.Context(), "only", metav1.DeleteOptions{}))
 	s.answered("checkout", own())
 }
 
@@ -125,9 +127,9 @@ func (s *shop) holds(ctx context.Context, c *cluster, resource, name, condition 
 func (s *shop) apply(c *cluster, text string) {
 	s.Helper()
 	o := &unstructured.Unstructured{}
-	ok(s.T, yaml.Unmarshal([]byte(text), &o.Object))
+	must.OK(s.T, yaml.Unmarshal([]byte(text), &o.Object))
 	o.SetNamespace(s.namespace)
-	ok(s.T, c.apply(s.Context(), []*unstructured.Unstructured{o}))
+	must.OK(s.T, c.apply(s.Context(), []*unstructured.Unstructured{o}))
 }
 
 func drillMoves(t *testing.T) {
@@ -142,7 +144,7 @@ func drillMoves(t *testing.T) {
 	long := s.lasting(west, "eu-central")
 	s.callersMove("checkout", f.cluster("eu-central"))
 	drills := west.dynamic.Resource(federatorResource("drills")).Namespace(s.namespace)
-	ok(t, drills.Delete(t.Context(), long, metav1.DeleteOptions{}))
+	must.OK(t, drills.Delete(t.Context(), long, metav1.DeleteOptions{}))
 	s.answered("checkout", own())
 
 	for try := 1; ; try++ {

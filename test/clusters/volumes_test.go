@@ -14,6 +14,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
@@ -33,7 +34,7 @@ func volumesAlone(t *testing.T) {
 		t.Errorf("expected a second run to change nothing, found %s", said)
 	}
 	for _, service := range m.services {
-		ok(t, west.MCS.MulticlusterV1beta1().ServiceExports(m.namespace).Delete(t.Context(), service, metav1.DeleteOptions{}))
+		must.OK(t, west.MCS.MulticlusterV1beta1().ServiceExports(m.namespace).Delete(t.Context(), service, metav1.DeleteOptions{}))
 	}
 	m.reach(withoutWest())
 
@@ -85,7 +86,7 @@ func TestPodsWithVolumesCallThroughEveryFault(t *testing.T) {
 		m.reach(own())
 	})
 	m.losing(0, "a replica's loss, and a rollout of all", func() {
-		ok(t, west.Core.CoreV1().Pods(namespace).Delete(t.Context(), firstPod, metav1.DeleteOptions{GracePeriodSeconds: new(int64(1))}))
+		must.OK(t, west.Core.CoreV1().Pods(namespace).Delete(t.Context(), firstPod, metav1.DeleteOptions{GracePeriodSeconds: new(int64(1))}))
 		m.restartReplicas(west)
 	})
 	// Which reaches the clients only if they have found the new replicas.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -27,9 +28,9 @@ func TestAClusterThatIsBuiltAnewTakesItsPlaceAgainAndNothingWrongIsServedMeanwhi
 	took := func(what string) { t.Logf("%s after %s", what, time.Since(began).Round(100*time.Millisecond)) }
 
 	stop := s.callAll("checkout", west, f.cluster("eu-central"))
-	ok(t, lost.real.Rebuild(t.Context()))
+	must.OK(t, lost.real.Rebuild(t.Context()))
 	lost.reopen()
-	ok(t, lost.real.Load(t.Context(), f.image))
+	must.OK(t, lost.real.Load(t.Context(), f.image))
 	took("it is built anew")
 
 	install := []string{"join", "--context", lost.context, "--to", west.context, "--install"}
@@ -46,8 +47,8 @@ func TestAClusterThatIsBuiltAnewTakesItsPlaceAgainAndNothingWrongIsServedMeanwhi
 	took("the old one is out")
 	s.says("is linked with us-west", install...)
 	took("the new one is linked")
-	ok(t, lost.makeNamespace(t.Context(), s.namespace))
-	ok(t, f.equip(t.Context(), lost))
+	must.OK(t, lost.makeNamespace(t.Context(), s.namespace))
+	must.OK(t, f.equip(t.Context(), lost))
 	s.open(lost, "checkout", 1)
 	s.answered("checkout", own())
 	took("its own pods serve its callers")
@@ -59,7 +60,7 @@ func TestAClusterThatIsBuiltAnewTakesItsPlaceAgainAndNothingWrongIsServedMeanwhi
 	s.prefer(west, "checkout", lost)
 	s.answered("checkout", map[string]string{"us-west": "asia-east", "eu-central": "eu-central", "asia-east": "asia-east"})
 	s.scale(west, "checkout", 1)
-	ok(t, f.quiet(t.Context()))
+	must.OK(t, f.quiet(t.Context()))
 	took("all is as it was")
 }
 

@@ -17,6 +17,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -35,10 +36,10 @@ func TestNothingWrongIsServedWhileAnAPIServerIsAway(t *testing.T) {
 	s.answered("checkout", own())
 	home := f.cluster("eu-central")
 	pods, err := home.Core.CoreV1().Pods(namespace).List(t.Context(), metav1.ListOptions{})
-	ok(t, err)
+	must.OK(t, err)
 
 	stop := s.callAll("checkout", f.clusters...)
-	ok(t, home.real.StopAPIServer())
+	must.OK(t, home.real.StopAPIServer())
 	began := time.Now()
 	for _, p := range pods.Items {
 		eventually(t, 30*time.Second, p.Name+" to say that what it knows of its cluster is old", func(ctx context.Context) error {
@@ -60,10 +61,10 @@ func TestNothingWrongIsServedWhileAnAPIServerIsAway(t *testing.T) {
 	s.scale(f.cluster("us-west"), "checkout", 0)
 	s.callersMove("checkout", f.cluster("us-west"))
 
-	ok(t, home.real.StartAPIServer(t.Context()))
+	must.OK(t, home.real.StartAPIServer(t.Context()))
 	s.scale(f.cluster("us-west"), "checkout", 1)
 	s.answered("checkout", own())
-	ok(t, f.quiet(t.Context()))
+	must.OK(t, f.quiet(t.Context()))
 }
 
 // callersMove waits until the callers of a cluster are answered by others.

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -96,7 +97,7 @@ type shop struct {
 func newShop(t *testing.T, f *federation, namespace string) *shop {
 	t.Helper()
 	s := &shop{t, f, namespace}
-	ok(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.makeNamespace(ctx, namespace) }))
+	must.OK(t, f.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.makeNamespace(ctx, namespace) }))
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 		defer cancel()
@@ -149,18 +150,18 @@ func (s *shop) run(c *cluster, name string, pods int32) {
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: controlplane.SteadyWorkloadSpec()},
 		},
 	}, metav1.CreateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 	_, err = c.Core.CoreV1().Services(s.namespace).Create(ctx, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec:       corev1.ServiceSpec{Selector: labels, Ports: []corev1.ServicePort{{Name: "http", Port: 80, TargetPort: intstr.FromInt32(controlplane.WorkloadPort)}}},
 	}, metav1.CreateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 }
 
 func (s *shop) export(c *cluster, name string) {
 	s.Helper()
 	_, err := c.MCS.MulticlusterV1beta1().ServiceExports(s.namespace).Create(s.Context(), &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 }
 
 // scale says how many pods a service is to have in a cluster.
@@ -168,7 +169,7 @@ func (s *shop) scale(c *cluster, name string, pods int) {
 	s.Helper()
 	patch := fmt.Sprintf(`{"spec":{"replicas":%d}}`, pods)
 	_, err := c.Core.AppsV1().Deployments(s.namespace).Patch(s.Context(), name+"-"+c.name, "application/merge-patch+json", []byte(patch), metav1.PatchOptions{})
-	ok(s.T, err)
+	must.OK(s.T, err)
 }
 
 // name is what clients in any cluster call a service.

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube"
 )
 
@@ -55,7 +56,7 @@ func residentMiB(t *testing.T, w *World) int {
 				t.Fatalf("%s of %s: expected VmRSS, found %s", p.name, c.Name, text)
 			}
 			kib, err := strconv.Atoi(fields[0])
-			ok(t, err)
+			must.OK(t, err)
 			total += kib
 		}
 	}
@@ -65,7 +66,7 @@ func residentMiB(t *testing.T, w *World) int {
 func clusterUID(t *testing.T, c *kube.Cluster) string {
 	t.Helper()
 	n, err := c.Core.CoreV1().Namespaces().Get(within(t, time.Minute), metav1.NamespaceSystem, metav1.GetOptions{})
-	ok(t, err)
+	must.OK(t, err)
 	return string(n.UID)
 }
 
@@ -73,9 +74,9 @@ func clusterUID(t *testing.T, c *kube.Cluster) string {
 func clientOf(t *testing.T, w *World, context string) *kube.Cluster {
 	t.Helper()
 	config, err := kube.Connect(kube.Access{Kubeconfig: w.Kubeconfig, Context: context}, "test")
-	ok(t, err)
+	must.OK(t, err)
 	clients, err := kube.New(config)
-	ok(t, err)
+	must.OK(t, err)
 	return clients
 }
 
@@ -108,7 +109,7 @@ func prefixesDiffer(t *testing.T, w *World) {
 			Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}, IPFamilyPolicy: ptr(corev1.IPFamilyPolicyRequireDualStack)},
 		}
 		made, err := a.Clients.Core.CoreV1().Services("default").Create(within(t, time.Minute), service, metav1.CreateOptions{})
-		ok(t, err)
+		must.OK(t, err)
 		if len(made.Spec.ClusterIPs) != 2 || !strings.HasPrefix(made.Spec.ClusterIPs[1], "fd96:") {
 			t.Errorf("%s: expected an IPv4 and an IPv6 address, found %q", a.Name, made.Spec.ClusterIPs)
 		}
@@ -120,11 +121,11 @@ func ptr[T any](v T) *T { return &v }
 func mcsIsServed(t *testing.T, w *World) {
 	for _, c := range w.Clusters {
 		list, err := c.Clients.MCS.MulticlusterV1beta1().ServiceExports("").List(within(t, time.Minute), metav1.ListOptions{})
-		ok(t, err)
+		must.OK(t, err)
 		if len(list.Items) != 0 {
 			t.Errorf("%s: expected no exports in a new cluster, found %d", c.Name, len(list.Items))
 		}
-		ok(t, InstallCRDs(within(t, time.Minute), c.Config)) // again
+		must.OK(t, InstallCRDs(within(t, time.Minute), c.Config)) // again
 	}
 }
 
@@ -157,22 +158,22 @@ func write(ctx context.Context, c *Cluster, name, value string) (int, error) {
 func read(t *testing.T, c *Cluster, name string) string {
 	t.Helper()
 	m, err := c.Clients.Core.CoreV1().ConfigMaps("default").Get(within(t, time.Minute), name, metav1.GetOptions{})
-	ok(t, err)
+	must.OK(t, err)
 	return m.Data["value"]
 }
 
 func apiServerReturns(t *testing.T, c *Cluster) {
 	_, err := write(within(t, time.Minute), c, "kept", "1")
-	ok(t, err)
+	must.OK(t, err)
 	uid, host := clusterUID(t, c.Clients), c.Config.Host
-	ok(t, c.StopAPIServer())
+	must.OK(t, c.StopAPIServer())
 	if _, err := write(within(t, 5*time.Second), c, "kept", "2"); err == nil {
 		t.Error("expected an API server that is killed not to take a write")
 	}
 	if pid := c.PID("kube-apiserver"); pid != 0 {
 		t.Errorf("expected no process, found %d", pid)
 	}
-	ok(t, c.StartAPIServer(within(t, 2*time.Minute)))
+	must.OK(t, c.StartAPIServer(within(t, 2*time.Minute)))
 	if found := read(t, c, "kept"); found != "1" || clusterUID(t, c.Clients) != uid || c.Config.Host != host {
 		t.Errorf("expected the same cluster with its data, found %q in %s at %s", found, clusterUID(t, c.Clients), c.Config.Host)
 	}
@@ -182,14 +183,14 @@ func apiServerReturns(t *testing.T, c *Cluster) {
 }
 
 func etcdFreezes(t *testing.T, c *Cluster) {
-	ok(t, c.FreezeEtcd())
+	must.OK(t, c.FreezeEtcd())
 	_, err := write(within(t, 3*time.Second), c, "frozen", "1")
 	thawErr := c.ThawEtcd()
 	if err == nil {
 		t.Error("expected a write to time out, found it done")
 	}
-	ok(t, thawErr)
-	ok(t, Until(t.Context(), time.Minute, "a write to be done", func(ctx context.Context) error {
+	must.OK(t, thawErr)
+	must.OK(t, Until(t.Context(), time.Minute, "a write to be done", func(ctx context.Context) error {
 		_, err := write(ctx, c, "frozen", "2")
 		return err
 	}))
@@ -197,20 +198,20 @@ func etcdFreezes(t *testing.T, c *Cluster) {
 
 func etcdGoesBack(t *testing.T, c *Cluster) {
 	_, err := write(within(t, time.Minute), c, "past", "before")
-	ok(t, err)
+	must.OK(t, err)
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
-	ok(t, c.SnapshotEtcd(within(t, time.Minute), snapshot))
+	must.OK(t, c.SnapshotEtcd(within(t, time.Minute), snapshot))
 	var last int
 	for i := range 50 {
 		last, err = write(within(t, time.Minute), c, "past", fmt.Sprintf("after %d", i))
-		ok(t, err)
+		must.OK(t, err)
 	}
-	ok(t, c.RestoreEtcd(within(t, 2*time.Minute), snapshot))
+	must.OK(t, c.RestoreEtcd(within(t, 2*time.Minute), snapshot))
 	if found := read(t, c, "past"); found != "before" {
 		t.Errorf("expected what was before the snapshot, found %q", found)
 	}
 	now, err := write(within(t, time.Minute), c, "past", "again")
-	ok(t, err)
+	must.OK(t, err)
 	if now >= last {
 		t.Errorf("expected resource versions to be below %d again, found %d", last, now)
 	}
@@ -218,10 +219,10 @@ func etcdGoesBack(t *testing.T, c *Cluster) {
 
 func rebuilt(t *testing.T, w *World, c *Cluster) {
 	_, err := write(within(t, time.Minute), c, "kept", "old")
-	ok(t, err)
+	must.OK(t, err)
 	old := c.Clients
 	uid, host, ca := clusterUID(t, old), c.Config.Host, string(c.authority.pem)
-	ok(t, c.Rebuild(within(t, 3*time.Minute)))
+	must.OK(t, c.Rebuild(within(t, 3*time.Minute)))
 	if found := clusterUID(t, c.Clients); found == uid || c.Config.Host != host || string(c.authority.pem) == ca {
 		t.Errorf("expected another cluster with another authority at %s, found %s (was %s) at %s", host, found, uid, c.Config.Host)
 	}

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestNoTwoClustersOfAMachineHaveAnAddressOrPortInCommon(t *testing.T) {
@@ -68,11 +70,11 @@ func TestOptionsThatMakeNoWorldAreRefused(t *testing.T) {
 func TestAnImageIsATarOfItsProgramItsConfigurationAndItsNames(t *testing.T) {
 	dir := t.TempDir()
 	program, path := filepath.Join(dir, "program"), filepath.Join(dir, "image.tar")
-	ok(t, os.WriteFile(program, []byte("a program"), 0o755))
-	ok(t, WriteImage(path, Image{Names: []string{"a.test/b:1"}, Program: program, Args: []string{"serve"}, User: "65532"}))
+	must.OK(t, os.WriteFile(program, []byte("a program"), 0o755))
+	must.OK(t, WriteImage(path, Image{Names: []string{"a.test/b:1"}, Program: program, Args: []string{"serve"}, User: "65532"}))
 	files := map[string]string{}
 	f, err := os.Open(path)
-	ok(t, err)
+	must.OK(t, err)
 	defer f.Close()
 	readTar(t, f, files)
 	var manifest []struct {
@@ -80,7 +82,7 @@ func TestAnImageIsATarOfItsProgramItsConfigurationAndItsNames(t *testing.T) {
 		RepoTags []string
 		Layers   []string
 	}
-	ok(t, json.Unmarshal([]byte(files["manifest.json"]), &manifest))
+	must.OK(t, json.Unmarshal([]byte(files["manifest.json"]), &manifest))
 	if len(manifest) != 1 || manifest[0].RepoTags[0] != "a.test/b:1" || len(manifest[0].Layers) != 1 {
 		t.Fatalf("expected one image of one layer named a.test/b:1, found %s", files["manifest.json"])
 	}
@@ -104,9 +106,9 @@ func readTar(t *testing.T, r io.Reader, files map[string]string) {
 		if err == io.EOF {
 			return
 		}
-		ok(t, err)
+		must.OK(t, err)
 		text, err := io.ReadAll(tr)
-		ok(t, err)
+		must.OK(t, err)
 		files[header.Name] = string(text)
 	}
 }

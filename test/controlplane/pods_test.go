@@ -18,6 +18,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestThreeNodesRunPodsThatReachEachOther(t *testing.T) {
@@ -27,7 +29,7 @@ func TestThreeNodesRunPodsThatReachEachOther(t *testing.T) {
 	pods := map[string]*corev1.Pod{}
 	for _, c := range w.Clusters {
 		pod, err := c.RunWorkload(within(t, 2*time.Minute), "default", "echo", map[string]string{"app": "echo"})
-		ok(t, err)
+		must.OK(t, err)
 		if address := netip.MustParseAddr(pod.Status.PodIP); !c.Pods().Contains(address) {
 			t.Errorf("%s: expected a pod in %s, found it at %s", c.Name, c.Pods(), address)
 		}
@@ -42,7 +44,7 @@ func TestThreeNodesRunPodsThatReachEachOther(t *testing.T) {
 	t.Run("the API server answers within pods", func(t *testing.T) {
 		url := fmt.Sprintf("http://%s", net.JoinHostPort(nth(west.Services(), 1).String(), "443"))
 		// It speaks TLS only, and says so.
-		ok(t, Until(t.Context(), time.Minute, "the answer of an HTTPS server", func(ctx context.Context) error {
+		must.OK(t, Until(t.Context(), time.Minute, "the answer of an HTTPS server", func(ctx context.Context) error {
 			if _, err := Fetch(ctx, pods["us-west"].Status.PodIP, url); err == nil || !strings.Contains(err.Error(), "HTTP request to an HTTPS server") {
 				return fmt.Errorf("found %v", err)
 			}
@@ -55,9 +57,9 @@ func TestThreeNodesRunPodsThatReachEachOther(t *testing.T) {
 	t.Run("a stateful set gets volumes that an ordinary user writes", func(t *testing.T) { statefulSet(t, west) })
 	t.Run("a killed kubelet makes the node not ready until it is back", func(t *testing.T) { kubeletDies(t, west, pods) })
 	t.Run("a rebuilt cluster runs pods that the others reach", func(t *testing.T) {
-		ok(t, west.Rebuild(within(t, 4*time.Minute)))
+		must.OK(t, west.Rebuild(within(t, 4*time.Minute)))
 		pod, err := west.RunWorkload(within(t, 2*time.Minute), "default", "echo-again", nil)
-		ok(t, err)
+		must.OK(t, err)
 		answers(t, pods["asia-east"].Status.PodIP, "http://"+net.JoinHostPort(pod.Status.PodIP, "8080"), "echo-again")
 	})
 }
@@ -69,7 +71,7 @@ const patience = 90 * time.Second
 // answers waits until a pod gets an answer from a URL.
 func answers(t *testing.T, pod, url, want string) {
 	t.Helper()
-	ok(t, Until(t.Context(), patience, fmt.Sprintf("%s to answer the pod %s with %q", url, pod, want), func(ctx context.Context) error {
+	must.OK(t, Until(t.Context(), patience, fmt.Sprintf("%s to answer the pod %s with %q", url, pod, want), func(ctx context.Context) error {
 		found, err := Fetch(ctx, pod, url)
 		if err == nil && found != want {
 			err = fmt.Errorf("found %q", found)
@@ -81,7 +83,7 @@ func answers(t *testing.T, pod, url, want string) {
 func nodesSayWhereTheyAre(t *testing.T, w *World) {
 	for _, c := range w.Clusters {
 		n, err := c.Clients.Core.CoreV1().Nodes().Get(within(t, time.Minute), c.NodeName, metav1.GetOptions{})
-		ok(t, err)
+		must.OK(t, err)
 		if n.Labels[corev1.LabelTopologyRegion] != c.Name || n.Labels[corev1.LabelTopologyZone] != c.Name+"-a" {
 			t.Errorf("%s: expected the region %s and a zone of it, found %v", c.Name, c.Name, n.Labels)
 		}
@@ -112,9 +114,9 @@ func servicesAnswer(t *testing.T, w *World, pods map[string]*corev1.Pod) {
 		Ports:       []discoveryv1.EndpointPort{{Port: ptr(int32(WorkloadPort))}},
 		Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{far.Status.PodIP}, Conditions: discoveryv1.EndpointConditions{Ready: ptr(true)}}},
 	}, metav1.CreateOptions{})
-	ok(t, err)
+	must.OK(t, err)
 	client, err := near.RunWorkload(ctx, "default", "client", nil)
-	ok(t, err)
+	must.OK(t, err)
 	for _, caller := range []*corev1.Pod{client, pods["us-west"]} {
 		answers(t, caller.Status.PodIP, "http://"+own.Spec.ClusterIP, "echo")
 		answers(t, caller.Status.PodIP, "http://"+remote.Spec.ClusterIP, "echo")
@@ -125,7 +127,7 @@ func namesResolve(t *testing.T, w *World, pods map[string]*corev1.Pod) {
 	for _, c := range w.Clusters {
 		s := service(t, c, "named", map[string]string{"app": "echo"})
 		for _, name := range []string{"named", "named.default.svc.cluster.local"} {
-			ok(t, Until(t.Context(), time.Minute, name+" to resolve in "+c.Name, func(ctx context.Context) error {
+			must.OK(t, Until(t.Context(), time.Minute, name+" to resolve in "+c.Name, func(ctx context.Context) error {
 				found, err := Lookup(ctx, pods[c.Name].Status.PodIP, name)
 				if err == nil && found != s.Spec.ClusterIP {
 					err = fmt.Errorf("expected %s, found %s", s.Spec.ClusterIP, found)
@@ -144,7 +146,7 @@ func service(t *testing.T, c *Cluster, name string, selector map[string]string) 
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec:       corev1.ServiceSpec{Selector: selector, Ports: []corev1.ServicePort{{Port: 80, TargetPort: intstr.FromInt32(WorkloadPort)}}},
 	}, metav1.CreateOptions{})
-	ok(t, err)
+	must.OK(t, err)
 	if address := netip.MustParseAddr(s.Spec.ClusterIP); !c.Services().Contains(address) {
 		t.Errorf("expected the service in %s, found %s", c.Services(), address)
 	}
@@ -154,8 +156,8 @@ func service(t *testing.T, c *Cluster, name string, selector map[string]string) 
 func flipsArrive(t *testing.T, c *Cluster, pod *corev1.Pod) {
 	for _, ready := range []bool{false, true} {
 		began := time.Now()
-		ok(t, SetReady(t.Context(), pod.Status.PodIP, ready))
-		ok(t, Until(t.Context(), patience, fmt.Sprintf("the endpoint to be ready: %v", ready), func(ctx context.Context) error {
+		must.OK(t, SetReady(t.Context(), pod.Status.PodIP, ready))
+		must.OK(t, Until(t.Context(), patience, fmt.Sprintf("the endpoint to be ready: %v", ready), func(ctx context.Context) error {
 			slices, err := c.Clients.Core.DiscoveryV1().EndpointSlices("default").List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=echo"})
 			if err != nil {
 				return err
@@ -177,7 +179,7 @@ func kubectl(t *testing.T, w *World) {
 	run := func(args ...string) string {
 		t.Helper()
 		text, err := w.Kubectl(within(t, time.Minute), "eu-central", args...)
-		ok(t, err)
+		must.OK(t, err)
 		return text
 	}
 	if found := run("get", "pod", "echo", "-o", "jsonpath={.status.phase}"); found != "Running" {
@@ -195,19 +197,19 @@ func kubectl(t *testing.T, w *World) {
 
 func cut(t *testing.T, w *World, pods map[string]*corev1.Pod) {
 	west, east := w.Cluster("us-west"), w.Cluster("asia-east")
-	ok(t, w.Cut(west, east))
+	must.OK(t, w.Cut(west, east))
 	for _, pair := range [][2]string{{"us-west", "asia-east"}, {"asia-east", "us-west"}} {
 		silent(t, pods[pair[0]], pods[pair[1]], pods["eu-central"])
 	}
 	answers(t, pods["us-west"].Status.PodIP, "http://"+net.JoinHostPort(pods["eu-central"].Status.PodIP, "8080"), "echo")
-	ok(t, w.Heal())
+	must.OK(t, w.Heal())
 	answers(t, pods["us-west"].Status.PodIP, "http://"+net.JoinHostPort(pods["asia-east"].Status.PodIP, "8080"), "echo")
 }
 
 // silent checks that a pod hears nothing from another, while it hears a third one.
 func silent(t *testing.T, from, to, control *corev1.Pod) {
 	t.Helper()
-	ok(t, Until(t.Context(), time.Minute, "a pod to hear one of two others", func(ctx context.Context) error {
+	must.OK(t, Until(t.Context(), time.Minute, "a pod to hear one of two others", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
 		heard := make(chan error, 1)
@@ -250,8 +252,8 @@ func statefulSet(t *testing.T, c *Cluster) {
 	}
 	sets := c.Clients.Core.AppsV1().StatefulSets("default")
 	_, err := sets.Create(within(t, time.Minute), set, metav1.CreateOptions{})
-	ok(t, err)
-	ok(t, Until(t.Context(), 2*time.Minute, "two ready replicas", func(ctx context.Context) error {
+	must.OK(t, err)
+	must.OK(t, Until(t.Context(), 2*time.Minute, "two ready replicas", func(ctx context.Context) error {
 		s, err := sets.Get(ctx, "stateful", metav1.GetOptions{})
 		if err == nil && s.Status.ReadyReplicas != 2 {
 			err = fmt.Errorf("found %+v", s.Status)
@@ -261,8 +263,8 @@ func statefulSet(t *testing.T, c *Cluster) {
 }
 
 func kubeletDies(t *testing.T, c *Cluster, pods map[string]*corev1.Pod) {
-	ok(t, c.KillKubelet())
-	ok(t, Until(t.Context(), 2*time.Minute, "the node not to be ready", func(ctx context.Context) error {
+	must.OK(t, c.KillKubelet())
+	must.OK(t, Until(t.Context(), 2*time.Minute, "the node not to be ready", func(ctx context.Context) error {
 		n, err := c.Clients.Core.CoreV1().Nodes().Get(ctx, c.NodeName, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -275,5 +277,5 @@ func kubeletDies(t *testing.T, c *Cluster, pods map[string]*corev1.Pod) {
 		return fmt.Errorf("found %v", n.Status.Conditions)
 	}))
 	answers(t, pods["asia-east"].Status.PodIP, "http://"+net.JoinHostPort(pods[c.Name].Status.PodIP, "8080"), "echo")
-	ok(t, c.StartKubelet(within(t, 2*time.Minute)))
+	must.OK(t, c.StartKubelet(within(t, 2*time.Minute)))
 }

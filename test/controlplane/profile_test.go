@@ -13,6 +13,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // A profile that has lost its effect would let every test of federator pass. So one cluster gets the restrictions of
@@ -25,13 +27,13 @@ func TestProfileRestrictsTheCluster(t *testing.T) {
 	w := Need(t, Options{Clusters: []string{"us-west"}, Nodes: true, DNS: true, Profiles: map[string]Profile{"us-west": profile}})
 	c, ctx := w.Clusters[0], within(t, 5*time.Minute)
 	kubectl := func(line string) (string, error) { return w.Kubectl(ctx, c.Name, strings.Fields(line)...) }
-	ok(t, c.provider.create(ctx, "shop", "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}"))
+	must.OK(t, c.provider.create(ctx, "shop", "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}"))
 	client, server := runOn(ctx, t, c, "client", c.NodeNames()[0]), runOn(ctx, t, c, "server", c.NodeNames()[1])
 	_, err := kubectl("-n shop expose pod server --port 80 --target-port 8080")
-	ok(t, err)
+	must.OK(t, err)
 	expectCall := func(t *testing.T, url string, want bool) {
 		t.Helper()
-		ok(t, Until(ctx, time.Minute, fmt.Sprintf("a call of %s to succeed: %t", url, want), func(ctx context.Context) error {
+		must.OK(t, Until(ctx, time.Minute, fmt.Sprintf("a call of %s to succeed: %t", url, want), func(ctx context.Context) error {
 			if _, err := c.Fetch(ctx, client.Status.PodIP, url); (err == nil) != want {
 				return fmt.Errorf("got %v", err)
 			}
@@ -47,7 +49,7 @@ func TestProfileRestrictsTheCluster(t *testing.T) {
 		}
 	})
 	t.Run("the CNI directory is not on this machine", func(t *testing.T) {
-		ok(t, c.OnNode(ctx, "touch", profile.CNIBinaryDir+"/written").Run())
+		must.OK(t, c.OnNode(ctx, "touch", profile.CNIBinaryDir+"/written").Run())
 		if _, err := os.Stat(profile.CNIBinaryDir + "/written"); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("got %v", err)
 		}
@@ -62,22 +64,22 @@ func TestProfileRestrictsTheCluster(t *testing.T) {
 			t.Errorf("got the user %d, and the annotations %v", got, server.Annotations)
 		}
 		_, err := kubectl("-n shop create rolebinding developer --clusterrole edit --user developer")
-		ok(t, err)
+		must.OK(t, err)
 		run := `-n shop --as developer run fixed --dry-run=server --image none --overrides {"spec":{"securityContext":{"runAsUser":65532}}}`
-		ok(t, Until(ctx, time.Minute, "a refusal", func(context.Context) error {
+		must.OK(t, Until(ctx, time.Minute, "a refusal", func(context.Context) error {
 			if _, err := kubectl(run); err == nil || !strings.Contains(err.Error(), "runAsUser 65532 must be in the range") {
 				return fmt.Errorf("got %v", err)
 			}
 			return nil
 		}))
 		_, err = kubectl("-n shop create rolebinding scc --clusterrole system:openshift:scc:nonroot-v2 --serviceaccount shop:default")
-		ok(t, err)
-		ok(t, Until(ctx, time.Minute, "the pod to be admitted", func(context.Context) error { _, err := kubectl(run); return err }))
+		must.OK(t, err)
+		must.OK(t, Until(ctx, time.Minute, "the pod to be admitted", func(context.Context) error { _, err := kubectl(run); return err }))
 	})
 	t.Run("NetworkPolicies are enforced", func(t *testing.T) {
 		add := func(name, spec string) {
 			const policy = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: %s, namespace: shop}\nspec: %s"
-			ok(t, c.provider.create(ctx, name, fmt.Sprintf(policy, name, spec)))
+			must.OK(t, c.provider.create(ctx, name, fmt.Sprintf(policy, name, spec)))
 		}
 		add("strangers", "{podSelector: {matchLabels: {app: server}}, ingress: [{from: [{podSelector: {matchLabels: {app: other}}}]}]}")
 		expectCall(t, byAddress, false)
@@ -97,11 +99,11 @@ func runOn(ctx context.Context, t *testing.T, c *Cluster, name, node string) *co
 	pods := c.Clients.Core.CoreV1().Pods("shop")
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app": name}}, Spec: SteadyWorkloadSpec()}
 	pod.Spec.NodeName = node
-	ok(t, Until(ctx, time.Minute, "pod "+name+" to be admitted", func(ctx context.Context) error {
+	must.OK(t, Until(ctx, time.Minute, "pod "+name+" to be admitted", func(ctx context.Context) error {
 		_, err := pods.Create(ctx, pod, metav1.CreateOptions{})
 		return err
 	}))
-	ok(t, Until(ctx, 2*time.Minute, "pod "+name+" to be ready", func(ctx context.Context) (err error) {
+	must.OK(t, Until(ctx, 2*time.Minute, "pod "+name+" to be ready", func(ctx context.Context) (err error) {
 		pod, err = pods.Get(ctx, name, metav1.GetOptions{})
 		if err == nil && (len(pod.Status.ContainerStatuses) == 0 || !pod.Status.ContainerStatuses[0].Ready) {
 			err = fmt.Errorf("found %+v", pod.Status)

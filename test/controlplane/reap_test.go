@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // leftovers is all of a world that can be found on this machine.
@@ -25,7 +26,7 @@ func leftovers(t *testing.T, number int, dir string) map[string][]string {
 	found := map[string][]string{}
 	add := func(kind, what string) { found[kind] = append(found[kind], what) }
 	commands, err := filepath.Glob("/proc/[0-9]*/cmdline")
-	ok(t, err)
+	must.OK(t, err)
 	for _, path := range commands {
 		// Those that are gone meanwhile are not left over.
 		if text, err := os.ReadFile(path); err == nil && strings.Contains(string(text), dir+"/") {
@@ -38,20 +39,20 @@ func leftovers(t *testing.T, number int, dir string) map[string][]string {
 		}
 	}
 	mounts, err := os.ReadFile("/proc/self/mounts")
-	ok(t, err)
+	must.OK(t, err)
 	for line := range strings.Lines(string(mounts)) {
 		if strings.Contains(line, dir+"/") || strings.Contains(line, "cni-") {
 			add("mount", line)
 		}
 	}
-	ok(t, filepath.WalkDir(cgroupRoot, func(path string, d fs.DirEntry, err error) error {
+	must.OK(t, filepath.WalkDir(cgroupRoot, func(path string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && strings.Contains(d.Name(), fmt.Sprintf("federator-controlplane-%d-", number)) {
 			add("cgroup", path)
 		}
 		return nil // cgroups of others come and go
 	}))
 	routes, err := os.ReadFile("/proc/net/route")
-	ok(t, err)
+	must.OK(t, err)
 	if strings.Contains(string(routes), hostLink(number)+"\t") {
 		add("route", string(routes))
 	}
@@ -63,10 +64,10 @@ func leftovers(t *testing.T, number int, dir string) map[string][]string {
 func remains(t *testing.T, number int, dir string) map[string][]string {
 	t.Helper()
 	lock, err := tryLock(number)
-	ok(t, err)
+	must.OK(t, err)
 	found := leftovers(t, number, dir)
 	if lock != nil {
-		ok(t, lock.Close())
+		must.OK(t, lock.Close())
 		return found
 	}
 	for kind, all := range found {
@@ -82,7 +83,7 @@ func remains(t *testing.T, number int, dir string) map[string][]string {
 // while worlds of other tests change theirs.
 func findsALivingWorld(t *testing.T, number int, dir string) {
 	t.Helper()
-	ok(t, Until(t.Context(), 10*time.Second, "all of a world that lives to be found", func(context.Context) error {
+	must.OK(t, Until(t.Context(), 10*time.Second, "all of a world that lives to be found", func(context.Context) error {
 		found := leftovers(t, number, dir)
 		for _, kind := range []string{"process", "path", "cgroup", "route"} {
 			if len(found[kind]) == 0 {
@@ -95,14 +96,14 @@ func findsALivingWorld(t *testing.T, number int, dir string) {
 
 func TestNothingIsLeftOfAWorldThatWasClosed(t *testing.T) {
 	w, err := Start(t.Context(), Options{Clusters: []string{"us-west"}, Nodes: true})
-	ok(t, err)
+	must.OK(t, err)
 	if _, err := w.Clusters[0].RunWorkload(within(t, 2*time.Minute), "default", "echo", nil); err != nil {
 		t.Errorf("%v\n%s", err, w.Tails(20))
 	}
 	number, dir := w.record.number, w.dir
 	findsALivingWorld(t, number, dir)
-	ok(t, w.Close())
-	ok(t, w.Close()) // again
+	must.OK(t, w.Close())
+	must.OK(t, w.Close()) // again
 	if found := remains(t, number, dir); len(found) != 0 {
 		t.Errorf("expected nothing to be left, found %q", found)
 	}
@@ -113,21 +114,21 @@ func TestNothingIsLeftOfAWorldWhoseTestWasKilledOnceTheNextReaps(t *testing.T) {
 	child.Stderr = os.Stderr
 	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := child.StdoutPipe()
-	ok(t, err)
-	ok(t, child.Start())
+	must.OK(t, err)
+	must.OK(t, child.Start())
 	t.Cleanup(func() {
 		_ = child.Process.Kill() // it is dead, unless this test failed
 		_ = child.Wait()
 	})
 	line, err := bufio.NewReader(out).ReadString('\n')
-	ok(t, err)
+	must.OK(t, err)
 	var number int
 	var dir string
 	if _, err := fmt.Sscan(line, &number, &dir); err != nil {
 		t.Fatalf("expected a number and a directory, found %q: %v", line, err)
 	}
 	findsALivingWorld(t, number, dir)
-	ok(t, child.Process.Kill())
+	must.OK(t, child.Process.Kill())
 	_ = child.Wait() // it was killed
 	await.Until(t, 2*time.Minute, "the kernel to end all processes", func() error {
 		if left := leftovers(t, number, dir)["process"]; len(left) != 0 {
@@ -135,8 +136,8 @@ func TestNothingIsLeftOfAWorldWhoseTestWasKilledOnceTheNextReaps(t *testing.T) {
 		}
 		return nil
 	})
-	ok(t, Until(t.Context(), 2*time.Minute, "nothing to be left", func(context.Context) error {
-		ok(t, Reap()) // unless somebody else is at it
+	must.OK(t, Until(t.Context(), 2*time.Minute, "nothing to be left", func(context.Context) error {
+		must.OK(t, Reap()) // unless somebody else is at it
 		if found := remains(t, number, dir); len(found) != 0 {
 			return fmt.Errorf("found %q", found)
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/corefile"
 )
 
@@ -37,14 +38,14 @@ func (r *replicaDNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 // startCoreDNS runs CoreDNS with a forwarding rule, and returns its address.
 func startCoreDNS(t *testing.T, to netip.Addr) string {
 	programs, err := buildPrograms(t.Context(), slices.DeleteFunc(toolsets(), func(s toolset) bool { return s.module != dnsModule }), os.Stderr)
-	ok(t, err)
+	must.OK(t, err)
 	free, err := net.ListenPacket("udp", "127.0.0.1:0")
-	ok(t, err)
-	ok(t, free.Close())
+	must.OK(t, err)
+	must.OK(t, free.Close())
 	port, file := strconv.Itoa(free.LocalAddr().(*net.UDPAddr).Port), filepath.Join(t.TempDir(), "Corefile")
-	ok(t, os.WriteFile(file, []byte(corefile.Stub{Zone: "clusterset.local", Port: port, To: []netip.Addr{to}}.Block()), 0o600))
+	must.OK(t, os.WriteFile(file, []byte(corefile.Stub{Zone: "clusterset.local", Port: port, To: []netip.Addr{to}}.Block()), 0o600))
 	cmd := exec.CommandContext(t.Context(), programs[dnsModule], "-conf", file)
-	ok(t, cmd.Start())
+	must.OK(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
 	return free.LocalAddr().String()
 }
@@ -55,7 +56,7 @@ func TestCoreDNSAnswersWhileTheReplicasAreDownAndFollowsThemOtherwise(t *testing
 	start := func(address string) (stop func() error) {
 		replica.address.Store(address)
 		conn, err := net.ListenPacket("udp", netip.AddrPortFrom(at, 53).String())
-		ok(t, err)
+		must.OK(t, err)
 		started := make(chan struct{})
 		server := &dns.Server{PacketConn: conn, Handler: replica, NotifyStartedFunc: func() { close(started) }}
 		go func() { _ = server.ActivateAndServe() }()
@@ -79,7 +80,7 @@ func TestCoreDNSAnswersWhileTheReplicasAreDownAndFollowsThemOtherwise(t *testing
 		return slices.Concat(answer.Answer, answer.Ns)[0].Header().Ttl, nil
 	}
 	await := func(want string) {
-		ok(t, Until(t.Context(), time.Minute, want, func(context.Context) error {
+		must.OK(t, Until(t.Context(), time.Minute, want, func(context.Context) error {
 			ttl, err := ask(dns.TypeA, want)
 			if ttl > 1 {
 				return final{fmt.Errorf("the answer is kept for %d s, which would delay a failover", ttl)}
@@ -91,12 +92,12 @@ func TestCoreDNSAnswersWhileTheReplicasAreDownAndFollowsThemOtherwise(t *testing
 	replica.address.Store("192.0.2.2")
 	await("192.0.2.2")
 	_, err := ask(dns.TypeAAAA, "")
-	ok(t, err)
+	must.OK(t, err)
 
-	ok(t, stop())
+	must.OK(t, stop())
 	for kind, want := range map[uint16]string{dns.TypeA: "192.0.2.2", dns.TypeAAAA: ""} {
 		stale := 0
-		ok(t, Until(t.Context(), time.Minute, "three stale answers", func(context.Context) error {
+		must.OK(t, Until(t.Context(), time.Minute, "three stale answers", func(context.Context) error {
 			ttl, err := ask(kind, want)
 			if err != nil {
 				return final{err}
@@ -113,6 +114,6 @@ func TestCoreDNSAnswersWhileTheReplicasAreDownAndFollowsThemOtherwise(t *testing
 
 	stop = start("192.0.2.3")
 	_, err = ask(dns.TypeA, "192.0.2.3") // the very first query: a replica is asked before a stale answer is used
-	ok(t, err)
-	ok(t, stop())
+	must.OK(t, err)
+	must.OK(t, stop())
 }

@@ -35,6 +35,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // party is one end of mutual TLS.
@@ -44,7 +45,7 @@ type party struct {
 }
 
 func (w *workload) party() party {
-	all := must(w.FetchX509Context(w.site.Context()))
+	all := must.Get(w.FetchX509Context(w.site.Context()))
 	return party{all.DefaultSVID(), all.Bundles}
 }
 
@@ -90,14 +91,14 @@ func TestTwoFederationsTrustEachOtherThroughRotationsAndAbsences(t *testing.T) {
 	s.says(partner, "", "ca", "rotate", "root", "--yes")
 	calls := 0
 	await.Until(s, patience, "a workload beneath the next root", func() error {
-		s.ok(speak())
+		must.OK(s, speak())
 		calls++
 		if db.party().svid.Certificates[1].Issuer.String() == first {
 			return errors.New("found the first root")
 		}
 		return nil
 	})
-	s.ok(speak())
+	must.OK(s, speak())
 	t.Logf("%d handshakes through a rotation of the partner's root, none failed", calls)
 
 	// Away for longer than a root is published before it signs.
@@ -124,9 +125,9 @@ type otherMake struct {
 var otherDomain = spiffeid.RequireTrustDomainFromString("other.example")
 
 func newOtherMake(life time.Duration) *otherMake {
-	o := &otherMake{key: must(identity.NewKey()), bundle: spiffebundle.New(otherDomain)}
+	o := &otherMake{key: must.Get(identity.NewKey()), bundle: spiffebundle.New(otherDomain)}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: "other"}, NotAfter: time.Now().Add(life), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	o.root = must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, template, template, o.key.Public(), o.key))))
+	o.root = must.Get(x509.ParseCertificate(must.Get(x509.CreateCertificate(rand.Reader, template, template, o.key.Public(), o.key))))
 	o.bundle.AddX509Authority(o.root)
 	o.bundle.SetRefreshHint(time.Second)
 	_ = o.bundle.AddJWTAuthority("jwt", o.key.Public()) // it has an id
@@ -134,16 +135,16 @@ func newOtherMake(life time.Duration) *otherMake {
 }
 
 func (o *otherMake) party(trusts x509bundle.Source) party {
-	id, key := spiffeid.RequireFromPath(otherDomain, "/billing"), must(identity.NewKey())
+	id, key := spiffeid.RequireFromPath(otherDomain, "/billing"), must.Get(identity.NewKey())
 	template := &x509.Certificate{URIs: []*url.URL{id.URL()}, NotAfter: o.root.NotAfter, KeyUsage: x509.KeyUsageDigitalSignature}
-	leaf := must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, template, o.root, key.Public(), o.key))))
+	leaf := must.Get(x509.ParseCertificate(must.Get(x509.CreateCertificate(rand.Reader, template, o.root, key.Public(), o.key))))
 	return party{&x509svid.SVID{ID: id, Certificates: []*x509.Certificate{leaf}, PrivateKey: key}, trusts}
 }
 
 func (o *otherMake) token() *jwtsvid.SVID {
-	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: o.key, KeyID: "jwt"}}, nil))
+	signer := must.Get(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: o.key, KeyID: "jwt"}}, nil))
 	claims := jwt.Claims{Subject: "spiffe://other.example/billing", Audience: []string{"a"}, Expiry: jwt.NewNumericDate(time.Now().Add(time.Hour))}
-	return must(jwtsvid.ParseInsecure(must(jwt.Signed(signer).Claims(claims).Serialize()), nil))
+	return must.Get(jwtsvid.ParseInsecure(must.Get(jwt.Signed(signer).Claims(claims).Serialize()), nil))
 }
 
 func TestATrustDomainOfAnotherMakeRotatesExpiresAndComesBack(t *testing.T) {
@@ -157,7 +158,7 @@ func TestATrustDomainOfAnotherMakeRotatesExpiresAndComesBack(t *testing.T) {
 	var serves atomic.Pointer[otherMake]
 	endpoint := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if o := serves.Load(); o != nil {
-			must(federation.NewHandler(otherDomain, o.bundle)).ServeHTTP(w, r)
+			must.Get(federation.NewHandler(otherDomain, o.bundle)).ServeHTTP(w, r)
 		} else {
 			http.Error(w, "away", http.StatusBadGateway)
 		}
@@ -166,7 +167,7 @@ func TestATrustDomainOfAnotherMakeRotatesExpiresAndComesBack(t *testing.T) {
 	endpoint.StartTLS()
 	t.Cleanup(endpoint.Close)
 	webRoots := x509.NewCertPool()
-	webRoots.AppendCertsFromPEM(must(os.ReadFile(s.path("web.pem"))))
+	webRoots.AppendCertsFromPEM(must.Get(os.ReadFile(s.path("web.pem"))))
 	federates := func(o *otherMake) {
 		t.Helper()
 		serves.Store(o)
@@ -191,7 +192,7 @@ func TestATrustDomainOfAnotherMakeRotatesExpiresAndComesBack(t *testing.T) {
 
 	serves.Store(nil)
 	s.says(east, `bundle-expires(?s:.*)bundle-stale(?s:.*)502`, "check")
-	s.ok(web.judges(second.token()))
+	must.OK(s, web.judges(second.token()))
 	serves.Store(newOtherMake(-30 * 24 * time.Hour))
 	s.says(east, "all roots have expired", "check")
 	federates(newOtherMake(time.Hour))

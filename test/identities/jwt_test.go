@@ -22,15 +22,16 @@ import (
 	tokens "github.com/federator/federator/internal/spiffe/jwtsvid"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
 func keyOf(token *jwtsvid.SVID) string {
-	return must(jose.ParseSignedCompact(token.Marshal(), []jose.SignatureAlgorithm{jose.RS256})).Signatures[0].Header.KeyID
+	return must.Get(jose.ParseSignedCompact(token.Marshal(), []jose.SignatureAlgorithm{jose.RS256})).Signatures[0].Header.KeyID
 }
 
 func (s site) jwtKeys(r *fleet.Replica) (ids []string) {
-	for _, k := range must(bundle.Parse([]byte(s.says(r, "keys", "trust-domain", "bundle")))).JWTKeys {
+	for _, k := range must.Get(bundle.Parse([]byte(s.says(r, "keys", "trust-domain", "bundle")))).JWTKeys {
 		ids = append(ids, k.ID)
 	}
 	return ids
@@ -67,13 +68,13 @@ func TestTokensAreGoodInEveryRegionThroughRotationsAndRestarts(t *testing.T) {
 		n++
 		token := db.token(fmt.Sprint("fresh-", n))
 		// Without asking again: the bundle that a client holds has each key before its first token.
-		_, err := jwtsvid.ParseAndValidate(token.Marshal(), must(web.FetchJWTBundles(t.Context())), token.Audience)
-		if s.ok(err); keyOf(token) == keyOf(first) {
+		_, err := jwtsvid.ParseAndValidate(token.Marshal(), must.Get(web.FetchJWTBundles(t.Context())), token.Audience)
+		if must.OK(s, err); keyOf(token) == keyOf(first) {
 			return errors.New("found the first key")
 		}
 		return nil
 	})
-	s.ok(web.judges(first))
+	must.OK(s, web.judges(first))
 
 	file := s.path("token")
 	s.start("jwt", s.Command("svid", "jwt", "--workload-api", db.socket, "--audience", "file", "--out", file, "--renew"))
@@ -113,7 +114,7 @@ func TestAMachineHasTheOneIdentityOfItsTokenUntilThatIsRevoked(t *testing.T) {
 	s.says(west, "", "ca", "rotate", "root", "--without-workloads", "--yes")
 	s.says(west, oneRoot, "ca", "status")
 	db := s.serve(nil, "db", "--state", s.path("state"))
-	s.ok(db.judges(db.token("a")))
+	must.OK(s, db.judges(db.token("a")))
 
 	id := regexp.MustCompile(`(\w{16}) +shop/db +west +used .* db-1`).FindStringSubmatch(s.says(west, "used", "svid", "token", "list"))[1]
 	west.CLI("svid", "token", "revoke", id).OK(t)
@@ -127,14 +128,14 @@ func TestAStandbyPassesARequestForATokenOn(t *testing.T) {
 	standby := s.Join(west, "west", "west-1")
 	web := s.serve(west, "web")
 	web.token("a")
-	own := must(web.FetchX509SVID(t.Context()))
+	own := must.Get(web.FetchX509SVID(t.Context()))
 	await.Until(s, patience, "a token from the standby", func() error { return s.askToken(standby, own) })
 	s.says(west, "", "ca", "taint", "intermediate", "--region", "west", "--yes")
 	s.fails("has not proven itself", func() error { return s.askToken(standby, own) })
 }
 
 func (s site) askToken(r *fleet.Replica, own *x509svid.SVID) error {
-	request := must(tokens.Holder{Chain: identity.DER(own.Certificates), Key: own.PrivateKey}.AskToken([]string{"a"}, 0, time.Now()))
+	request := must.Get(tokens.Holder{Chain: identity.DER(own.Certificates), Key: own.PrivateKey}.AskToken([]string{"a"}, 0, time.Now()))
 	return r.Call(func(ctx context.Context, agent pb.OperatorClient) error {
 		_, err := agent.IssueJWT(ctx, request)
 		return err

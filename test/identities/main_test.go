@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/parallel"
 )
 
@@ -45,20 +46,6 @@ func newSite(t *testing.T) site {
 	t.Helper()
 	t.Parallel()
 	return site{fleet.New(t, fleet.Program(t)), t}
-}
-
-func (s site) ok(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
-}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
 }
 
 func (s site) path(name string) string { return filepath.Join(s.Dir, name) }
@@ -108,7 +95,7 @@ func (s site) config(name, format string, args ...any) []string {
 func (s site) start(name string, cmd *exec.Cmd) *child.Process {
 	log := s.path(name + ".log")
 	process, err := child.Launch(s.Start, log, cmd)
-	s.ok(err)
+	must.OK(s, err)
 	s.Cleanup(func() {
 		if process.End(syscall.SIGTERM, 10*time.Second); s.Failed() {
 			s.Logf("%s:\n%s", name, child.Tail(log, 10))
@@ -134,8 +121,8 @@ func (s site) serve(r *fleet.Replica, name string, flags ...string) *workload {
 	}
 	w.process = s.start(name, s.Command(append([]string{"svid", "serve", "--listen", w.socket}, flags...)...))
 	await.Until(s, patience, "the socket of "+name, func() error { _, err := os.Stat(w.socket); return err })
-	w.Client = must(workloadapi.New(s.Context(), workloadapi.WithAddr("unix://"+w.socket)))
-	s.Cleanup(func() { s.ok(w.Close()) })
+	w.Client = must.Get(workloadapi.New(s.Context(), workloadapi.WithAddr("unix://"+w.socket)))
+	s.Cleanup(func() { must.OK(s, w.Close()) })
 	return w
 }
 
@@ -190,8 +177,8 @@ func (s site) accepted(dir, roots string) error {
 		return fmt.Errorf("OpenSSL: %w: %s", err, out)
 	}
 	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
-	o.Roots.AppendCertsFromPEM(must(os.ReadFile(roots)))
-	o.Intermediates.AppendCertsFromPEM(must(os.ReadFile(svid)))
-	_, err := must(tls.LoadX509KeyPair(svid, filepath.Join(dir, "key.pem"))).Leaf.Verify(o)
+	o.Roots.AppendCertsFromPEM(must.Get(os.ReadFile(roots)))
+	o.Intermediates.AppendCertsFromPEM(must.Get(os.ReadFile(svid)))
+	_, err := must.Get(tls.LoadX509KeyPair(svid, filepath.Join(dir, "key.pem"))).Leaf.Verify(o)
 	return err
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -38,7 +39,7 @@ func (s site) beneath(r *fleet.Replica, ca string) {
 	await.Until(s, patience, "a workload of "+r.String()+" beneath "+ca, func() error {
 		dir := s.issue(r, "probe")
 		own := filepath.Join(dir, "bundle.pem")
-		both := s.Write("both.pem", string(must(os.ReadFile(ca)))+string(must(os.ReadFile(own))))
+		both := s.Write("both.pem", string(must.Get(os.ReadFile(ca)))+string(must.Get(os.ReadFile(own))))
 		return errors.Join(s.accepted(dir, ca), s.accepted(dir, own), s.accepted(dir, both))
 	})
 }
@@ -77,7 +78,7 @@ func TestACompanysRootStandsAboveARunningFederation(t *testing.T) {
 	calls := 0
 	await.Until(s, patience, "both workloads to send the company's chain", func() error {
 		client, server := web.party(), db.party()
-		s.ok(handshake(client, server))
+		must.OK(s, handshake(client, server))
 		calls++
 		if len(client.svid.Certificates) != 4 || len(server.svid.Certificates) != 4 {
 			return errors.New("found a shorter one")
@@ -86,7 +87,7 @@ func TestACompanysRootStandsAboveARunningFederation(t *testing.T) {
 	})
 	t.Logf("%d handshakes meanwhile, none failed", calls)
 	s.beneath(east, top)
-	s.ok(s.askToken(east, web.party().svid))
+	must.OK(s, s.askToken(east, web.party().svid))
 	s.Join(east, "south", "south-0")
 
 	west.CLI("ca", "taint", "intermediate", "--region", "east").Fails(t, 1, `Ask "CN=issuing,O=Company,C=DE" to revoke its certificate with serial number`, "federator ca csr")
@@ -113,7 +114,7 @@ func TestAnOfflineRootCertifiesEachRoot(t *testing.T) {
 	// The spare has no second certificate, and the federation goes on without one.
 	s.says(west, "", "ca", "taint", "root", "--key-file", s.path("acme.example.key"), "--without-workloads", "--yes")
 	s.says(west, "root-unsigned(?s:.*)has none either", "check")
-	s.ok(s.accepted(s.issue(west, "web"), s.path("web/bundle.pem")))
+	must.OK(s, s.accepted(s.issue(west, "web"), s.path("web/bundle.pem")))
 	certify()
 	s.beneath(west, filepath.Join(dir, "root.pem"))
 }
@@ -126,13 +127,13 @@ type hsm struct {
 
 func (s site) hsm() hsm {
 	dir := root + "/cmd/federator-pkcs11"
-	must(os.ReadDir(dir)) // so that go test runs this again after a change there
+	must.Get(os.ReadDir(dir)) // so that go test runs this again after a change there
 	build := exec.Command("go", "build", "-C", dir, "-o", s.path("federator-pkcs11"))
 	build.Env = append(os.Environ(), "CGO_ENABLED=1")
 	if out, err := build.CombinedOutput(); err != nil {
 		s.Fatalf("build: %v\n%s", err, out)
 	}
-	s.ok(os.Mkdir(s.path("tokens"), 0o700))
+	must.OK(s, os.Mkdir(s.path("tokens"), 0o700))
 	s.Write("softhsm2.conf", "directories.tokendir = "+s.path("tokens")+"\n")
 	s.Write("pin", "123456\r\n")
 	s.tool("softhsm2-util", "--init-token", "--free", "--label", "ca", "--pin", "123456", "--so-pin", "654321")
@@ -202,11 +203,11 @@ func TestAKeyInAnHSMSurvivesSilenceAbsenceAndANamesake(t *testing.T) {
 	s.says(west, "", "ca", "rotate", "root", "--yes")
 	second := rootNow()
 
-	s.ok(errors.Join(os.Rename(s.path("tokens"), s.path("unplugged")), os.Mkdir(s.path("tokens"), 0o700)))
+	must.OK(s, errors.Join(os.Rename(s.path("tokens"), s.path("unplugged")), os.Mkdir(s.path("tokens"), 0o700)))
 	s.says(west, "", "ca", "rotate", "root", "--yes")
 	s.fails("the token is not there", func() error { return errors.New(standby.Log(20)) })
 	s.says(west, "root-unsigned", "check")
-	s.ok(errors.Join(os.Remove(s.path("tokens")), os.Rename(s.path("unplugged"), s.path("tokens"))))
+	must.OK(s, errors.Join(os.Remove(s.path("tokens")), os.Rename(s.path("unplugged"), s.path("tokens"))))
 	if third := rootNow(); first == second || second == third {
 		t.Errorf("expected three roots, found %s", fmt.Sprint(first, second, third))
 	}

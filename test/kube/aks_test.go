@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/test/installed"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/test/controlplane"
@@ -26,7 +27,7 @@ func webhooksOf(t *testing.T, c *controlplane.Cluster) *admissionv1.MutatingWebh
 	t.Helper()
 	client := c.Clients.Core.AdmissionregistrationV1().MutatingWebhookConfigurations()
 	config, err := client.Get(t.Context(), inject.ConfigurationName, metav1.GetOptions{})
-	must(t, err)
+	must.OK(t, err)
 	return config
 }
 
@@ -43,20 +44,20 @@ func editSelectors(t *testing.T, c *controlplane.Cluster, manager string) {
 	}
 	client := c.Clients.Core.AdmissionregistrationV1().MutatingWebhookConfigurations()
 	_, err := client.Update(t.Context(), config, metav1.UpdateOptions{FieldManager: manager})
-	must(t, err)
+	must.OK(t, err)
 }
 
 func TestInstallTakesTheSelectorsBackOnlyFromAKS(t *testing.T) {
 	admin := need(t, controlplane.Options{Clusters: []string{west}}).Cluster(west)
 	c, err := laptop.New(admin.Config, laptop.Access{Context: west})
-	must(t, err)
+	must.OK(t, err)
 	manifests, _ := rendered(t, deploy.Values{Region: west, Sidecars: inject.Installation{Enabled: true}})
 	install := func() error { return link.Install(t.Context(), c, nil, manifests, func(string) {}) }
-	must(t, install())
+	must.OK(t, install())
 	want := webhooksOf(t, admin)
 
 	editSelectors(t, admin, "admissionsenforcer")
-	must(t, install())
+	must.OK(t, install())
 	got := webhooksOf(t, admin)
 	if diff := cmp.Diff(want.Webhooks, got.Webhooks); diff != "" || got.Annotations[enforcerDisabled] != "true" {
 		t.Errorf("got the annotations %v, and these differences from the manifests:\n%s", got.Annotations, diff)

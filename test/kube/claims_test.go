@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -35,7 +36,7 @@ func spokenOf(t *testing.T, c *laptop.Cluster) (look func() []string) {
 			"type": condition, "status": "True", "reason": condition, "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z",
 		}}}
 		_, err := of.ApplyStatus(t.Context(), "checkout", o, metav1.ApplyOptions{FieldManager: manager, Force: true})
-		must(t, err)
+		must.OK(t, err)
 	}
 	says("somebody", exports, "ServiceExport", "Somebody", nil)
 	says(imports.FieldManager, exports, "ServiceExport", "Ready", nil)
@@ -43,9 +44,9 @@ func spokenOf(t *testing.T, c *laptop.Cluster) (look func() []string) {
 	return func() (out []string) {
 		for word, resource := range map[string]schema.GroupVersionResource{"export": exports, "policy": policies} {
 			o, err := c.Dynamic.Resource(resource).Namespace("default").Get(t.Context(), "checkout", metav1.GetOptions{})
-			must(t, err)
+			must.OK(t, err)
 			conditions, _, err := unstructured.NestedSlice(o.Object, "status", "conditions")
-			must(t, err)
+			must.OK(t, err)
 			for _, x := range conditions {
 				word += " " + x.(map[string]any)["type"].(string)
 			}

@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -108,8 +109,8 @@ func TestWhatTheAPIServerSaysOfWhatUsersWrite(t *testing.T) {
 	world := need(t, controlplane.Options{Clusters: []string{"us-west"}})
 	west, ctx := world.Cluster("us-west"), t.Context()
 	_, err := west.Clients.Core.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}, metav1.CreateOptions{})
-	must(t, err)
-	must(t, installOwn(ctx, west))
+	must.OK(t, err)
+	must.OK(t, installOwn(ctx, west))
 	const head = "apiVersion: federator.dev/v1alpha1\nkind: ResolutionPolicy\nmetadata: {name: p}\nspec: "
 	t.Run("of policies", func(t *testing.T) {
 		for name, c := range map[string]struct{ spec, says string }{
@@ -156,7 +157,7 @@ func TestWhatTheAPIServerSaysOfWhatUsersWrite(t *testing.T) {
 		policies := west.Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop")
 		p := &v1alpha1.ResolutionPolicy{ObjectMeta: metav1.ObjectMeta{Name: "p"}, Spec: v1alpha1.ResolutionPolicySpec{Service: "checkout"}}
 		have, err := policies.Create(ctx, p, metav1.CreateOptions{})
-		must(t, err)
+		must.OK(t, err)
 		moved := have.DeepCopy()
 		moved.Spec.Service = "cart"
 		if _, err := policies.Update(ctx, moved, metav1.UpdateOptions{}); err == nil || !strings.Contains(err.Error(), "a policy stays with its service: delete it and create another") {
@@ -166,7 +167,7 @@ func TestWhatTheAPIServerSaysOfWhatUsersWrite(t *testing.T) {
 		changed.Spec.RegionOrder = v1alpha1.Labels{"us-west"}
 		changed.Status.Conditions = []metav1.Condition{{Type: "Ready", Status: "True", Reason: "Forged", LastTransitionTime: metav1.Now()}}
 		changed, err = policies.Update(ctx, changed, metav1.UpdateOptions{})
-		must(t, err)
+		must.OK(t, err)
 		if changed.Generation != 2 || len(changed.Status.Conditions) != 0 {
 			t.Errorf("expected the generation to rise and the status to stay, found %d and %+v", changed.Generation, changed.Status)
 		}
@@ -217,7 +218,7 @@ func saidOfDrills(t *testing.T, c *controlplane.Cluster) {
 	have, err := drills.Create(t.Context(), &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Name: "d"}, Spec: v1alpha1.DrillSpec{
 		Service: "checkout", Scope: v1alpha1.DrillScope{Region: "us-west"}, Shape: v1alpha1.DrillShape{Hold: "5m"},
 	}}, metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	if have.Spec.Shape.Ramp != "0s" || have.Spec.Shape.Return != "0s" {
 		t.Errorf("expected the defaults to be written out, found %+v", have.Spec.Shape)
 	}
@@ -228,7 +229,7 @@ func saidOfDrills(t *testing.T, c *controlplane.Cluster) {
 	labelled := have.DeepCopy()
 	labelled.Labels = map[string]string{"team": "shop"}
 	labelled, err = drills.Update(t.Context(), labelled, metav1.UpdateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	labelled.Status.Phase = "Dancing"
 	_, err = drills.UpdateStatus(t.Context(), labelled, metav1.UpdateOptions{})
 	said(t, err, `status.phase: Unsupported value: "Dancing"`)
@@ -237,18 +238,18 @@ func saidOfDrills(t *testing.T, c *controlplane.Cluster) {
 // saidOfExamples has the API server look at what the manual tells users to write.
 func saidOfExamples(t *testing.T, c *controlplane.Cluster) {
 	pages, err := filepath.Glob("../../docs/*.md")
-	must(t, err)
+	must.OK(t, err)
 	tried := map[string]int{}
 	for _, page := range pages {
 		if filepath.Base(page) == "objects.md" { // its examples are for federator apply, not for kubectl
 			continue
 		}
 		text, err := os.ReadFile(page)
-		must(t, err)
+		must.OK(t, err)
 		for _, m := range regexp.MustCompile("(?s)\n```yaml\n(apiVersion: federator.dev.*?)```").FindAllStringSubmatch(string(text), -1) {
 			for document := range strings.SplitSeq(m[1], "\n---\n") {
 				var head metav1.TypeMeta
-				must(t, yaml.Unmarshal([]byte(document), &head))
+				must.OK(t, yaml.Unmarshal([]byte(document), &head))
 				resource := ownResources()[head.Kind]
 				if resource == "" || onlyForApply.MatchString(document) {
 					continue
@@ -275,15 +276,15 @@ func saidToKubectl(t *testing.T, c *controlplane.Cluster) {
 	version := v1alpha1.GroupVersion()
 	config.GroupVersion, config.APIPath, config.NegotiatedSerializer = &version, "/apis", scheme.Codecs.WithoutConversion()
 	client, err := rest.RESTClientFor(config)
-	must(t, err)
+	must.OK(t, err)
 	for resource, want := range map[string]string{
 		v1alpha1.ResourceResolutionPolicies: "Name Service Ready Reason (Message) Age",
 		v1alpha1.ResourceDrills:             "Name Service Region (Zone) (Cluster) Phase Outcome Verdict (Detail) Age",
 	} {
 		text, err := client.Get().Namespace("shop").Resource(resource).SetHeader("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io").Do(t.Context()).Raw()
-		must(t, err)
+		must.OK(t, err)
 		var table metav1.Table
-		must(t, json.Unmarshal(text, &table))
+		must.OK(t, json.Unmarshal(text, &table))
 		var columns []string
 		for _, column := range table.ColumnDefinitions {
 			name := column.Name

@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -108,7 +109,7 @@ type mirror struct {
 func mirrorOf(t testing.TB, cluster *controlplane.Cluster) *mirror {
 	t.Helper()
 	own, err := kube.New(cluster.Config)
-	must(t, err)
+	must.OK(t, err)
 	m := &mirror{
 		imports:  own.MCSInformers.Multicluster().V1beta1().ServiceImports().Informer().GetStore(),
 		services: own.CoreInformers.Core().V1().Services().Informer().GetStore(),

@@ -14,15 +14,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/exports"
 	"github.com/federator/federator/source"
@@ -43,10 +43,10 @@ type watcher struct {
 func watch(t *testing.T, c *controlplane.Cluster) *watcher {
 	t.Helper()
 	own, err := kube.New(c.Config)
-	must(t, err)
+	must.OK(t, err)
 	w := &watcher{t: t, cluster: c, changed: make(chan struct{})}
 	w.Source, err = exports.New(exports.Options{Cluster: own, Link: own, Name: c.Name, Log: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry()})
-	must(t, err)
+	must.OK(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { own.Run(ctx.Done()) })
@@ -98,13 +98,6 @@ func (w *watcher) serving(want ...string) {
 	})
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // export makes a Service without a selector, its EndpointSlice and its export.
 func export(t testing.TB, cluster *controlplane.Cluster, name string, addresses ...string) {
 	t.Helper()
@@ -116,11 +109,11 @@ func exportOf(t testing.TB, cluster *controlplane.Cluster, name string, spec cor
 	meta := metav1.ObjectMeta{Namespace: "shop", Name: name}
 	ctx, clients := context.Background(), cluster.Clients
 	_, err := clients.Core.CoreV1().Services("shop").Create(ctx, &corev1.Service{ObjectMeta: meta, Spec: spec}, metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	_, err = clients.Core.DiscoveryV1().EndpointSlices("shop").Create(ctx, slice(name, addresses...), metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	_, err = clients.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, &mcs.ServiceExport{ObjectMeta: meta}, metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 }
 
 // slice is an EndpointSlice of these addresses; those with a "!" behind them are not
@@ -147,7 +140,7 @@ func (w *watcher) turn(name, address string, ready bool) time.Duration {
 	}
 	start := time.Now()
 	_, err := w.cluster.Clients.Core.DiscoveryV1().EndpointSlices("shop").Update(w.t.Context(), slice(name, written), metav1.UpdateOptions{})
-	must(w.t, err)
+	must.OK(w.t, err)
 	w.until("the flip is told", func(u source.Update) bool {
 		return len(u.Sets) > 0 && len(u.Sets[0].Endpoints) == 1 && u.Sets[0].Endpoints[0].Health == want
 	})
@@ -159,14 +152,14 @@ func TestExportsOfARealCluster(t *testing.T) {
 	west := world.Cluster("us-west")
 	ctx := t.Context()
 	_, err := west.Clients.Core.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}, metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	for _, kind := range []string{"serviceexports", "serviceimports"} {
 		definitions := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
-		must(t, west.Dynamic.Resource(definitions).Delete(ctx, kind+".multicluster.x-k8s.io", metav1.DeleteOptions{}))
+		must.OK(t, west.Dynamic.Resource(definitions).Delete(ctx, kind+".multicluster.x-k8s.io", metav1.DeleteOptions{}))
 	}
 	w := watch(t, west)
 	w.until("the remedy is told", func(u source.Update) bool { return strings.Contains(u.Unlisted, "install the CRDs") })
-	must(t, controlplane.InstallCRDs(ctx, west.Config))
+	must.OK(t, controlplane.InstallCRDs(ctx, west.Config))
 	w.serving()
 
 	export(t, w.cluster, "a", "10.0.0.1")
@@ -178,27 +171,27 @@ func TestExportsOfARealCluster(t *testing.T) {
 	t.Run("a change of readiness is told at once", func(t *testing.T) { w.prompt(t, "a", "10.0.0.1") })
 
 	t.Run("an API server that is away empties nothing", func(t *testing.T) {
-		must(t, west.StopAPIServer())
+		must.OK(t, west.StopAPIServer())
 		u := w.until("it is said", func(u source.Update) bool { return u.Err != nil })
 		if u.StaleSince.IsZero() {
 			t.Error("it is not said since when")
 		}
-		must(t, west.StartAPIServer(ctx))
+		must.OK(t, west.StartAPIServer(ctx))
 		w.serving("a 10.0.0.1:healthy")
 	})
 	t.Run("a store that does not answer is noticed behind an API server that does", func(t *testing.T) {
-		must(t, west.FreezeEtcd())
+		must.OK(t, west.FreezeEtcd())
 		w.until("it is said", func(u source.Update) bool { return u.Err != nil })
-		must(t, west.ThawEtcd())
+		must.OK(t, west.ThawEtcd())
 		w.serving("a 10.0.0.1:healthy")
 	})
 	t.Run("a store that was restored from a snapshot is read anew", func(t *testing.T) {
 		snapshot := filepath.Join(t.TempDir(), "snapshot")
-		must(t, west.SnapshotEtcd(ctx, snapshot))
+		must.OK(t, west.SnapshotEtcd(ctx, snapshot))
 		export(t, w.cluster, "b", "10.0.0.2")
 		w.turn("a", "10.0.0.1", false)
 		w.serving("a 10.0.0.1:unhealthy", "b 10.0.0.2:healthy")
-		must(t, west.RestoreEtcd(ctx, snapshot))
+		must.OK(t, west.RestoreEtcd(ctx, snapshot))
 		w.serving("a 10.0.0.1:healthy")
 		export(t, w.cluster, "c", "10.0.0.3")
 		w.serving("a 10.0.0.1:healthy", "c 10.0.0.3:healthy")

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // Clients that are in no cluster, and those that are in us-west.
@@ -78,7 +79,7 @@ func (f *faults) down(t *testing.T) {
 	west, ctx := f.world.Cluster("us-west"), context.Background()
 	before := f.written(t, "checkout", "stock")
 	since := f.heard(t)
-	f.must(west.StopAPIServer())
+	must.OK(f, west.StopAPIServer())
 	gone := time.Now()
 	f.stale(since)
 	f.w.right("cart", "10.1.0.1", "10.1.0.2,10.1.0.3")
@@ -102,11 +103,11 @@ func (f *faults) down(t *testing.T) {
 	f.unwritten(t, before)
 
 	f.gate.shut()
-	f.must(west.StartAPIServer(ctx))
+	must.OK(f, west.StartAPIServer(ctx))
 	f.w.right("checkout", "10.0.0.1,10.0.0.2", "10.0.0.3")
 	f.serve("us-west", "checkout", "10.0.0.3")
 	f.export("us-west", "fresh", "10.0.0.6")
-	f.must(f.exports("us-west").Delete(ctx, "stock", metav1.DeleteOptions{}))
+	must.OK(f, f.exports("us-west").Delete(ctx, "stock", metav1.DeleteOptions{}))
 	// An agent that starts meanwhile knows, and says, no less than one that was there.
 	f.west.Stop()
 	f.west.Start("--config", f.config["us-west"])
@@ -125,21 +126,21 @@ func (f *faults) down(t *testing.T) {
 func (f *faults) restored(t *testing.T) {
 	west, ctx := f.world.Cluster("us-west"), context.Background()
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
-	f.must(west.SnapshotEtcd(ctx, snapshot))
+	must.OK(f, west.SnapshotEtcd(ctx, snapshot))
 	f.w.right("checkout", "10.0.0.3", "10.0.0.4")
 	f.w.right("cart", "10.1.0.2,10.1.0.3", "10.1.0.4")
 	f.serve("us-west", "checkout", "10.0.0.4")
-	f.must(f.exports("us-west").Delete(ctx, "fresh", metav1.DeleteOptions{}))
+	must.OK(f, f.exports("us-west").Delete(ctx, "fresh", metav1.DeleteOptions{}))
 	f.export("us-west", "newer", "10.0.0.7")
 	f.serve("eu-central", "cart", "10.1.0.4")
 	f.export("eu-central", "late", "10.1.0.9")
-	f.must(f.exports("asia-east").Delete(ctx, "ads", metav1.DeleteOptions{}))
+	must.OK(f, f.exports("asia-east").Delete(ctx, "ads", metav1.DeleteOptions{}))
 	f.everywhere("cart eu-central-1 10.1.0.4", "checkout us-west-1 10.0.0.4", "late eu-central-1 10.1.0.9", "newer us-west-1 10.0.0.7")
 	f.w.only("cart", "10.1.0.4")
 	relists, err := metric(f.west, "federator_kube_relists_total")
-	f.must(err)
+	must.OK(f, err)
 
-	f.must(west.RestoreEtcd(ctx, snapshot))
+	must.OK(f, west.RestoreEtcd(ctx, snapshot))
 	f.everywhere("cart eu-central-1 10.1.0.4", "checkout us-west-1 10.0.0.3", "fresh us-west-1 10.0.0.6", "late eu-central-1 10.1.0.9")
 	f.w.only("checkout", "10.0.0.3")
 	f.kept(t, "cart", "eu-central-1")
@@ -156,7 +157,7 @@ func (f *faults) restored(t *testing.T) {
 func (f *faults) rebuilt(t *testing.T) {
 	before := f.written(t, "checkout", "fresh")
 	since := f.heard(t)
-	f.must(f.world.Cluster("us-west").Rebuild(context.Background()))
+	must.OK(f, f.world.Cluster("us-west").Rebuild(context.Background()))
 	f.stale(since)
 	f.unwritten(t, before)
 	// An agent that starts with credentials of the cluster that was keeps to what was

@@ -11,6 +11,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/performance/result"
 )
@@ -51,7 +52,7 @@ func timeHealthChanges(t *testing.T, n int) []time.Duration {
 	s.imported("eu-central", "checkout", "us-west-1")
 	s.lists(soon, "eu-central", "checkout", "us-west-1 10.0.0.1", "us-west-1 10.0.0.2", "us-west-1 10.0.0.3")
 	seen, err := mirrorOf(t, s.world.Cluster("eu-central")).changes()
-	must(t, err)
+	must.OK(t, err)
 	var took []time.Duration
 	for i := range n {
 		address := "10.0.0.2"

@@ -20,6 +20,7 @@ import (
 
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // privilege is one verb on one resource that the manifests grant.
@@ -93,11 +94,11 @@ func (s *stage) granted() []privilege {
 func (s *stage) roles() map[string]string {
 	s.Helper()
 	text, err := deploy.Render(deploy.Values{Region: "r", Cluster: "c", Expose: "loadbalancer"})
-	s.must(err)
+	must.OK(s, err)
 	out := map[string]string{}
 	for _, one := range strings.Split(string(text), "\n---\n") {
 		var meta metav1.PartialObjectMetadata
-		s.must(yaml.Unmarshal([]byte(one), &meta))
+		must.OK(s, yaml.Unmarshal([]byte(one), &meta))
 		if isUserRole(meta.Name) {
 			continue
 		}
@@ -121,20 +122,20 @@ func (g *grants) take(taken ...privilege) {
 		rules := less(read[rbacv1.ClusterRole](text).Rules, object, taken)
 		if object == everywhereRole {
 			role, err := rbac.ClusterRoles().Get(ctx, "federator", metav1.GetOptions{})
-			g.must(err)
+			must.OK(g, err)
 			role.Rules = rules
 			_, err = rbac.ClusterRoles().Update(ctx, role, metav1.UpdateOptions{})
-			g.must(err)
+			must.OK(g, err)
 			continue
 		}
 		role, err := rbac.Roles(namespace).Get(ctx, strings.TrimPrefix(object, "Role "), metav1.GetOptions{})
 		if apierrors.IsNotFound(err) { // a component that is not used in this cluster
 			continue
 		}
-		g.must(err)
+		must.OK(g, err)
 		role.Rules = rules
 		_, err = rbac.Roles(namespace).Update(ctx, role, metav1.UpdateOptions{})
-		g.must(err)
+		must.OK(g, err)
 	}
 	g.Until(naming, "the API server to know what it grants", func() error {
 		for _, one := range taken {
@@ -157,7 +158,7 @@ func (g *grants) allowed(one privilege) bool {
 	answer, err := g.world.Cluster(g.region).Clients.Core.AuthorizationV1().SubjectAccessReviews().Create(context.Background(), &authorizationv1.SubjectAccessReview{
 		Spec: authorizationv1.SubjectAccessReviewSpec{User: "system:serviceaccount:" + namespace + ":federator", Groups: []string{agents, "system:serviceaccounts", "system:authenticated"}, ResourceAttributes: ask},
 	}, metav1.CreateOptions{})
-	g.must(err)
+	must.OK(g, err)
 	return answer.Status.Allowed
 }
 

@@ -21,6 +21,7 @@ import (
 	mcsclient "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/typed/apis/v1beta1"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -57,7 +58,7 @@ func TestImportsOfTwoRealClusters(t *testing.T) {
 	t.Run("clusters that disagree about a service", func(*testing.T) { s.conflict(pod) })
 	t.Run("a share that endpoints cannot give is told", func(*testing.T) { s.shares() })
 	t.Run("the last export takes everything with it", func(*testing.T) {
-		s.must(s.exports("us-west").Delete(context.Background(), "checkout", metav1.DeleteOptions{}))
+		must.OK(s, s.exports("us-west").Delete(context.Background(), "checkout", metav1.DeleteOptions{}))
 		s.gone("us-west", "checkout")
 		s.gone("eu-central", "checkout")
 	})
@@ -137,14 +138,14 @@ func (s *stage) nearer() {
 	}
 	s.serve("eu-central", "checkout", "10.1.0.1!")
 	s.ready(soon, "eu-central", "checkout", "us-west-1 10.0.0.1", "us-west-1 10.0.0.3")
-	s.must(s.exports("eu-central").Delete(context.Background(), "checkout", metav1.DeleteOptions{}))
+	must.OK(s, s.exports("eu-central").Delete(context.Background(), "checkout", metav1.DeleteOptions{}))
 	s.imported("eu-central", "checkout", "us-west-1")
 }
 
 // away stops the API server of eu-central for a while.
 func (s *stage) away(t *testing.T, pod netip.Addr, ip string) {
 	c := s.world.Cluster("eu-central")
-	s.must(c.StopAPIServer())
+	must.OK(s, c.StopAPIServer())
 	replicas := s.Replicas("eu-central")
 	for _, r := range replicas {
 		s.Until(soon, r.String()+" to say that it cannot be reached", func() error {
@@ -168,7 +169,7 @@ func (s *stage) away(t *testing.T, pod netip.Addr, ip string) {
 		s.answers(r, netip.MustParseAddr("127.0.0.1"), checkout, dns.TypeA, "A 10.0.0.4")
 		s.answers(r, pod, checkout, dns.TypeA, "A "+ip)
 	}
-	s.must(c.StartAPIServer(context.Background()))
+	must.OK(s, c.StartAPIServer(context.Background()))
 	s.lists(late, "eu-central", "checkout", "us-west-1 10.0.0.4")
 	if got := s.imported("eu-central", "checkout", "us-west-1"); got != ip {
 		t.Errorf("the clusterset IP was %s, and is %s", ip, got)
@@ -234,9 +235,9 @@ func (s *stage) handover(t *testing.T, region string) (last *fleet.Replica, hold
 	ctx, cancel := context.WithTimeout(t.Context(), late)
 	defer cancel()
 	core, err := controlplane.ForWatches(s.world.Cluster(region).Config)
-	s.must(err)
+	must.OK(s, err)
 	history, err := core.CoordinationV1().Leases(namespace).Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=federator-imports"})
-	s.must(err)
+	must.OK(s, err)
 	defer history.Stop()
 	var begun time.Time
 	for e := range history.ResultChan() {
@@ -268,7 +269,7 @@ func (s *stage) conflict(pod netip.Addr) {
 	exportOf(s, west, "db", corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, Ports: ports}, "10.0.0.7")
 	s.lists(soon, "eu-central", "db", "us-west-1 10.0.0.7")
 	older, err := s.exports("us-west").Get(context.Background(), "db", metav1.GetOptions{})
-	s.must(err)
+	must.OK(s, err)
 	s.Until(5*time.Second, "the second of the first export to be over", func() error {
 		if time.Since(older.CreationTimestamp.Time) < 1100*time.Millisecond {
 			return errors.New("it is not")
@@ -280,10 +281,10 @@ func (s *stage) conflict(pod netip.Addr) {
 	s.says("us-west", "db", "Conflict=True TypeConflict")
 	s.lists(soon, "eu-central", "db", "eu-central-1 10.1.0.7", "us-west-1 10.0.0.7")
 	s.answers(s.Replicas("eu-central")[0], pod, db, dns.TypeA, "A 10.0.0.7", "A 10.1.0.7")
-	s.must(s.exports("us-west").Delete(context.Background(), "db", metav1.DeleteOptions{}))
+	must.OK(s, s.exports("us-west").Delete(context.Background(), "db", metav1.DeleteOptions{}))
 	s.answers(s.Replicas("eu-central")[0], pod, db, dns.TypeA, "A "+s.imported("eu-central", "db", "eu-central-1"))
 	s.says("eu-central", "db", "Conflict=False NoConflicts")
-	s.must(s.exports("eu-central").Delete(context.Background(), "db", metav1.DeleteOptions{}))
+	must.OK(s, s.exports("eu-central").Delete(context.Background(), "db", metav1.DeleteOptions{}))
 	s.gone("eu-central", "db")
 }
 
@@ -291,10 +292,10 @@ func (s *stage) conflict(pod netip.Addr) {
 func (s *stage) anotherPort() {
 	services := s.world.Cluster("us-west").Clients.Core.CoreV1().Services(shop)
 	have, err := services.Get(context.Background(), "checkout", metav1.GetOptions{})
-	s.must(err)
+	must.OK(s, err)
 	have.Spec.Ports = append(have.Spec.Ports, corev1.ServicePort{Name: "grpc", Port: 90})
 	_, err = services.Update(context.Background(), have, metav1.UpdateOptions{})
-	s.must(err)
+	must.OK(s, err)
 	s.Until(soon, "the derived Service to have the port", func() error {
 		list, err := s.world.Cluster("eu-central").Clients.Core.CoreV1().Services(shop).List(context.Background(), metav1.ListOptions{LabelSelector: "federator.dev/import=checkout"})
 		if err != nil || len(list.Items) != 1 || len(list.Items[0].Spec.Ports) != 2 {

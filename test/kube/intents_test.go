@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
@@ -21,13 +22,13 @@ import (
 func (s *stage) intents() {
 	west := s.world.Cluster("us-west")
 	for _, c := range s.world.Clusters {
-		s.must(installOwn(context.Background(), c))
+		must.OK(s, installOwn(context.Background(), c))
 	}
 	own := west.Clients.Federator.FederatorV1alpha1()
 	_, err := own.ResolutionPolicies(shop).Create(context.Background(), &v1alpha1.ResolutionPolicy{
 		ObjectMeta: metav1.ObjectMeta{Name: "nearest"}, Spec: v1alpha1.ResolutionPolicySpec{Service: "checkout", RegionOrder: v1alpha1.Labels{"eu-central", "us-west"}},
 	}, metav1.CreateOptions{})
-	s.must(err)
+	must.OK(s, err)
 	// A cluster that did without the kinds for a while is asked for them once a minute.
 	s.Until(150*time.Second, "the policy to be in force", func() error {
 		p, err := own.ResolutionPolicies(shop).Get(context.Background(), "nearest", metav1.GetOptions{})
@@ -46,7 +47,7 @@ func (s *stage) intents() {
 	_, err = own.Drills(shop).Create(context.Background(), &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Name: "nowhere"}, Spec: v1alpha1.DrillSpec{
 		Service: "checkout", Scope: v1alpha1.DrillScope{Region: "mars"}, Shape: v1alpha1.DrillShape{Hold: "1m"},
 	}}, metav1.CreateOptions{})
-	s.must(err)
+	must.OK(s, err)
 	// As for policies, if the last question fell between the two kinds.
 	s.Until(150*time.Second, "the drill to say that it cannot begin", func() error {
 		d, err := own.Drills(shop).Get(context.Background(), "nowhere", metav1.GetOptions{})
@@ -56,7 +57,7 @@ func (s *stage) intents() {
 		return err
 	})
 	s.told("us-west", shop, "ResolutionPolicy InForce", "Drill Unsafe")
-	s.must(own.ResolutionPolicies(shop).Delete(context.Background(), "nearest", metav1.DeleteOptions{}))
+	must.OK(s, own.ResolutionPolicies(shop).Delete(context.Background(), "nearest", metav1.DeleteOptions{}))
 	s.Until(soon, "the policy to be gone from the other region", func() error {
 		if out := eu.CLI("policy", "list").OK(s).Out; strings.Contains(out, "shop/nearest") {
 			return fmt.Errorf("found %s", out)
@@ -75,10 +76,10 @@ func (s *stage) createDefaults() map[string]dynamic.ResourceInterface {
 		"federationpolicies": "kind: FederationPolicy, metadata: {name: baseline}, spec: {access: {deny: [{callers: [nobody/nobody]}]}}",
 	} {
 		var o unstructured.Unstructured
-		s.must(yaml.Unmarshal([]byte("{apiVersion: federator.dev/v1alpha1, "+text+"}"), &o.Object))
+		must.OK(s, yaml.Unmarshal([]byte("{apiVersion: federator.dev/v1alpha1, "+text+"}"), &o.Object))
 		clients[resource] = s.world.Cluster("us-west").Dynamic.Resource(v1alpha1.GroupVersion().WithResource(resource)).Namespace(o.GetNamespace())
 		_, err := clients[resource].Create(context.Background(), &o, metav1.CreateOptions{FieldValidation: metav1.FieldValidationStrict})
-		s.must(err)
+		must.OK(s, err)
 	}
 	return clients
 }
@@ -104,7 +105,7 @@ func (s *stage) defaults() {
 			return err
 		})
 		listed(true)
-		s.must(client.Delete(context.Background(), "baseline", metav1.DeleteOptions{}))
+		must.OK(s, client.Delete(context.Background(), "baseline", metav1.DeleteOptions{}))
 		listed(false)
 	}
 }

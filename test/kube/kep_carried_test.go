@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -44,7 +45,7 @@ func exportedMetadata(x *scene) {
 	_, err := x.of(west).Clients.Core.CoreV1().Services(x.ns).Create(ctx, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "web", Labels: pairs{"of": "the-service"}, Annotations: pairs{"of": "the-service"}}, Spec: web(),
 	}, metav1.CreateOptions{})
-	must(x, err)
+	must.OK(x, err)
 	x.back(west, "web", web().Ports, "10.0.0.1")
 	x.exportAs(west, "web", mcs.ServiceExportSpec{
 		ExportedLabels:      pairs{"team": "checkout", "kubernetes.io/service-name": "else", "federator.dev/import": "else", "no key": "x"},
@@ -55,7 +56,7 @@ func exportedMetadata(x *scene) {
 	}
 	x.says(west, "web", "Valid=True Valid")
 	made, err := x.exports(west).Get(ctx, "web", metav1.GetOptions{})
-	must(x, err)
+	must.OK(x, err)
 	at := slices.IndexFunc(made.Status.Conditions, func(c metav1.Condition) bool { return c.Type == "Valid" })
 	for _, want := range []string{`label "federator.dev/import" (its domain is reserved)`, `label "no key" (invalid key`, `annotation "kubectl.kubernetes.io/last-applied-configuration"`} {
 		if message := made.Status.Conditions[at].Message; !strings.Contains(message, want) {
@@ -63,12 +64,12 @@ func exportedMetadata(x *scene) {
 		}
 	}
 	derived, err := x.of(eu).Clients.Core.CoreV1().Services(x.ns).List(ctx, metav1.ListOptions{LabelSelector: "federator.dev/import=web"})
-	must(x, err)
+	must.OK(x, err)
 	if len(derived.Items) != 1 || len(foreign(derived.Items[0].Labels))+len(foreign(derived.Items[0].Annotations)) != 0 {
 		x.Errorf("expected a derived Service of which no other cluster says anything, found %+v", derived.Items)
 	}
 	_, err = x.exports(west).Patch(ctx, "web", types.JSONPatchType, []byte(`[{"op":"replace","path":"/spec","value":{"exportedLabels":{"tier":"1"}}}]`), metav1.PatchOptions{})
-	must(x, err)
+	must.OK(x, err)
 	carrying(x, asia, "web", pairs{"tier": "1"}, pairs{})
 }
 
@@ -96,7 +97,7 @@ func policing(x *scene, region, name, policy, distribution string) {
 		return nil
 	})
 	derived, err := x.of(region).Clients.Core.CoreV1().Services(x.ns).Get(context.Background(), i.Annotations["multicluster.kubernetes.io/derived-service"], metav1.GetOptions{})
-	must(x, err)
+	must.OK(x, err)
 	if *derived.Spec.InternalTrafficPolicy != corev1.ServiceInternalTrafficPolicyCluster || derived.Spec.TrafficDistribution != nil {
 		x.Errorf("%s: expected the derived Service in %s to lead to every node, found %+v", name, region, derived.Spec)
 	}

@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // ipFamilies has services without endpoints, so that their Services alone say.
@@ -47,10 +49,10 @@ func ipFamilies(x *scene) {
 	}
 	ctx, services := context.Background(), x.of(west).Clients.Core.CoreV1().Services(x.ns)
 	s, err := services.Get(ctx, "both", metav1.GetOptions{})
-	must(x, err)
+	must.OK(x, err)
 	s.Spec.IPFamilyPolicy = new(corev1.IPFamilyPolicySingleStack)
 	s.Spec.IPFamilies, s.Spec.ClusterIPs = s.Spec.IPFamilies[:1], s.Spec.ClusterIPs[:1]
 	_, err = services.Update(ctx, s, metav1.UpdateOptions{})
-	must(x, err)
+	must.OK(x, err)
 	reachedBy("both", s.Spec.IPFamilies[0])
 }

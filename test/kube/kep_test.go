@@ -17,6 +17,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // The regions of the stage, one cluster each.
@@ -129,7 +130,7 @@ func namespaces(x *scene) {
 	}
 	remove := func(region string) {
 		client := x.of(region).Clients.Core.CoreV1().Namespaces()
-		must(x, client.Delete(context.Background(), x.ns, metav1.DeleteOptions{}))
+		must.OK(x, client.Delete(context.Background(), x.ns, metav1.DeleteOptions{}))
 		await.Until(x, soon, "the namespace to be gone from "+region, func() error {
 			if _, err := client.Get(context.Background(), x.ns, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 				return fmt.Errorf("it is there: %v", err)
@@ -190,7 +191,7 @@ func labelled(x *scene) {
 	i := x.imported(asia, "db", west, eu)
 	x.lists(asia, "db", "eu-central 10.1.0.1", "eu-central fd00:2::1", "us-west 10.0.0.1", "us-west fd00:1::1")
 	all, err := x.slices(asia, "db")
-	must(x, err)
+	must.OK(x, err)
 	if len(all) != 4 {
 		x.Errorf("expected a slice of each cluster and family, found %d", len(all))
 	}
@@ -241,9 +242,9 @@ func untouched(x *scene) {
 	core := x.of(eu).Clients.Core
 	look := func() (versions []string) {
 		s, err := core.CoreV1().Services(x.ns).Get(context.Background(), "web", metav1.GetOptions{})
-		must(x, err)
+		must.OK(x, err)
 		list, err := core.DiscoveryV1().EndpointSlices(x.ns).List(context.Background(), metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=web"})
-		must(x, err)
+		must.OK(x, err)
 		for _, one := range list.Items {
 			versions = append(versions, one.Name+one.ResourceVersion)
 		}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/peering/token"
@@ -82,7 +83,7 @@ func saysUnheard(errOut string) bool {
 // out and hear of by and by.
 func (c command) until(code int, is func(out, errOut string) bool, args ...string) {
 	c.t.Helper()
-	must(c.t, controlplane.Until(c.t.Context(), 2*time.Minute, "federator "+strings.Join(args, " ")+" to say what is expected", func(ctx context.Context) error {
+	must.OK(c.t, controlplane.Until(c.t.Context(), 2*time.Minute, "federator "+strings.Join(args, " ")+" to say what is expected", func(ctx context.Context) error {
 		found, out, errOut := c.attempt(ctx, "", args...)
 		if found != code || !is(out, errOut) {
 			return fmt.Errorf("expected the code %d, found %d\n%s%s", code, found, out, errOut)
@@ -97,13 +98,13 @@ func (c command) until(code int, is func(out, errOut string) bool, args ...strin
 func impersonating(t *testing.T, w *controlplane.World, user string) string {
 	t.Helper()
 	file, err := clientcmd.LoadFromFile(w.Kubeconfig)
-	must(t, err)
+	must.OK(t, err)
 	as := file.Contexts["us-west"].DeepCopy()
 	who := file.AuthInfos[as.AuthInfo].DeepCopy()
 	who.Impersonate, as.AuthInfo = user, user
 	file.AuthInfos[user], file.Contexts[user] = who, as
 	path := filepath.Join(t.TempDir(), "kubeconfig")
-	must(t, clientcmd.WriteToFile(*file, path))
+	must.OK(t, clientcmd.WriteToFile(*file, path))
 	return path
 }
 
@@ -111,7 +112,7 @@ func impersonating(t *testing.T, w *controlplane.World, user string) string {
 // there may be read after two minutes only.
 func asks(t *testing.T, c *controlplane.Cluster, name, what string, is func(answer string) bool) {
 	t.Helper()
-	must(t, controlplane.Until(t.Context(), 3*time.Minute, what, func(context.Context) error {
+	must.OK(t, controlplane.Until(t.Context(), 3*time.Minute, what, func(context.Context) error {
 		if found := asked(t, c, name); !is(found) {
 			return fmt.Errorf("the cluster's DNS answers %s", found)
 		}
@@ -124,11 +125,11 @@ func asks(t *testing.T, c *controlplane.Cluster, name, what string, is func(answ
 func asked(t *testing.T, c *controlplane.Cluster, name string) string {
 	t.Helper()
 	pods, err := c.Clients.Core.CoreV1().Pods(metav1.NamespaceSystem).List(t.Context(), metav1.ListOptions{LabelSelector: "k8s-app=kube-dns"})
-	must(t, err)
+	must.OK(t, err)
 	question := new(dns.Msg)
 	question.SetQuestion(name, dns.TypeTXT)
 	var answer *dns.Msg
-	must(t, controlplane.Until(t.Context(), time.Minute, "the DNS of "+c.Name+" to answer", func(ctx context.Context) (err error) {
+	must.OK(t, controlplane.Until(t.Context(), time.Minute, "the DNS of "+c.Name+" to answer", func(ctx context.Context) (err error) {
 		answer, err = dns.ExchangeContext(ctx, question, net.JoinHostPort(pods.Items[0].Status.PodIP, "53"))
 		return err
 	}))
@@ -146,15 +147,15 @@ func TestAnOperatorInstallsAndAsksAClusterThroughItsAPIServer(t *testing.T) {
 	world := need(t, controlplane.Options{Clusters: []string{"us-west", "eu-central"}, Nodes: true, DNS: true})
 	cluster, dir := world.Cluster("us-west"), t.TempDir()
 	image := filepath.Join(dir, "image.tar")
-	must(t, controlplane.BuildFederator(t.Context(), "../..", fleet.Program(t), image))
+	must.OK(t, controlplane.BuildFederator(t.Context(), "../..", fleet.Program(t), image))
 	for _, each := range world.Clusters {
-		must(t, each.Load(t.Context(), image))
+		must.OK(t, each.Load(t.Context(), image))
 	}
 	c := command{t, world.Kubeconfig}
 	founded(c, dir)
 
 	jo := impersonating(t, world, "jo")
-	must(t, grant(t.Context(), cluster, "jo", link.Needs(laptop.DefaultNamespace, link.ToAsk)))
+	must.OK(t, grant(t.Context(), cluster, "jo", link.Needs(laptop.DefaultNamespace, link.ToAsk)))
 	if out, _ := (command{t, jo}).run(0, "", "status", "--context", "jo"); !strings.Contains(out, "federator-0 of us-west") {
 		t.Errorf("found %s", out)
 	}
@@ -216,7 +217,7 @@ func throughItsDNS(c command, cluster *controlplane.Cluster) {
 	t := c.t
 	system := cluster.Clients.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	before, err := system.Get(t.Context(), "coredns", metav1.GetOptions{})
-	must(t, err)
+	must.OK(t, err)
 	const name = "dns-version.clusterset.local."
 	if found := asked(t, cluster, name); found == "1.0.0" {
 		t.Fatal("the zone is there already")
@@ -233,7 +234,7 @@ func throughItsDNS(c command, cluster *controlplane.Cluster) {
 	}
 	c.run(0, "", "dns", "remove", "--context", "us-west", "--yes")
 	after, err := system.Get(t.Context(), "coredns", metav1.GetOptions{})
-	must(t, err)
+	must.OK(t, err)
 	if after.Data["Corefile"] != before.Data["Corefile"] {
 		t.Errorf("expected\n%s\nfound\n%s", before.Data["Corefile"], after.Data["Corefile"])
 	}

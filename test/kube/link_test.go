@@ -22,6 +22,7 @@ import (
 
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/federation"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
@@ -56,7 +57,7 @@ func (d *diary) text() string {
 func reached(t *testing.T, c *controlplane.Cluster) *laptop.Cluster {
 	t.Helper()
 	l, err := laptop.Open(laptop.Access{Kubeconfig: c.Kubeconfig, Context: c.Name})
-	must(t, err)
+	must.OK(t, err)
 	l.Exec = runPods(t, c).exec
 	return l
 }
@@ -65,9 +66,9 @@ func rendered(t *testing.T, v deploy.Values) (manifests, definitions []byte) {
 	t.Helper()
 	v.Cluster, v.Ephemeral = v.Region, true
 	manifests, err := deploy.Render(v)
-	must(t, err)
+	must.OK(t, err)
 	definitions, err = deploy.Definitions()
-	must(t, err)
+	must.OK(t, err)
 	return manifests, definitions
 }
 
@@ -94,7 +95,7 @@ func TestTwoEmptyClustersBecomeOneFederation(t *testing.T) {
 		cutShort(t, d, join)
 	})
 	r, err := join.Run(ctx)
-	must(t, err)
+	must.OK(t, err)
 	if r.Already || r.TrustDomain != "acme.example" || r.Region != "eu-central" || r.ToRegion != "us-west" || !slices.Contains(r.Regions, "us-west") {
 		t.Errorf("found %+v", r)
 	}
@@ -115,7 +116,7 @@ func TestTwoEmptyClustersBecomeOneFederation(t *testing.T) {
 			t.Fatalf("found %v, %q", problems, steps)
 		}
 		r, err := join.Run(ctx)
-		must(t, err)
+		must.OK(t, err)
 		if r.Already || r.Region != "eu-central" {
 			t.Errorf("found %+v", r)
 		}
@@ -126,7 +127,7 @@ func TestTwoEmptyClustersBecomeOneFederation(t *testing.T) {
 // region that was not heard for a moment is waited for.
 func linkedAlready(t *testing.T, again *link.Join) {
 	t.Helper()
-	must(t, controlplane.Until(t.Context(), 2*time.Minute, "nothing to be left to do", func(ctx context.Context) error {
+	must.OK(t, controlplane.Until(t.Context(), 2*time.Minute, "nothing to be left to do", func(ctx context.Context) error {
 		if problems, steps := again.Plan(ctx); len(link.Severe(problems)) > 0 || len(steps) > 0 {
 			return fmt.Errorf("found %v, %q", problems, steps)
 		}
@@ -141,7 +142,7 @@ func linkedAlready(t *testing.T, again *link.Join) {
 func well(t *testing.T, clusters ...*laptop.Cluster) {
 	t.Helper()
 	for _, c := range clusters {
-		must(t, controlplane.Until(t.Context(), time.Minute, c.Context+" to be well", func(ctx context.Context) error {
+		must.OK(t, controlplane.Until(t.Context(), time.Minute, c.Context+" to be well", func(ctx context.Context) error {
 			f := link.Look(ctx, c, link.ToAsk)
 			for _, p := range link.Examine(&f) {
 				if p.GetSeverity() == "error" {
@@ -158,11 +159,11 @@ func well(t *testing.T, clusters ...*laptop.Cluster) {
 func founds(t *testing.T, d *diary, c *laptop.Cluster) {
 	ctx := t.Context()
 	_, recipient, err := federation.NewRecoveryKey()
-	must(t, err)
+	must.OK(t, err)
 	v := deploy.Values{Region: "us-west", Replicas: 2, TrustDomain: "acme.example", RecoveryRecipient: recipient, Image: noSuchImage}
 	manifests, definitions := rendered(t, v)
-	must(t, link.Install(ctx, c, definitions, manifests, d.write))
-	must(t, controlplane.Until(ctx, time.Minute, "two pods that do not run", func(ctx context.Context) error {
+	must.OK(t, link.Install(ctx, c, definitions, manifests, d.write))
+	must.OK(t, controlplane.Until(ctx, time.Minute, "two pods that do not run", func(ctx context.Context) error {
 		f := link.Again(ctx, c)
 		if len(f.Pods) != 2 || f.Pods[0].Trouble == "" || f.Pods[1].Trouble == "" {
 			return fmt.Errorf("found %+v", f.Pods)
@@ -171,13 +172,13 @@ func founds(t *testing.T, d *diary, c *laptop.Cluster) {
 	}))
 	v.Image = ""
 	manifests, definitions = rendered(t, v)
-	must(t, link.Install(ctx, c, definitions, manifests, d.write))
+	must.OK(t, link.Install(ctx, c, definitions, manifests, d.write))
 	f, err := link.AwaitInstalled(ctx, c, d.write)
-	must(t, err)
+	must.OK(t, err)
 	if f.Current != 2 || f.Ready != 2 {
 		t.Errorf("expected two replicas as they are to be, found %+v", f)
 	}
-	must(t, link.Install(ctx, c, definitions, manifests, d.write)) // again
+	must.OK(t, link.Install(ctx, c, definitions, manifests, d.write)) // again
 }
 
 // cutShort joins, and stops as soon as the token is there.
@@ -208,10 +209,10 @@ func parted(t *testing.T, d *diary, central, west *laptop.Cluster) {
 	const corefile = ".:53 {\n    errors\n}\n"
 	system := central.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	_, err := system.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "coredns"}, Data: map[string]string{"Corefile": corefile}}, metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	zone, err := link.PlanDNS(link.LookDNS(ctx, central), link.ZoneOf(ctx, central))
-	must(t, err)
-	must(t, link.ChangeDNS(ctx, central, zone))
+	must.OK(t, err)
+	must.OK(t, link.ChangeDNS(ctx, central, zone))
 
 	unlink := &link.Unlink{Cluster: central, From: west, Uninstall: true, Drain: time.Second, Within: 3 * time.Minute, Progress: d.write, Now: time.Now}
 	wrong := &link.Unlink{Cluster: west, From: central, Now: time.Now}
@@ -222,8 +223,8 @@ func parted(t *testing.T, d *diary, central, west *laptop.Cluster) {
 	if len(link.Severe(problems)) > 0 || len(steps) != 3 || !strings.Contains(steps[2], "the namespace federator-system with its disks, the ClusterRole federator, its binding, and the roles for users, 1 ServiceImports of federator with their Services and EndpointSlices, the status of 2 ServiceExports, routes and policies, the zone in the cluster's DNS") {
 		t.Fatalf("found %v, %q", problems, steps)
 	}
-	must(t, unlink.Run(ctx))
-	must(t, unlink.Run(ctx))
+	must.OK(t, unlink.Run(ctx))
+	must.OK(t, unlink.Run(ctx))
 	if problems, steps := planned(t, parting{unlink}); len(link.Severe(problems)) > 0 || len(steps) > 0 {
 		t.Errorf("expected nothing to do, found %v, %q", problems, steps)
 	}
@@ -253,7 +254,7 @@ func imported(t *testing.T, c *laptop.Cluster) (mine, foreign func() (*mcs.Servi
 		_, err := all.Create(t.Context(), &mcs.ServiceImport{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}, Spec: mcs.ServiceImportSpec{Type: mcs.ClusterSetIP, Ports: []mcs.ServicePort{{Port: 80}}},
 		}, metav1.CreateOptions{})
-		must(t, err)
+		must.OK(t, err)
 	}
 	look := func(name string) func() (*mcs.ServiceImport, error) {
 		return func() (*mcs.ServiceImport, error) { return all.Get(t.Context(), name, metav1.GetOptions{}) }
@@ -267,11 +268,11 @@ func TestAnOperatorWhoMayNotHearsWhichRightIsMissing(t *testing.T) {
 	_, err := admin.Clients.Core.RbacV1().ClusterRoles().Create(t.Context(), &rbacv1.ClusterRole{
 		ObjectMeta: metav1.ObjectMeta{Name: "viewer"}, Rules: []rbacv1.PolicyRule{{APIGroups: []string{"", "apps"}, Resources: []string{"pods", "configmaps", "statefulsets"}, Verbs: []string{"get", "list"}}},
 	}, metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	_, err = admin.Clients.Core.RbacV1().ClusterRoleBindings().Create(t.Context(), &rbacv1.ClusterRoleBinding{
 		ObjectMeta: metav1.ObjectMeta{Name: "viewer"}, RoleRef: rbacv1.RoleRef{APIGroup: "rbac.authorization.k8s.io", Kind: "ClusterRole", Name: "viewer"}, Subjects: []rbacv1.Subject{{Kind: "User", Name: "vera"}},
 	}, metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	var may []link.Right
 	for _, resource := range []string{"pods", "configmaps", "apps/statefulsets"} {
 		group, resource, found := strings.Cut(resource, "/")
@@ -280,11 +281,11 @@ func TestAnOperatorWhoMayNotHearsWhichRightIsMissing(t *testing.T) {
 		}
 		may = append(may, link.Right{Verb: "get", Group: group, Resource: resource}, link.Right{Verb: "list", Group: group, Resource: resource})
 	}
-	must(t, known(t.Context(), admin, "vera", may))
+	must.OK(t, known(t.Context(), admin, "vera", may))
 	config := rest.CopyConfig(admin.Config)
 	config.Impersonate.UserName = "vera"
 	c, err := laptop.New(config, laptop.Access{Context: "us-west"})
-	must(t, err)
+	must.OK(t, err)
 	f := link.Look(t.Context(), c, link.ToJoin)
 	for _, right := range []string{"create pods/exec -n federator-system", "create secrets -n federator-system"} {
 		if !slices.ContainsFunc(f.Denied, func(r link.Right) bool { return r.String() == right }) {
@@ -297,20 +298,20 @@ func TestAnOperatorWhoMayNotHearsWhichRightIsMissing(t *testing.T) {
 	t.Run("and one who has the rights that are listed needs no more", func(t *testing.T) {
 		manifests, definitions := rendered(t, deploy.Values{Region: "us-west", Replicas: 1})
 		own, err := laptop.New(admin.Config, laptop.Access{Context: "us-west"})
-		must(t, err)
-		must(t, link.Install(t.Context(), own, definitions, manifests, func(string) {}))
-		must(t, controlplane.Until(t.Context(), time.Minute, "the pod of the StatefulSet to be made", func(ctx context.Context) error {
+		must.OK(t, err)
+		must.OK(t, link.Install(t.Context(), own, definitions, manifests, func(string) {}))
+		must.OK(t, controlplane.Until(t.Context(), time.Minute, "the pod of the StatefulSet to be made", func(ctx context.Context) error {
 			pods, err := own.Core.CoreV1().Pods(laptop.DefaultNamespace).List(ctx, metav1.ListOptions{LabelSelector: laptop.Selector})
 			if err == nil && len(pods.Items) != 1 {
 				err = fmt.Errorf("found %d", len(pods.Items))
 			}
 			return err
 		}))
-		must(t, grant(t.Context(), admin, "jo", link.Needs(laptop.DefaultNamespace, link.ToJoin)))
+		must.OK(t, grant(t.Context(), admin, "jo", link.Needs(laptop.DefaultNamespace, link.ToJoin)))
 		config := rest.CopyConfig(admin.Config)
 		config.Impersonate.UserName = "jo"
 		c, err := laptop.New(config, laptop.Access{Context: "us-west"})
-		must(t, err)
+		must.OK(t, err)
 		f := link.Look(t.Context(), c, link.ToJoin)
 		if len(f.Denied) > 0 || f.Unknown != "" || !f.Installed || f.Region != "us-west" || f.Image == "" || len(f.Pods) != 1 {
 			t.Errorf("found %+v", f)

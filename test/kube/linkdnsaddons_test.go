@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/internal/kube/clusterdns"
 	"github.com/federator/federator/internal/kube/installed"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/peering/pb"
@@ -30,7 +31,7 @@ func dnsAddOns(t *testing.T, c *laptop.Cluster) {
 	addConfigMap := func(name string, data map[string]string) {
 		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
 		_, err := c.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem).Create(ctx, object, metav1.CreateOptions{})
-		must(t, err)
+		must.OK(t, err)
 	}
 	addConfigMap("kube-dns", nil)
 	forwardsAndRestores(t, c, clusterdns.KubeDNS())
@@ -39,7 +40,7 @@ func dnsAddOns(t *testing.T, c *laptop.Cluster) {
 	defineKind(t, c, operator, "Cluster")
 	_, err := c.Dynamic.Resource(operator.Resource).Create(ctx, objectOf(t, `{apiVersion: operator.openshift.io/v1, kind: DNS, metadata: {name: default},
 		spec: {servers: [{name: corp, zones: [corp.example], forwardPlugin: {upstreams: [192.0.2.1]}}]}}`), metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	forwardsAndRestores(t, c, operator)
 
 	defineKind(t, c, clusterdns.RKE2(), "Namespaced")
@@ -49,7 +50,7 @@ func dnsAddOns(t *testing.T, c *laptop.Cluster) {
 
 func objectOf(t *testing.T, manifest string) *unstructured.Unstructured {
 	object := &unstructured.Unstructured{}
-	must(t, yaml.Unmarshal([]byte(strings.ReplaceAll(manifest, "\t", " ")), &object.Object))
+	must.OK(t, yaml.Unmarshal([]byte(strings.ReplaceAll(manifest, "\t", " ")), &object.Object))
 	return object
 }
 
@@ -59,7 +60,7 @@ func defineKind(t *testing.T, c *laptop.Cluster, k *clusterdns.Kind, scope strin
 		spec: {group: %[2]s, scope: %[3]s, names: {plural: %[1]s, kind: %[4]s}, versions: [{name: v1, served: true, storage: true,
 		schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}`,
 		k.Resource.Resource, k.Resource.Group, scope, k.ObjectKind)), metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	await.Until(t, time.Minute, "the kind to be served", func() error {
 		_, undiscovered := c.Core.Discovery().ServerResourcesForGroupVersion(k.Resource.GroupVersion().String())
 		_, err := c.Dynamic.Resource(k.Resource).List(t.Context(), metav1.ListOptions{})
@@ -74,23 +75,23 @@ func forwardsAndRestores(t *testing.T, c *laptop.Cluster, kind *clusterdns.Kind)
 		return slices.ContainsFunc(link.Severe(link.Examine(&facts)), func(p *pb.Problem) bool { return p.GetCode() == "dns-zone" })
 	}
 	before, err := clusterdns.Read(ctx, c.Dynamic, kind)
-	must(t, err)
+	must.OK(t, err)
 	if !reportsAnError() {
 		t.Errorf("%s: check does not report the missing rule", kind.Name)
 	}
 	change, err := link.PlanDNS(link.LookDNS(ctx, c), link.DefaultZone)
-	must(t, err)
+	must.OK(t, err)
 	if before.Exists { // an operator updates its object while the user reads the change
 		patch := []byte(`{"metadata": {"labels": {"updated": "yes"}}}`)
 		_, err := c.Dynamic.Resource(kind.Resource).Namespace(kind.Namespace).Patch(ctx, kind.Object, types.MergePatchType, patch, metav1.PatchOptions{})
-		must(t, err)
+		must.OK(t, err)
 	}
-	must(t, link.ChangeDNS(ctx, c, change))
+	must.OK(t, link.ChangeDNS(ctx, c, change))
 	if err := link.ChangeDNS(ctx, c, change); !errors.Is(err, clusterdns.ErrChanged) {
 		t.Errorf("%s: an outdated change returned %v", kind.Name, err)
 	}
 	with, err := clusterdns.Read(ctx, c.Dynamic, kind)
-	must(t, err)
+	must.OK(t, err)
 	if _, found, err := with.Servers(link.DefaultZone); !found || reportsAnError() {
 		t.Errorf("%s: the rule is not seen in %q: %v", kind.Name, with.Text, err)
 	}
@@ -98,10 +99,10 @@ func forwardsAndRestores(t *testing.T, c *laptop.Cluster, kind *clusterdns.Kind)
 		t.Errorf("%s: expected no second change, found %v\n%s", kind.Name, err, again.Diff())
 	}
 	change, err = link.PlanNoDNS(link.LookDNS(ctx, c))
-	must(t, err)
-	must(t, link.ChangeDNS(ctx, c, change))
+	must.OK(t, err)
+	must.OK(t, link.ChangeDNS(ctx, c, change))
 	after, err := clusterdns.Read(ctx, c.Dynamic, kind)
-	must(t, err)
+	must.OK(t, err)
 	if after.Text != before.Text || after.Zone != "" {
 		t.Errorf("%s: after the removal, got %q for the zone %q, want %q", kind.Name, after.Text, after.Zone, before.Text)
 	}

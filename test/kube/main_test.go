@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -34,7 +35,7 @@ func need(t *testing.T, o controlplane.Options) *controlplane.World {
 	t.Helper()
 	t.Parallel()
 	n := int64(len(o.Clusters))
-	must(t, room.Acquire(t.Context(), n))
+	must.OK(t, room.Acquire(t.Context(), n))
 	t.Cleanup(func() { room.Release(n) }) // when the world is gone
 	return controlplane.Need(t, o)
 }

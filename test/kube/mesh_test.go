@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/sidecar/podpatch"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -38,7 +39,7 @@ type meshedAPI struct {
 // meshPointsServicesAtEnvoy does what "mesh --envoy --serve 0.0.0.0:8443=8080" does, and undoes it.
 func meshPointsServicesAtEnvoy(s *site) {
 	cluster, err := laptop.New(s.Config, laptop.Access{Context: s.Name})
-	must(s.t, err)
+	must.OK(s.t, err)
 	m := meshedAPI{s, cluster}
 	manifest := s.fleet.Write("served.yaml", "---\n"+servedShop)
 	s.kubectl("-n", "shop", "apply", "--server-side", "-f", manifest)
@@ -56,7 +57,7 @@ func meshPointsServicesAtEnvoy(s *site) {
 
 	m.readyPod("old", "stable")
 	waited := false
-	must(s.t, m.apply("", func() {
+	must.OK(s.t, m.apply("", func() {
 		m.targets(untouched)
 		s.kubectl("-n", "shop", "delete", "pod", "old")
 		waited = true
@@ -75,7 +76,7 @@ func meshPointsServicesAtEnvoy(s *site) {
 	m.expect("deployment/api", "{.spec.template.spec.initContainers[*].name}", "federator")
 
 	_, err = m.workload().Remove(s.t.Context(), func(string) {})
-	must(s.t, err)
+	must.OK(s.t, err)
 	m.targets(untouched)
 	s.kubectl("-n", "shop", "apply", "--server-side", "-f", manifest) // without a conflict
 	m.expect("deployment/api", "{.spec.template}", before)
@@ -84,8 +85,8 @@ func meshPointsServicesAtEnvoy(s *site) {
 
 func (m meshedAPI) workload() *podpatch.Workload {
 	w, err := podpatch.Named("shop", "api")
-	must(m.t, err)
-	must(m.t, w.Read(m.t.Context(), m.cluster))
+	must.OK(m.t, err)
+	must.OK(m.t, w.Read(m.t.Context(), m.cluster))
 	return w
 }
 
@@ -98,7 +99,7 @@ func (m meshedAPI) apply(memory string, waiting func()) error {
 		a.Resources = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(memory)}
 	}
 	plan, err := w.Plan(ctx, a)
-	must(m.t, err)
+	must.OK(m.t, err)
 	if len(plan.Offers) != 1 || plan.Offers[0].Ports != "80,8080" {
 		m.t.Errorf("expected mTLS to be offered for the ports that lead to Envoy, found %+v", plan.Offers)
 	}
@@ -116,7 +117,7 @@ func (m meshedAPI) readyPod(name, track string) {
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app": "api", "track": track}},
 		Spec:       corev1.PodSpec{ServiceAccountName: "web", SchedulerName: "none", Containers: []corev1.Container{{Name: "app", Image: "none"}}},
 	}, metav1.CreateOptions{})
-	must(m.t, err)
+	must.OK(m.t, err)
 	m.kubectl("-n", "shop", "patch", "pod", name, "--subresource", "status", "-p", `{"status": {"conditions": [{"type": "Ready", "status": "True"}]}}`)
 }
 

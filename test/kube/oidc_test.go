@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -29,7 +30,7 @@ func loopbackCertificate(t *testing.T, f *fleet.Fleet) (certificate, key, addres
 	s := httptest.NewTLSServer(nil)
 	defer s.Close()
 	der, err := x509.MarshalPKCS8PrivateKey(s.TLS.Certificates[0].PrivateKey)
-	must(t, err)
+	must.OK(t, err)
 	return f.Write("web.pem", string(identity.PEM(s.Certificate().Raw))), f.Write("web.key", string(identity.KeyPEM(der))), s.Listener.Addr().String()
 }
 
@@ -38,13 +39,13 @@ func throughOpenID(t *testing.T, west, eu *site) {
 	certificate, key, address := loopbackCertificate(t, west.fleet)
 	issuer := "https://" + address + "/prod"
 	config, err := os.ReadFile(filepath.Join(west.fleet.Dir, west.Name+".yaml"))
-	must(t, err)
+	must.OK(t, err)
 	west.replica.Stop()
 	west.fleet.Config = west.fleet.Write("endpoint.yaml", fmt.Sprintf("%sbundleEndpoint: {listen: %q, certificate: %q, key: %q}\n", config, address, certificate, key))
 	west.replica.Start()
 	west.replica.Ready()
 	west.replica.CLI("ca", "set", "--issuer", issuer, "--refresh", "1s", "--yes").OK(t)
-	must(t, eu.RestartAPIServer(t.Context(), "--oidc-issuer-url="+issuer, "--oidc-client-id=kubernetes", "--oidc-ca-file="+certificate, "--oidc-username-prefix=-"))
+	must.OK(t, eu.RestartAPIServer(t.Context(), "--oidc-issuer-url="+issuer, "--oidc-client-id=kubernetes", "--oidc-ca-file="+certificate, "--oidc-username-prefix=-"))
 
 	asked := 0
 	// reviewed returns the header of a new token that the API server takes.
@@ -66,13 +67,13 @@ func throughOpenID(t *testing.T, west, eu *site) {
 	first := map[string]string{} // by socket
 	for _, s := range []*site{west, eu} {
 		socket := s.serveSocket(t)
-		must(t, await.Poll(t.Context(), soon, func() (err error) { first[socket], err = reviewed(socket); return err }))
+		must.OK(t, await.Poll(t.Context(), soon, func() (err error) { first[socket], err = reviewed(socket); return err }))
 	}
 	west.replica.CLI("ca", "rotate", "jwt", "--yes").OK(t)
 	for socket := range first {
-		must(t, await.Poll(t.Context(), soon, func() error {
+		must.OK(t, await.Poll(t.Context(), soon, func() error {
 			header, err := reviewed(socket)
-			if must(t, err); header == first[socket] {
+			if must.OK(t, err); header == first[socket] {
 				return errors.New("found the first key")
 			}
 			return nil
@@ -90,7 +91,7 @@ func (s *site) serveSocket(t *testing.T) string {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
 	process, err := child.Launch(s.fleet.Start, log, cmd)
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() {
 		if process.End(syscall.SIGTERM, soon); t.Failed() {
 			t.Log(child.Tail(log, 10))

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
 )
@@ -29,7 +30,7 @@ func TestPerformanceKubernetesEdit(t *testing.T) {
 	s := enact(t, map[string]int{region: 1}, region)
 	small, large := crowd{services: 10}, crowd{services: result.Size(3000, 30)}
 
-	must(t, small.export(s.world.Cluster(region)))
+	must.OK(t, small.export(s.world.Cluster(region)))
 	s.awaitCrowd(region, small, 0)
 	for i := range small.services {
 		s.imported(region, small.name(i), region+"-1") // so that the baseline is that of an idle agent
@@ -38,7 +39,7 @@ func TestPerformanceKubernetesEdit(t *testing.T) {
 
 	agent := s.Replicas(region)[0]
 	agent.Stop() // its writes would double the time that creating the services takes
-	must(t, large.exportFrom(s.world.Cluster(region), small.services))
+	must.OK(t, large.exportFrom(s.world.Cluster(region), small.services))
 	agent.Start("--config", s.config[region])
 	agent.Ready()
 	s.awaitCrowd(region, large, small.services)
@@ -69,7 +70,7 @@ func (s *stage) medianEdit(region string, c crowd, series byte) time.Duration {
 		}
 		began := time.Now()
 		_, err := s.world.Cluster(region).Clients.Core.DiscoveryV1().EndpointSlices(shop).Update(s.Context(), edited, metav1.UpdateOptions{})
-		s.must(err)
+		must.OK(s, err)
 		took = append(took, s.awaitAddresses(region, c.name(i), addresses).Sub(began))
 	}
 	return result.Median(took)

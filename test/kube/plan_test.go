@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/controlplane"
@@ -38,7 +39,7 @@ func (p parting) Plan(ctx context.Context) ([]*pb.Problem, []string) {
 // planned is the first plan of a planner for which everybody was heard.
 func planned(t *testing.T, p planner) (problems []*pb.Problem, steps []string) {
 	t.Helper()
-	must(t, controlplane.Until(t.Context(), late, "a plan for which everybody was heard", func(ctx context.Context) error {
+	must.OK(t, controlplane.Until(t.Context(), late, "a plan for which everybody was heard", func(ctx context.Context) error {
 		problems, steps = p.Plan(ctx)
 		for _, one := range link.Severe(problems) {
 			if slices.Contains(unheard(), one.GetCode()) {

@@ -24,6 +24,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/pod"
 )
 
@@ -49,17 +50,17 @@ func (p *inPod) CLI(args ...string) fleet.Result {
 // start starts the pod; more is its environment besides.
 func (p *inPod) start(more ...string) {
 	p.Helper()
-	p.must(os.MkdirAll(p.dir, 0o700))
+	must.OK(p, os.MkdirAll(p.dir, 0o700))
 	config := fmt.Sprintf("dataDir: %s\nlisten: {peer: '%s:7443', gossip: '%[2]s:7946', dns: ['%[2]s:8053'], http: '%[2]s:7480', socket: %s}\n", filepath.Join(p.dir, "data"), p.address, filepath.Join(p.dir, "s"))
-	p.must(os.WriteFile(filepath.Join(p.dir, "agent.yaml"), []byte(config), 0o600))
+	must.OK(p, os.WriteFile(filepath.Join(p.dir, "agent.yaml"), []byte(config), 0o600))
 	log, err := os.OpenFile(p.LogPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	p.must(err)
+	must.OK(p, err)
 	defer log.Close()
 	p.cmd = p.Command("pod", "--config", filepath.Join(p.dir, "agent.yaml"), "--kubeconfig", filepath.Join(p.Dir, p.region+".kubeconfig"))
 	p.cmd.Env = append(append(p.cmd.Env, "POD_NAME="+p.name, "POD_NAMESPACE="+namespace, "POD_UID="+p.uid, "POD_IP="+p.address, "HOST_IP="+p.address, "NODE_NAME=node",
 		"FEDERATOR_REGION="+p.region, "FEDERATOR_CLUSTER="+p.region), more...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	p.must(p.Start(p.cmd))
+	must.OK(p, p.Start(p.cmd))
 	p.ended = make(chan struct{})
 	go func(cmd *exec.Cmd, ended chan struct{}) {
 		defer close(ended)
@@ -117,7 +118,7 @@ func (g *grants) pods(t *testing.T) (pods []*inPod) {
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "federator", Image: "none"}}}},
 		},
 	}, metav1.CreateOptions{})
-	g.must(err)
+	must.OK(g, err)
 	for i := range two {
 		name := fmt.Sprint("federator-", i)
 		p := &inPod{grants: g, name: name, address: g.Address(), dir: filepath.Join(g.Dir, name)}
@@ -144,12 +145,12 @@ func (g *grants) balance() {
 	g.Helper()
 	c := g.world.Cluster(g.region)
 	const name = "federator-loadbalancer"
-	g.must(create(context.Background(), c, "Role", g.roles()["Role "+name]))
+	must.OK(g, create(context.Background(), c, "Role", g.roles()["Role "+name]))
 	_, err := c.Clients.Core.RbacV1().RoleBindings(namespace).Create(context.Background(), &rbacv1.RoleBinding{
 		ObjectMeta: metav1.ObjectMeta{Name: name}, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: name},
 		Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Name: "federator", Namespace: namespace}},
 	}, metav1.CreateOptions{})
-	g.must(err)
+	must.OK(g, err)
 }
 
 func (g *grants) ofPods(t *testing.T) {
@@ -157,11 +158,11 @@ func (g *grants) ofPods(t *testing.T) {
 	ctx, core := t.Context(), g.world.Cluster("eu-central").Clients.Core.CoreV1()
 	maps, secrets := core.ConfigMaps(namespace), core.Secrets(namespace)
 	key, err := age.GenerateX25519Identity()
-	g.must(err)
+	must.OK(g, err)
 	_, err = maps.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: pod.InitName}, Data: map[string]string{
 		pod.TrustDomainKey: "pods.example", pod.RecipientKey: key.Recipient().String(),
 	}}, metav1.CreateOptions{})
-	g.must(err)
+	must.OK(g, err)
 	own := func(resource string, verbs ...string) []privilege {
 		return here.those(func(one privilege) bool {
 			return one.local() && one.resource == resource && slices.Contains(verbs, one.verb)
@@ -176,7 +177,7 @@ func (g *grants) ofPods(t *testing.T) {
 	here.miss(first, slices.Concat([]privilege{{object: everywhereRole, verb: "get", resource: "nodes"}}, own("configmaps", "get", "delete"), own("secrets", "delete"), own("statefulsets", "get")), func() { first.restart() })
 	here.miss(first, own("configmaps", "list"), nil)
 	_, err = maps.Create(ctx, waitingOf(second), metav1.CreateOptions{})
-	g.must(err)
+	must.OK(g, err)
 	here.miss(first, own("secrets", "get"), nil)
 	_ = secrets.Delete(ctx, pod.JoinSecret(second.name), metav1.DeleteOptions{}) // it was invited meanwhile, or not yet
 	here.miss(first, own("secrets", "create"), func() {
@@ -184,13 +185,13 @@ func (g *grants) ofPods(t *testing.T) {
 	})
 	here.miss(first, append(own("configmaps", "update"), own("services", "get")...), func() {
 		note, err := maps.Get(ctx, pod.InitName, metav1.GetOptions{})
-		g.must(err)
+		must.OK(g, err)
 		delete(note.Annotations, pod.FoundedAnnotation)
 		_, err = maps.Update(ctx, note, metav1.UpdateOptions{})
-		g.must(err)
+		must.OK(g, err)
 		first.restart("FEDERATOR_EXPOSE=loadbalancer")
 	})
-	g.must(maps.Delete(ctx, pod.WaitingName(second.name), metav1.DeleteOptions{}))
+	must.OK(g, maps.Delete(ctx, pod.WaitingName(second.name), metav1.DeleteOptions{}))
 	_ = secrets.Delete(ctx, pod.JoinSecret(second.name), metav1.DeleteOptions{})
 	here.beforeItIsAMember(second, own("configmaps", "create")[0])
 }

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/test/controlplane"
 )
@@ -38,7 +39,7 @@ func TestAnyRightThatIsMissingIsNamedInTheLogAndInCheck(t *testing.T) {
 
 func (g *grants) ofAgents(t *testing.T) {
 	agent, west := g.Replicas("us-west")[0], g.world.Cluster("us-west")
-	g.must(installOwn(t.Context(), west))
+	must.OK(g, installOwn(t.Context(), west))
 	made := []string{"service-create", "service-update", "service-delete", "slice-create", "slice-update", "slice-delete", "import-update", "import-status", "import-delete", "export-status", "flapping", "met"}
 	for _, name := range made {
 		g.export("us-west", name, "10.0.0.1")
@@ -70,7 +71,7 @@ func (g *grants) ofAgents(t *testing.T) {
 	}
 	g.gone("us-west", "import-delete")
 	text, err := os.ReadFile(agent.LogPath())
-	g.must(err)
+	must.OK(g, err)
 	if told, want := unwritable(string(text[from:])), map[string]int{"shop/nearest": 1, "shop/nowhere": 1}; !maps.Equal(told, want) {
 		t.Errorf("expected each status that may not be written to be told of once, %v, found %v", want, told)
 	}
@@ -78,7 +79,7 @@ func (g *grants) ofAgents(t *testing.T) {
 	name := g.prepareMeeting(west)
 	g.miss(agent, []privilege{{object: everywhereRole, verb: "get", resource: "endpointslices", group: "discovery.k8s.io"}}, func() {
 		_, err := west.Clients.MCS.MulticlusterV1beta1().ServiceExports(shop).Create(t.Context(), exportObject("met"), metav1.CreateOptions{})
-		g.must(err)
+		must.OK(g, err)
 	})
 	g.lists(soon, "us-west", "met", "us-west-1 10.0.0.1") // beside the slice that is not ours
 	g.flap("NoEndpoints")
@@ -86,7 +87,7 @@ func (g *grants) ofAgents(t *testing.T) {
 	g.miss(agent, []privilege{
 		{object: everywhereRole, verb: "patch", resource: "serviceexports/status", group: "multicluster.x-k8s.io"}, {object: everywhereRole, verb: "patch", resource: "events"},
 	}, g.needToPatch)
-	g.must(west.Clients.Core.DiscoveryV1().EndpointSlices(shop).Delete(t.Context(), name, metav1.DeleteOptions{}))
+	must.OK(g, west.Clients.Core.DiscoveryV1().EndpointSlices(shop).Delete(t.Context(), name, metav1.DeleteOptions{}))
 
 	leases := func(verbs ...string) []privilege {
 		return g.those(func(one privilege) bool { return one.resource == "leases" && slices.Contains(verbs, one.verb) })
@@ -94,7 +95,7 @@ func (g *grants) ofAgents(t *testing.T) {
 	g.writes(agent)
 	g.miss(agent, leases("get", "update"), nil)
 	g.miss(agent, leases("create"), func() {
-		g.must(west.Clients.Core.CoordinationV1().Leases(namespace).Delete(t.Context(), "federator-imports", metav1.DeleteOptions{}))
+		must.OK(g, west.Clients.Core.CoordinationV1().Leases(namespace).Delete(t.Context(), "federator-imports", metav1.DeleteOptions{}))
 	})
 	g.Until(soon, "the agent to hold the Lease again", func() error { _, err := g.writer("us-west"); return err })
 }
@@ -135,7 +136,7 @@ func (g *grants) attest(t *testing.T, agent *fleet.Replica) func() {
 	t.Helper()
 	c := g.world.Cluster("us-west")
 	_, err := c.Clients.Core.CoreV1().ServiceAccounts(shop).Create(t.Context(), &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "web"}}, metav1.CreateOptions{})
-	g.must(err)
+	must.OK(g, err)
 	s := &site{Cluster: c, t: t, world: g.world, fleet: g.Fleet, replica: agent}
 	trust, token := s.trust(), s.ours(s.pod("web-0"))
 	return func() {
@@ -164,45 +165,45 @@ func (g *grants) needToWrite(c *controlplane.Cluster) {
 
 	g.export("us-west", "fresh", "10.0.0.1") // to be imported
 	_, err := g.exports("us-west").Create(ctx, exportObject("nobody"), metav1.CreateOptions{})
-	g.must(err) // to be told of, which is a patch, and with an Event
-	g.must(services.Delete(ctx, g.derived(c, "service-create").Name, metav1.DeleteOptions{}))
+	must.OK(g, err) // to be told of, which is a patch, and with an Event
+	must.OK(g, services.Delete(ctx, g.derived(c, "service-create").Name, metav1.DeleteOptions{}))
 	update := g.derived(c, "service-update")
 	update.Spec.Ports[0].Port++
 	_, err = services.Update(ctx, update, o)
-	g.must(err)
+	must.OK(g, err)
 	headless := g.derived(c, "service-delete")
-	g.must(services.Delete(ctx, headless.Name, metav1.DeleteOptions{}))
+	must.OK(g, services.Delete(ctx, headless.Name, metav1.DeleteOptions{}))
 	_, err = services.Create(ctx, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: shop, Name: headless.Name, Labels: headless.Labels, Annotations: headless.Annotations, OwnerReferences: headless.OwnerReferences},
 		Spec:       corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, Ports: headless.Spec.Ports},
 	}, metav1.CreateOptions{})
-	g.must(err)
-	g.must(slices.Delete(ctx, g.sliceOf(c, "slice-create").Name, metav1.DeleteOptions{}))
+	must.OK(g, err)
+	must.OK(g, slices.Delete(ctx, g.sliceOf(c, "slice-create").Name, metav1.DeleteOptions{}))
 	changed := g.sliceOf(c, "slice-update")
 	changed.Endpoints[0].Conditions.Ready = new(false)
 	_, err = slices.Update(ctx, changed, o)
-	g.must(err)
+	must.OK(g, err)
 	g.serve("us-west", "slice-delete")
 	spec, err := imports.Get(ctx, "import-update", metav1.GetOptions{})
-	g.must(err)
+	must.OK(g, err)
 	spec.Spec.Ports = spec.Spec.Ports[:0]
 	_, err = imports.Update(ctx, spec, o)
-	g.must(err)
+	must.OK(g, err)
 	status, err := imports.Get(ctx, "import-status", metav1.GetOptions{})
-	g.must(err)
+	must.OK(g, err)
 	status.Status.Clusters = nil
 	_, err = imports.UpdateStatus(ctx, status, o)
-	g.must(err)
-	g.must(g.exports("us-west").Delete(ctx, "import-delete", metav1.DeleteOptions{}))
+	must.OK(g, err)
+	must.OK(g, g.exports("us-west").Delete(ctx, "import-delete", metav1.DeleteOptions{}))
 	own := c.Clients.Federator.FederatorV1alpha1()
 	_, err = own.ResolutionPolicies(shop).Create(ctx, &v1alpha1.ResolutionPolicy{
 		ObjectMeta: metav1.ObjectMeta{Name: "nearest"}, Spec: v1alpha1.ResolutionPolicySpec{Service: "fresh", RegionOrder: v1alpha1.Labels{"us-west"}},
 	}, metav1.CreateOptions{})
-	g.must(err)
+	must.OK(g, err)
 	_, err = own.Drills(shop).Create(ctx, &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Name: "nowhere"}, Spec: v1alpha1.DrillSpec{
 		Service: "fresh", Scope: v1alpha1.DrillScope{Region: "mars"}, Shape: v1alpha1.DrillShape{Hold: "1m"},
 	}}, metav1.CreateOptions{})
-	g.must(err)
+	must.OK(g, err)
 	g.createDefaults()
 }
 
@@ -211,12 +212,12 @@ func (g *grants) needToWrite(c *controlplane.Cluster) {
 func (g *grants) prepareMeeting(c *controlplane.Cluster) string {
 	g.Helper()
 	name := g.sliceOf(c, "met").Name
-	g.must(g.exports("us-west").Delete(context.Background(), "met", metav1.DeleteOptions{}))
+	must.OK(g, g.exports("us-west").Delete(context.Background(), "met", metav1.DeleteOptions{}))
 	g.gone("us-west", "met")
 	_, err := c.Clients.Core.DiscoveryV1().EndpointSlices(shop).Create(context.Background(), &discoveryv1.EndpointSlice{
 		ObjectMeta: metav1.ObjectMeta{Namespace: shop, Name: name}, AddressType: discoveryv1.AddressTypeIPv4,
 	}, metav1.CreateOptions{})
-	g.must(err)
+	must.OK(g, err)
 	return name
 }
 
@@ -240,10 +241,10 @@ func (g *grants) needToPatch() {
 	g.Helper()
 	ctx := context.Background()
 	status, err := g.exports("us-west").Get(ctx, "export-status", metav1.GetOptions{})
-	g.must(err)
+	must.OK(g, err)
 	status.Status.Conditions = nil
 	_, err = g.exports("us-west").UpdateStatus(ctx, status, metav1.UpdateOptions{})
-	g.must(err)
+	must.OK(g, err)
 	g.serve("us-west", "flapping")
 	g.lists(soon, "us-west", "flapping")
 	g.serve("us-west", "flapping", "10.0.0.1")
@@ -253,7 +254,7 @@ func (g *grants) needToPatch() {
 func (g *grants) derived(c *controlplane.Cluster, name string) *corev1.Service {
 	g.Helper()
 	list, err := c.Clients.Core.CoreV1().Services(shop).List(context.Background(), metav1.ListOptions{LabelSelector: "federator.dev/import=" + name})
-	g.must(err)
+	must.OK(g, err)
 	if len(list.Items) != 1 {
 		g.Fatalf("expected one derived Service of %s, found %d", name, len(list.Items))
 	}
@@ -263,7 +264,7 @@ func (g *grants) derived(c *controlplane.Cluster, name string) *corev1.Service {
 func (g *grants) sliceOf(c *controlplane.Cluster, name string) *discoveryv1.EndpointSlice {
 	g.Helper()
 	list, err := c.Clients.Core.DiscoveryV1().EndpointSlices(shop).List(context.Background(), metav1.ListOptions{LabelSelector: "federator.dev/import=" + name})
-	g.must(err)
+	must.OK(g, err)
 	if len(list.Items) != 1 {
 		g.Fatalf("expected one slice of %s, found %d", name, len(list.Items))
 	}

@@ -12,6 +12,7 @@ import (
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 
 	"github.com/federator/federator/internal/host/cpuwait"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -32,9 +33,9 @@ const (
 // to store it is not federator's.
 func (w *watcher) prompt(t *testing.T, name, address string) {
 	core, err := controlplane.ForWatches(w.cluster.Config)
-	must(t, err)
+	must.OK(t, err)
 	plain, err := core.DiscoveryV1().EndpointSlices("shop").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=" + name})
-	must(t, err)
+	must.OK(t, err)
 	defer plain.Stop()
 	waits := cpuwait.Keep(nil)
 	defer waits.End()

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/deploy"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/test/controlplane"
@@ -21,7 +22,7 @@ import (
 // unusedBalancersAreDeleted changes an installation whose pods never start.
 func unusedBalancersAreDeleted(t *testing.T, admin *controlplane.Cluster) {
 	c, err := laptop.New(admin.Config, laptop.Access{Context: admin.Name})
-	must(t, err)
+	must.OK(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	services := c.Core.CoreV1().Services(c.Namespace)
@@ -29,7 +30,7 @@ func unusedBalancersAreDeleted(t *testing.T, admin *controlplane.Cluster) {
 		ObjectMeta: metav1.ObjectMeta{Name: "federator-7", Labels: map[string]string{"app.kubernetes.io/name": "federator"}},
 		Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 1}}},
 	}, metav1.CreateOptions{FieldManager: "somebody-else"})
-	must(t, err)
+	must.OK(t, err)
 	for _, step := range []struct {
 		values deploy.Values
 		want   string
@@ -41,12 +42,12 @@ func unusedBalancersAreDeleted(t *testing.T, admin *controlplane.Cluster) {
 	} {
 		step.values.Region = admin.Name
 		manifests, _ := rendered(t, step.values)
-		must(t, link.Install(ctx, c, nil, manifests, func(string) {}))
-		must(t, link.Prune(ctx, c, manifests, func(line string) { t.Log(line) }))
+		must.OK(t, link.Install(ctx, c, nil, manifests, func(string) {}))
+		must.OK(t, link.Prune(ctx, c, manifests, func(line string) { t.Log(line) }))
 		list, err := services.List(ctx, metav1.ListOptions{})
-		must(t, err)
+		must.OK(t, err)
 		roles, err := c.Core.RbacV1().Roles(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: laptop.Selector})
-		must(t, err)
+		must.OK(t, err)
 		var names []string
 		for _, s := range list.Items {
 			names = append(names, strings.TrimPrefix(s.Name, "federator-"))

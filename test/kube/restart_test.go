@@ -12,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // A replica alone in its cluster still has its Lease when it comes back after a crash,
@@ -21,21 +23,21 @@ func TestAReplicaThatRestartsAndFindsAllAsItShouldBeWritesNothing(t *testing.T) 
 	s := enact(t, map[string]int{"us-west": 1}, "us-west")
 	core, ctx := s.world.Cluster("us-west").Clients.Core, context.Background()
 	nodes, err := core.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	s.must(err)
+	must.OK(s, err)
 	for _, n := range nodes.Items { // which the controllers of the cluster write, too
 		zone := fmt.Sprintf(`{"metadata":{"labels":{%q:"a"}}}`, corev1.LabelTopologyZone)
 		_, err = core.CoreV1().Nodes().Patch(ctx, n.Name, types.MergePatchType, []byte(zone), metav1.PatchOptions{})
-		s.must(err)
+		must.OK(s, err)
 	}
 	_, err = core.CoreV1().Nodes().Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{
 		Name: "in-b", Labels: map[string]string{corev1.LabelTopologyZone: "b"},
 	}}, metav1.CreateOptions{})
-	s.must(err)
+	must.OK(s, err)
 	s.export("us-west", "checkout", "10.0.0.1", "10.0.0.2")
 	zoned := slice("checkout", "10.0.0.1", "10.0.0.2")
 	zoned.Endpoints[0].Zone, zoned.Endpoints[1].Zone = new("a"), new("b")
 	_, err = core.DiscoveryV1().EndpointSlices(shop).Update(ctx, zoned, metav1.UpdateOptions{})
-	s.must(err)
+	must.OK(s, err)
 	s.imported("us-west", "checkout", "us-west-1")
 	hinted := func() error {
 		list, err := core.DiscoveryV1().EndpointSlices(shop).List(ctx, metav1.ListOptions{LabelSelector: "federator.dev/import=checkout"})
@@ -101,16 +103,16 @@ func (s *stage) versions(region, name string) map[string]string {
 	clients, ctx := s.world.Cluster(region).Clients, context.Background()
 	out := map[string]string{}
 	i, err := clients.MCS.MulticlusterV1beta1().ServiceImports(shop).Get(ctx, name, metav1.GetOptions{})
-	s.must(err)
+	must.OK(s, err)
 	out["import"] = i.ResourceVersion
 	own := metav1.ListOptions{LabelSelector: "federator.dev/import=" + name}
 	services, err := clients.Core.CoreV1().Services(shop).List(ctx, own)
-	s.must(err)
+	must.OK(s, err)
 	for _, o := range services.Items {
 		out["Service "+o.Name] = o.ResourceVersion
 	}
 	slices, err := clients.Core.DiscoveryV1().EndpointSlices(shop).List(ctx, own)
-	s.must(err)
+	must.OK(s, err)
 	for _, o := range slices.Items {
 		out["EndpointSlice "+o.Name] = o.ResourceVersion
 	}

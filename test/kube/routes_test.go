@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
@@ -42,10 +43,10 @@ func resourceOf(kind string) schema.GroupVersionResource {
 // Rollouts write. The EndpointSlices of the imports show where kube-proxy sends connections.
 func routes(x *scene) {
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "sigs.k8s.io/gateway-api").Output()
-	must(x, err)
+	must.OK(x, err)
 	for _, region := range []string{west, eu} {
-		must(x, installOwn(x.Context(), x.of(region)))
-		must(x, installDefinitions(x.Context(), x.of(region), filepath.Join(strings.TrimSpace(string(module)), "config/crd/standard"),
+		must.OK(x, installOwn(x.Context(), x.of(region)))
+		must.OK(x, installDefinitions(x.Context(), x.of(region), filepath.Join(strings.TrimSpace(string(module)), "config/crd/standard"),
 			resourceOf("HTTPRoute"), resourceOf("GRPCRoute"), resourceOf("ReferenceGrant")))
 	}
 	x.inNamespaces(west, eu)
@@ -117,7 +118,7 @@ func argoRollouts(x *scene) {
 	x.accepted(eu, "GRPCRoute", "api", route(100, `{matches: [{headers: [{name: X-Canary, value: "yes"}]}], backendRefs: [{name: api-canary, port: 80}]}`))
 	x.reports(eu, "GRPCRoute", "api", "federator.dev/FullySupported=False IgnoredBySomeClients")
 	x.ready(west, "api", "10.1.1.2")
-	must(x, x.objects(eu, "GRPCRoute").Delete(x.Context(), "api", metav1.DeleteOptions{}))
+	must.OK(x, x.objects(eu, "GRPCRoute").Delete(x.Context(), "api", metav1.DeleteOptions{}))
 	x.ready(west, "api", "10.1.1.1")
 }
 
@@ -141,9 +142,9 @@ func policiesAndRollouts(x *scene) {
 		})
 	}
 	denies("/deleted", true)
-	must(x, x.objects(eu, "AccessPolicy").Delete(x.Context(), "deleted", metav1.DeleteOptions{}))
+	must.OK(x, x.objects(eu, "AccessPolicy").Delete(x.Context(), "deleted", metav1.DeleteOptions{}))
 	denies("/deleted", false)
-	must(x, x.of(eu).Dynamic.Resource(definitions()).Delete(x.Context(), "accesspolicies.federator.dev", metav1.DeleteOptions{}))
+	must.OK(x, x.of(eu).Dynamic.Resource(definitions()).Delete(x.Context(), "accesspolicies.federator.dev", metav1.DeleteOptions{}))
 
 	x.export(eu, "api-canary")
 	x.write(eu, "Rollout", "api", `{service: api, to: api-canary, steps: [50, 100], analysis: {maxErrorPercent: 0.5}}`)
@@ -151,7 +152,7 @@ func policiesAndRollouts(x *scene) {
 	id, _, _ := unstructured.NestedString(x.get(eu, "Rollout", "api").Object, "status", "id")
 	observer.CLI("rollout", "promote", id, "--full").OK(x)
 	x.reports(eu, "Rollout", "api", "Ready=True Finished")
-	must(x, x.objects(eu, "Rollout").Delete(x.Context(), "api", metav1.DeleteOptions{}))
+	must.OK(x, x.objects(eu, "Rollout").Delete(x.Context(), "api", metav1.DeleteOptions{}))
 	x.ready(west, "api", "10.1.1.2")
 	denies("/orphaned", true)
 }
@@ -160,7 +161,7 @@ func (x *scene) exportWithRoutes(region, name string) {
 	x.Helper()
 	export := &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"federator.dev/routes": "true"}}}
 	_, err := x.exports(region).Create(x.Context(), export, metav1.CreateOptions{})
-	must(x, err)
+	must.OK(x, err)
 }
 
 func (x *scene) objects(region, kind string) dynamic.ResourceInterface {
@@ -170,7 +171,7 @@ func (x *scene) objects(region, kind string) dynamic.ResourceInterface {
 func (x *scene) get(region, kind, name string) *unstructured.Unstructured {
 	x.Helper()
 	o, err := x.objects(region, kind).Get(x.Context(), name, metav1.GetOptions{})
-	must(x, err)
+	must.OK(x, err)
 	return o
 }
 
@@ -179,9 +180,9 @@ func (x *scene) write(region, kind, name, spec string) {
 	x.Helper()
 	spec = strings.ReplaceAll(spec, "\t", " ")
 	body, err := yaml.YAMLToJSON(fmt.Appendf(nil, "{apiVersion: %s, kind: %s, metadata: {name: %s}, spec: %s}", resourceOf(kind).GroupVersion(), kind, name, spec))
-	must(x, err)
+	must.OK(x, err)
 	_, err = x.objects(region, kind).Patch(x.Context(), name, types.ApplyPatchType, body, metav1.PatchOptions{FieldManager: "test", Force: new(true)})
-	must(x, err)
+	must.OK(x, err)
 }
 
 // accepted applies an object, and waits as Flagger does.
@@ -209,8 +210,8 @@ func (x *scene) reports(region, kind, name string, want ...string) {
 			}
 		}
 		data, err := x.get(region, kind, name).MarshalJSON()
-		must(x, err)
-		must(x, json.Unmarshal(data, &o))
+		must.OK(x, err)
+		must.OK(x, json.Unmarshal(data, &o))
 		conditions := o.Status.Conditions
 		for _, p := range o.Status.Parents {
 			if p.ControllerName == "federator.dev/mesh" && string(p.ParentRef) == string(o.Spec.ParentRefs[0]) {

@@ -13,6 +13,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -45,7 +46,7 @@ func TestThousandsOfServicesAreImportedByAnotherCluster(t *testing.T) {
 		empty[region] = s.calm(s.Replicas(region)[0], long)
 	}
 	begun := time.Now()
-	must(t, c.export(s.world.Cluster("us-west")))
+	must.OK(t, c.export(s.world.Cluster("us-west")))
 	created := time.Since(begun)
 	took := map[string]time.Duration{}
 	for _, region := range slices.Backward(regions) {
@@ -58,7 +59,7 @@ func TestThousandsOfServicesAreImportedByAnotherCluster(t *testing.T) {
 	for _, region := range regions {
 		s.bill(w, c, region, begun, created, took[region], empty[region], s.calm(s.Replicas(region)[0], long))
 	}
-	must(t, w.Flush())
+	must.OK(t, w.Flush())
 	t.Logf("\n%s", table.String())
 	s.turnSome(t, mirrors["eu-central"], c, turned, long)
 	last := s.used()
@@ -104,7 +105,7 @@ func (s *stage) turnSome(t *testing.T, eu *mirror, c crowd, n int, long time.Dur
 	defer cancel()
 	west := s.world.Cluster("us-west").Clients.Core.DiscoveryV1().EndpointSlices(shop)
 	seen, err := eu.changes()
-	must(t, err)
+	must.OK(t, err)
 	begun, before := time.Now(), s.used()
 	var took []time.Duration
 	for k := range n {
@@ -112,7 +113,7 @@ func (s *stage) turnSome(t *testing.T, eu *mirror, c crowd, n int, long time.Dur
 		c.unready[c.address(i, j)] = true
 		at := time.Now()
 		_, err := west.Update(ctx, c.slice(i), metav1.UpdateOptions{})
-		must(t, err)
+		must.OK(t, err)
 		if !turned(seen, c.address(i, j), false, lostFlip) {
 			t.Fatalf("turn %d, of %s, did not arrive within %v", k+1, c.address(i, j), lostFlip)
 		}
@@ -137,7 +138,7 @@ func (s *stage) used() map[string]usage {
 	out := map[string]usage{}
 	for _, r := range s.Replicas("") {
 		u, err := usageOf(r)
-		s.must(err)
+		must.OK(s, err)
 		out[r.Region] = u
 	}
 	return out

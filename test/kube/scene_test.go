@@ -22,6 +22,7 @@ import (
 	mcsclient "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/typed/apis/v1beta1"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -45,7 +46,7 @@ func (x *scene) inNamespaces(regions ...string) {
 	x.Helper()
 	for _, region := range regions {
 		_, err := x.of(region).Clients.Core.CoreV1().Namespaces().Create(context.Background(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: x.ns}}, metav1.CreateOptions{})
-		must(x, err)
+		must.OK(x, err)
 	}
 }
 
@@ -56,7 +57,7 @@ func (x *scene) of(region string) *controlplane.Cluster { return x.stage.world.C
 func (x *scene) put(region, name string, spec corev1.ServiceSpec, endpoints ...string) {
 	x.Helper()
 	_, err := x.of(region).Clients.Core.CoreV1().Services(x.ns).Create(context.Background(), &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}, metav1.CreateOptions{})
-	must(x, err)
+	must.OK(x, err)
 	if spec.Type != corev1.ServiceTypeExternalName {
 		x.back(region, name, spec.Ports, endpoints...)
 	}
@@ -89,7 +90,7 @@ func (x *scene) back(region, name string, ports []corev1.ServicePort, endpoints 
 		if apierrors.IsNotFound(err) {
 			_, err = client.Create(ctx, s, metav1.CreateOptions{})
 		}
-		must(x, err)
+		must.OK(x, err)
 	}
 }
 
@@ -117,13 +118,13 @@ func (x *scene) export(region, name string) time.Time {
 func (x *scene) exportAs(region, name string, spec mcs.ServiceExportSpec) time.Time {
 	x.Helper()
 	made, err := x.exports(region).Create(context.Background(), &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}, metav1.CreateOptions{})
-	must(x, err)
+	must.OK(x, err)
 	return made.CreationTimestamp.Time
 }
 
 func (x *scene) unexport(region, name string) {
 	x.Helper()
-	must(x, x.exports(region).Delete(context.Background(), name, metav1.DeleteOptions{}))
+	must.OK(x, x.exports(region).Delete(context.Background(), name, metav1.DeleteOptions{}))
 }
 
 // older waits until an export made from now on is younger, by the whole seconds of

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // weighed wants a service of two clusters with an endpoint each at 90 % and 10 %. kube-proxy
@@ -50,7 +52,7 @@ func (s *stage) shares() {
 		return nil
 	})
 	for _, region := range []string{"us-west", "eu-central"} {
-		s.must(s.exports(region).Delete(ctx, "weighed", metav1.DeleteOptions{}))
+		must.OK(s, s.exports(region).Delete(ctx, "weighed", metav1.DeleteOptions{}))
 	}
 	s.gone("us-west", "weighed")
 	off(0)

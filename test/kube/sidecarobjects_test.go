@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -24,11 +25,11 @@ func TestRoutesAndPoliciesOfOrdinaryServicesWithSidecarsEnabled(t *testing.T) {
 	world := need(t, controlplane.Options{Clusters: []string{west}})
 	s := &site{Cluster: world.Cluster(west), t: t, world: world, fleet: fleet.New(t, fleet.Program(t))}
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "sigs.k8s.io/gateway-api").Output()
-	must(t, err)
-	must(t, installOwn(t.Context(), s.Cluster))
-	must(t, installDefinitions(t.Context(), s.Cluster, filepath.Join(strings.TrimSpace(string(module)), "config/crd/standard"), resourceOf("HTTPRoute")))
+	must.OK(t, err)
+	must.OK(t, installOwn(t.Context(), s.Cluster))
+	must.OK(t, installDefinitions(t.Context(), s.Cluster, filepath.Join(strings.TrimSpace(string(module)), "config/crd/standard"), resourceOf("HTTPRoute")))
 	config, err := os.ReadFile(s.prepare())
-	must(t, err)
+	must.OK(t, err)
 	s.kubectl("apply", "-f", "../../deploy/clusters/components/sidecars/rbac.yaml")
 	s.fleet.Config = s.fleet.Write("sidecars.yaml", string(config)+"  sidecars: {enabled: true, image: none}\n")
 	s.replica = s.fleet.Init(west)
@@ -43,7 +44,7 @@ func TestRoutesAndPoliciesOfOrdinaryServicesWithSidecarsEnabled(t *testing.T) {
 	selecting.Selector = map[string]string{"app": "web"}
 	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: selecting}
 	_, err = s.Clients.Core.CoreV1().Services("shop").Create(t.Context(), service, metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	shop.reports(west, "HTTPRoute", "web", "Accepted=True Accepted", "ResolvedRefs=False BackendNotFound")
 	shop.put(west, "v2", web())
 	shop.reports(west, "HTTPRoute", "web", "Accepted=True Accepted", "ResolvedRefs=True ResolvedRefs")
@@ -137,10 +138,10 @@ func exportsTheSidecarOfAPod(s *site, shop *scene) {
 			Containers:         []corev1.Container{{Name: "web", Image: "none"}},
 		},
 	}, metav1.CreateOptions{})
-	must(s.t, err)
+	must.OK(s.t, err)
 	pod.Status = corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "10.0.0.1"}
 	_, err = pods.UpdateStatus(s.t.Context(), pod, metav1.UpdateOptions{})
-	must(s.t, err)
+	must.OK(s.t, err)
 	shop.export(west, "web")
 	await.Until(shop, soon, "the export to be published", func() error {
 		if out := s.replica.CLI("resolve", "shop/web", "-o", "json").Out; !strings.Contains(out, pod.Status.PodIP) {

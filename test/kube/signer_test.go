@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/kube/podsigner"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -43,13 +44,13 @@ func TestTheSignerOfPodCertificates(t *testing.T) {
 	s := signer{site: sitesOf(t, controlplane.Options{Clusters: []string{"us-west"}, PodCertificates: true})["us-west"]}
 	var err error
 	s.api, err = podsigner.Discover(t.Context(), s.Clients.Core)
-	must(t, err)
+	must.OK(t, err)
 	s.kubectl("create", "-f", s.fleet.Write("node.yaml", "{apiVersion: v1, kind: Node, metadata: {name: one}}"))
 	s.pod, err = s.Clients.Core.CoreV1().Pods("shop").Create(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "web-0"}, Spec: corev1.PodSpec{
 		ServiceAccountName: "web", NodeName: "one", Containers: []corev1.Container{{Name: "c", Image: "none"}}, Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
 		Volumes: []corev1.Volume{{Name: "svid", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: podsigner.Sources()}}}},
 	}}, metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 
 	s.answers(s.request("web", elliptic.P256()), webID)
 	s.answers(s.request("web", elliptic.P384()), "UnsupportedKeyType")
@@ -73,7 +74,7 @@ func (s signer) needsOneVoter() {
 // request asks for a certificate of an hour, and returns the name of the request.
 func (s signer) request(account string, curve elliptic.Curve) string {
 	key, err := ecdsa.GenerateKey(curve, rand.Reader)
-	must(s.t, err)
+	must.OK(s.t, err)
 	spec := map[string]any{
 		"signerName": podsigner.Name, "podName": s.pod.Name, "podUID": s.pod.UID, "serviceAccountName": account, "serviceAccountUID": "a",
 		"nodeName": s.pod.Spec.NodeName, "nodeUID": "n", "maxExpirationSeconds": 3600,
@@ -88,7 +89,7 @@ func (s signer) request(account string, curve elliptic.Curve) string {
 	made, err := s.Dynamic.Resource(s.api.Requests).Namespace("shop").Create(s.t.Context(), &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": s.api.Requests.GroupVersion().String(), "kind": "PodCertificateRequest", "metadata": map[string]any{"generateName": "r-"}, "spec": spec,
 	}}, metav1.CreateOptions{})
-	must(s.t, err)
+	must.OK(s.t, err)
 	return made.GetName()
 }
 
@@ -114,7 +115,7 @@ func (s signer) bundle() (found *unstructured.Unstructured) {
 		var held []string
 		for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
 			root, err := identity.ParseCertificate(block.Bytes)
-			must(s.t, err)
+			must.OK(s.t, err)
 			held = append(held, identity.CertKeyID(root).String())
 		}
 		pinned := slices.Sorted(strings.SplitSeq(s.trust()["FEDERATOR_PINS"], ","))
@@ -129,13 +130,13 @@ func (s signer) bundle() (found *unstructured.Unstructured) {
 func (s signer) keepsTheBundle() {
 	bundles := s.Dynamic.Resource(s.api.Bundles)
 	other, err := identity.NewRoot(fleet.TrustDomain, time.Now())
-	must(s.t, err)
+	must.OK(s.t, err)
 	changed := s.bundle()
 	changed.Object["spec"].(map[string]any)["trustBundle"] = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.Certificate.Raw}))
 	_, err = bundles.Update(s.t.Context(), changed, metav1.UpdateOptions{})
-	must(s.t, err)
+	must.OK(s.t, err)
 	s.bundle()
-	must(s.t, bundles.Delete(s.t.Context(), podsigner.BundleName, metav1.DeleteOptions{}))
+	must.OK(s.t, bundles.Delete(s.t.Context(), podsigner.BundleName, metav1.DeleteOptions{}))
 	s.bundle()
 }
 
@@ -155,7 +156,7 @@ func (s signer) namesMissingRights() {
 	}
 	s.replica.Stop()
 	g.take(taken...)
-	must(s.t, s.Dynamic.Resource(s.api.Bundles).Delete(s.t.Context(), podsigner.BundleName, metav1.DeleteOptions{}))
+	must.OK(s.t, s.Dynamic.Resource(s.api.Bundles).Delete(s.t.Context(), podsigner.BundleName, metav1.DeleteOptions{}))
 	request := s.request("web", elliptic.P256())
 	s.replica.Start()
 	for i, one := range taken {

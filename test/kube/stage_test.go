@@ -32,6 +32,7 @@ import (
 
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 )
 
@@ -96,10 +97,10 @@ func (s *stage) prepare(region string, i int) {
 	ctx, c := context.Background(), s.world.Cluster(region)
 	for _, ns := range []string{namespace, shop} {
 		_, err := c.Clients.Core.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}, metav1.CreateOptions{})
-		s.must(err)
+		must.OK(s, err)
 	}
 	for kind, text := range s.manifests() {
-		s.must(create(ctx, c, kind, text))
+		must.OK(s, create(ctx, c, kind, text))
 	}
 	g := &grants{stage: s, region: region}
 	s.Until(2*time.Minute, "the API server of "+region+" to know what it grants", func() error {
@@ -114,13 +115,13 @@ func (s *stage) prepare(region string, i int) {
 		ObjectMeta: metav1.ObjectMeta{Name: "node", Labels: map[string]string{corev1.LabelTopologyZone: "a"}},
 		Spec:       corev1.NodeSpec{PodCIDR: inside(i).String(), PodCIDRs: []string{inside(i).String()}},
 	}, metav1.CreateOptions{})
-	s.must(err)
+	must.OK(s, err)
 	life := int64(6 * 3600)
 	token, err := c.Clients.Core.CoreV1().ServiceAccounts(namespace).CreateToken(ctx, "federator",
 		&authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &life}}, metav1.CreateOptions{})
-	s.must(err)
+	must.OK(s, err)
 	kubeconfig := filepath.Join(s.Dir, region+".kubeconfig")
-	s.must(clientcmd.WriteToFile(api.Config{
+	must.OK(s, clientcmd.WriteToFile(api.Config{
 		CurrentContext: "c", Contexts: map[string]*api.Context{"c": {Cluster: "c", AuthInfo: "u"}},
 		Clusters:  map[string]*api.Cluster{"c": {Server: c.Config.Host, CertificateAuthorityData: c.Config.CAData, CertificateAuthority: c.Config.CAFile}},
 		AuthInfos: map[string]*api.AuthInfo{"u": {Token: token.Status.Token}},
@@ -133,22 +134,15 @@ func inside(i int) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte{127, byte(200 + i), 0, 0}), 16)
 }
 
-func (s *stage) must(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
-}
-
 // manifests are the objects of the manifests that grant something, by kind.
 func (s *stage) manifests() map[string]string {
 	s.Helper()
 	text, err := deploy.Render(deploy.Values{Region: "r", Cluster: "c"})
-	s.must(err)
+	must.OK(s, err)
 	out := map[string]string{}
 	for _, one := range strings.Split(string(text), "\n---\n") {
 		var meta metav1.PartialObjectMetadata
-		s.must(yaml.Unmarshal([]byte(one), &meta))
+		must.OK(s, yaml.Unmarshal([]byte(one), &meta))
 		if isUserRole(meta.Name) {
 			continue
 		}
@@ -196,7 +190,7 @@ func (s *stage) export(region, name string, addresses ...string) {
 func (s *stage) serve(region, name string, addresses ...string) {
 	s.Helper()
 	_, err := s.world.Cluster(region).Clients.Core.DiscoveryV1().EndpointSlices(shop).Update(context.Background(), slice(name, addresses...), metav1.UpdateOptions{})
-	s.must(err)
+	must.OK(s, err)
 }
 
 // listed are the endpoints of an import, "CLUSTER ADDRESS" in order, those that are
@@ -358,14 +352,14 @@ type request struct {
 func (s *stage) requests(region string) []request {
 	s.Helper()
 	text, err := os.ReadFile(s.world.Cluster(region).AuditLog())
-	s.must(err)
+	must.OK(s, err)
 	var out []request
 	for line := range bytes.Lines(text) {
 		if !bytes.HasSuffix(line, []byte("\n")) {
 			break // still being written
 		}
 		var r request
-		s.must(json.Unmarshal(line, &r))
+		must.OK(s, json.Unmarshal(line, &r))
 		if r.ObjectRef.Resource != "" {
 			out = append(out, r)
 		}

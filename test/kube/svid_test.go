@@ -29,6 +29,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/attest"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/svid"
@@ -58,7 +59,7 @@ func TestPodsProveThemselvesToTheirOwnCluster(t *testing.T) {
 			}
 		}
 		// As often as it was issued: once more if the pod did not wait for the first.
-		must(t, await.Poll(t.Context(), soon, func() error {
+		must.OK(t, await.Poll(t.Context(), soon, func() error {
 			n := strings.Count(west.replica.Log(200), "a pod got its certificate")
 			if got := svidsOf(t, west.replica); !strings.Contains(got, fmt.Sprintf(`federator_kube_svids_total{result="issued"} %d`+"\n", n)) {
 				return fmt.Errorf("expected %d issued, found %s", n, got)
@@ -86,7 +87,7 @@ func TestPodsProveThemselvesToTheirOwnCluster(t *testing.T) {
 	t.Run("no token is in any log", func(t *testing.T) {
 		for _, s := range sites {
 			text, err := os.ReadFile(s.replica.LogPath())
-			must(t, err)
+			must.OK(t, err)
 			for _, part := range append(west.audit, eu.audit...) {
 				if strings.Contains(string(text), part) {
 					t.Errorf("%s logs a token", s.replica)
@@ -102,16 +103,16 @@ func verified(t *testing.T, dir string) (string, *x509.Certificate) {
 	t.Helper()
 	own, bundle := loaded(t, dir)
 	id, _, err := x509svid.Verify(own.Certificates, bundle)
-	must(t, err)
+	must.OK(t, err)
 	return id.String(), own.Certificates[0]
 }
 
 func loaded(t *testing.T, dir string) (*x509svid.SVID, *x509bundle.Bundle) {
 	t.Helper()
 	bundle, err := x509bundle.Load(spiffeid.RequireTrustDomainFromString(fleet.TrustDomain), filepath.Join(dir, svid.BundleFile))
-	must(t, err)
+	must.OK(t, err)
 	own, err := x509svid.Load(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
-	must(t, err)
+	must.OK(t, err)
 	return own, bundle
 }
 
@@ -119,10 +120,10 @@ func loaded(t *testing.T, dir string) (*x509svid.SVID, *x509bundle.Bundle) {
 func mutual(t *testing.T, client, server string) {
 	t.Helper()
 	id, err := spiffeid.FromString(webID)
-	must(t, err)
+	must.OK(t, err)
 	own, bundle := loaded(t, server)
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", tlsconfig.MTLSServerConfig(own, bundle, tlsconfig.AuthorizeID(id)))
-	must(t, err)
+	must.OK(t, err)
 	s := &http.Server{ReadHeaderTimeout: soon, ErrorLog: log.New(io.Discard, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, r.TLS.PeerCertificates[0].URIs[0])
 	})}
@@ -133,7 +134,7 @@ func mutual(t *testing.T, client, server string) {
 	caller, callerBundle := loaded(t, client)
 	transport := &http.Transport{TLSClientConfig: tlsconfig.MTLSClientConfig(caller, callerBundle, tlsconfig.AuthorizeID(id)), DisableKeepAlives: true}
 	answer, err := (&http.Client{Transport: transport, Timeout: soon}).Get(url)
-	must(t, err)
+	must.OK(t, err)
 	defer answer.Body.Close()
 	if b, err := io.ReadAll(answer.Body); err != nil || string(b) != webID {
 		t.Errorf("the server saw %s, %v", b, err)
@@ -169,7 +170,7 @@ func refusals(t *testing.T, west, eu *site, trust map[string]string) {
 	}
 	t.Run("and that of a pod once it is deleted", func(t *testing.T) {
 		token := west.ours(pod)
-		must(t, west.decided(trust, token))
+		must.OK(t, west.decided(trust, token))
 		west.delete(pod)
 		// The API server remembers for some ten seconds that a token was good.
 		var err error
@@ -214,10 +215,10 @@ func unanswered(t *testing.T, west *site, trust map[string]string) {
 	token := west.ours(pod)
 	roles := west.Clients.Core.RbacV1().ClusterRoles()
 	role, err := roles.Get(t.Context(), "federator", metav1.GetOptions{})
-	must(t, err)
+	must.OK(t, err)
 	role.Rules = slices.DeleteFunc(role.Rules, func(r rbacv1.PolicyRule) bool { return slices.Contains(r.Resources, "tokenreviews") })
 	_, err = roles.Update(t.Context(), role, metav1.UpdateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	if err := await.Poll(t.Context(), late, func() error {
 		r := west.fetch(trust, token, out)
 		if r.Code == 0 || !strings.Contains(r.Err, "create tokenreviews.authentication.k8s.io") {
@@ -227,7 +228,7 @@ func unanswered(t *testing.T, west *site, trust map[string]string) {
 	}); err != nil {
 		t.Error(err)
 	}
-	must(t, await.Poll(t.Context(), soon, func() error {
+	must.OK(t, await.Poll(t.Context(), soon, func() error {
 		found, err := west.replica.Problems()
 		if err == nil && !strings.Contains(found["pods-unattested"].GetFound(), "create tokenreviews.authentication.k8s.io") {
 			err = fmt.Errorf("expected check to name the grant, found %v", found["pods-unattested"])
@@ -235,15 +236,15 @@ func unanswered(t *testing.T, west *site, trust map[string]string) {
 		return err
 	}))
 	west.kubectl("apply", "-f", "../../deploy/clusters/base/rbac.yaml")
-	must(t, west.StopAPIServer())
-	must(t, await.Poll(t.Context(), soon, func() error {
+	must.OK(t, west.StopAPIServer())
+	must.OK(t, await.Poll(t.Context(), soon, func() error {
 		r := west.fetch(trust, token, out, "--timeout", "10s")
 		if r.Code != 1 || !strings.Contains(r.Err, "the API server of cluster us-west-1") || !strings.Contains(r.Err, "try again") {
 			return fmt.Errorf("expected to be told which API server is away, found %d, %s", r.Code, r.Err)
 		}
 		return nil
 	}))
-	must(t, west.StartAPIServer(t.Context()))
+	must.OK(t, west.StartAPIServer(t.Context()))
 	if err := await.Poll(t.Context(), late, func() error {
 		if r := west.fetch(trust, token, out); r.Code != 0 {
 			return errors.New(r.Err)
@@ -252,7 +253,7 @@ func unanswered(t *testing.T, west *site, trust map[string]string) {
 	}); err != nil {
 		t.Error(err)
 	}
-	must(t, await.Poll(t.Context(), soon, func() error {
+	must.OK(t, await.Poll(t.Context(), soon, func() error {
 		found, err := west.replica.Problems()
 		if err == nil && found["pods-unattested"] != nil {
 			err = fmt.Errorf("expected check to be content again, found %v", found["pods-unattested"])
@@ -267,7 +268,7 @@ func sidecar(t *testing.T, west *site, trust map[string]string) {
 	west.answered(trust, token, out).OK(t) // as an init container
 	_, first := verified(t, out)
 	file := filepath.Join(t.TempDir(), "token")
-	must(t, os.WriteFile(file, []byte(token), 0o600))
+	must.OK(t, os.WriteFile(file, []byte(token), 0o600))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cmd := west.fleet.Command("svid", "fetch", "--agent", west.replica.Peer, "--token-file", file, "--out", out, "--renew")
@@ -275,10 +276,10 @@ func sidecar(t *testing.T, west *site, trust map[string]string) {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
 	said, err := os.Create(filepath.Join(t.TempDir(), "said"))
-	must(t, err)
+	must.OK(t, err)
 	defer said.Close()
 	cmd.Stderr = said
-	must(t, cmd.Start())
+	must.OK(t, cmd.Start())
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	kept := await.Poll(t.Context(), soon, func() error { // only then does it hear that it is to end
@@ -299,7 +300,7 @@ func sidecar(t *testing.T, west *site, trust map[string]string) {
 	if _, now := verified(t, out); now.SerialNumber.Cmp(first.SerialNumber) != 0 {
 		t.Error("a certificate that was not due was renewed")
 	}
-	must(t, cmd.Process.Signal(syscall.SIGTERM))
+	must.OK(t, cmd.Process.Signal(syscall.SIGTERM))
 	select {
 	case err := <-ended:
 		if err != nil {
@@ -315,13 +316,13 @@ func sidecar(t *testing.T, west *site, trust map[string]string) {
 func svidsOf(t *testing.T, r *fleet.Replica) string {
 	t.Helper()
 	_, err := metric(r, "federator_kube_svids_total") // a new series is zero in its first scrape
-	must(t, err)
+	must.OK(t, err)
 	client := http.Client{Timeout: soon}
 	answer, err := client.Get("http://" + r.HTTP + "/metrics")
-	must(t, err)
+	must.OK(t, err)
 	defer answer.Body.Close()
 	b, err := io.ReadAll(answer.Body)
-	must(t, err)
+	must.OK(t, err)
 	var out strings.Builder
 	for line := range strings.Lines(string(b)) {
 		if strings.HasPrefix(line, "federator_kube_svids_total") {

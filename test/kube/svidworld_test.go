@@ -29,6 +29,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/attest"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/test/controlplane"
@@ -57,21 +58,21 @@ func (s *site) prepare() string {
 	seconds := int64(3600)
 	answer, err := s.Clients.Core.CoreV1().ServiceAccounts("federator-system").CreateToken(s.t.Context(), "federator",
 		&authentication.TokenRequest{Spec: authentication.TokenRequestSpec{ExpirationSeconds: &seconds}}, metav1.CreateOptions{})
-	must(s.t, err)
+	must.OK(s.t, err)
 	config := api.NewConfig()
 	config.Clusters["c"] = &api.Cluster{Server: s.Config.Host, CertificateAuthorityData: s.Config.CAData, CertificateAuthority: s.Config.CAFile}
 	config.AuthInfos["u"] = &api.AuthInfo{Token: answer.Status.Token}
 	config.Contexts["x"] = &api.Context{Cluster: "c", AuthInfo: "u"}
 	config.CurrentContext = "x"
 	kubeconfig := filepath.Join(s.fleet.Dir, s.Name+".kubeconfig")
-	must(s.t, clientcmd.WriteToFile(*config, kubeconfig))
+	must.OK(s.t, clientcmd.WriteToFile(*config, kubeconfig))
 	return s.fleet.Write(s.Name+".yaml", fmt.Sprintf("kubernetes:\n  enabled: true\n  kubeconfig: %s\n  svidLifetime: 30m\n", kubeconfig))
 }
 
 func (s *site) kubectl(args ...string) string {
 	s.t.Helper()
 	out, err := s.world.Kubectl(s.t.Context(), s.Name, args...)
-	must(s.t, err)
+	must.OK(s.t, err)
 	return out
 }
 
@@ -82,7 +83,7 @@ func (s *site) pod(name string) *corev1.Pod {
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec:       corev1.PodSpec{ServiceAccountName: "web", Containers: []corev1.Container{{Name: "c", Image: "none"}}},
 	}, metav1.CreateOptions{})
-	must(s.t, err)
+	must.OK(s.t, err)
 	return p
 }
 
@@ -95,7 +96,7 @@ func (s *site) token(pod *corev1.Pod, audiences ...string) string {
 		request.Spec.BoundObjectRef = &authentication.BoundObjectReference{Kind: "Pod", APIVersion: "v1", Name: pod.Name, UID: pod.UID}
 	}
 	answer, err := s.Clients.Core.CoreV1().ServiceAccounts("shop").CreateToken(s.t.Context(), "web", request, metav1.CreateOptions{})
-	must(s.t, err)
+	must.OK(s.t, err)
 	s.audit = append(s.audit, strings.Split(answer.Status.Token, ".")[1])
 	return answer.Status.Token
 }
@@ -109,21 +110,21 @@ func (s *site) forged(token, keyFile string, claims map[string]any) string {
 	s.t.Helper()
 	parts := strings.Split(token, ".")
 	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
-	must(s.t, err)
+	must.OK(s.t, err)
 	all := map[string]any{}
-	must(s.t, json.Unmarshal(payload, &all))
+	must.OK(s.t, json.Unmarshal(payload, &all))
 	maps.Copy(all, claims)
 	payload, err = json.Marshal(all)
-	must(s.t, err)
+	must.OK(s.t, err)
 	text, err := os.ReadFile(keyFile)
-	must(s.t, err)
+	must.OK(s.t, err)
 	block, _ := pem.Decode(text)
 	key, err := x509.ParseECPrivateKey(block.Bytes)
-	must(s.t, err)
+	must.OK(s.t, err)
 	signed := parts[0] + "." + base64.RawURLEncoding.EncodeToString(payload)
 	digest := sha256.Sum256([]byte(signed))
 	r, v, err := ecdsa.Sign(rand.Reader, key, digest[:])
-	must(s.t, err)
+	must.OK(s.t, err)
 	s.audit = append(s.audit, strings.Split(signed, ".")[1])
 	return signed + "." + base64.RawURLEncoding.EncodeToString(append(r.FillBytes(make([]byte, 32)), v.FillBytes(make([]byte, 32))...))
 }
@@ -138,7 +139,7 @@ func (s *site) trust() map[string]string {
 	printed := s.replica.CLI("svid", "trust").OK(s.t).Out
 	s.kubectl("-n", "shop", "apply", "-f", s.fleet.Write(s.Name+"-trust.yaml", printed))
 	found, err := s.Clients.Core.CoreV1().ConfigMaps("shop").Get(s.t.Context(), "federator-trust", metav1.GetOptions{})
-	must(s.t, err)
+	must.OK(s.t, err)
 	return found.Data
 }
 
@@ -146,7 +147,7 @@ func (s *site) trust() map[string]string {
 func (s *site) fetch(trust map[string]string, token, out string, more ...string) fleet.Result {
 	s.t.Helper()
 	file := filepath.Join(s.t.TempDir(), "token")
-	must(s.t, os.WriteFile(file, []byte(token), 0o600))
+	must.OK(s.t, os.WriteFile(file, []byte(token), 0o600))
 	cmd := s.fleet.Command(append([]string{"svid", "fetch", "--agent", s.replica.Peer, "--token-file", file, "--out", out}, more...)...)
 	for name, value := range trust {
 		cmd.Env = append(cmd.Env, name+"="+value)
@@ -158,7 +159,7 @@ func (s *site) fetch(trust map[string]string, token, out string, more ...string)
 // cannot ask its API server.
 func (s *site) answered(trust map[string]string, token, out string, more ...string) (r fleet.Result) {
 	s.t.Helper()
-	must(s.t, await.Poll(s.t.Context(), soon, func() error {
+	must.OK(s.t, await.Poll(s.t.Context(), soon, func() error {
 		r = s.fetch(trust, token, out, more...)
 		for _, undecided := range []error{enroll.ErrUnreachable, enroll.ErrUnavailable, enroll.ErrTooMany} {
 			if r.Code != 0 && strings.Contains(r.Err, undecided.Error()) {
@@ -174,11 +175,11 @@ func (s *site) answered(trust map[string]string, token, out string, more ...stri
 func (s *site) ask(trust map[string]string, token string) error {
 	s.t.Helper()
 	key, err := identity.NewKey()
-	must(s.t, err)
+	must.OK(s.t, err)
 	var pins []identity.KeyID
 	for text := range strings.SplitSeq(trust["FEDERATOR_PINS"], ",") {
 		pin, err := identity.ParseKeyID(text)
-		must(s.t, err)
+		must.OK(s.t, err)
 		pins = append(pins, pin)
 	}
 	_, err = (&enroll.Joiner{Now: time.Now}).FetchSVID(s.t.Context(), enroll.SVIDRequest{
@@ -191,7 +192,7 @@ func (s *site) ask(trust map[string]string, token string) error {
 // decided is ask, repeated while the replica does not answer, or its API server it.
 func (s *site) decided(trust map[string]string, token string) (decision error) {
 	s.t.Helper()
-	must(s.t, await.Poll(s.t.Context(), soon, func() error {
+	must.OK(s.t, await.Poll(s.t.Context(), soon, func() error {
 		decision = s.ask(trust, token)
 		for _, undecided := range []error{enroll.ErrUnreachable, enroll.ErrUnavailable, enroll.ErrTooMany} {
 			if errors.Is(decision, undecided) {
@@ -231,7 +232,7 @@ func sitesOf(t *testing.T, o controlplane.Options) map[string]*site {
 func (s *site) delete(pod *corev1.Pod) {
 	s.t.Helper()
 	now := int64(0)
-	must(s.t, s.Clients.Core.CoreV1().Pods(pod.Namespace).Delete(s.t.Context(), pod.Name, metav1.DeleteOptions{GracePeriodSeconds: &now, Preconditions: &metav1.Preconditions{UID: ptrTo(pod.UID)}}))
+	must.OK(s.t, s.Clients.Core.CoreV1().Pods(pod.Namespace).Delete(s.t.Context(), pod.Name, metav1.DeleteOptions{GracePeriodSeconds: &now, Preconditions: &metav1.Preconditions{UID: ptrTo(pod.UID)}}))
 }
 
 func ptrTo(uid types.UID) *types.UID { return &uid }

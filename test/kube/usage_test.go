@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // usage is what an agent takes, by what the kernel says of its process.
@@ -100,7 +101,7 @@ func (a asking) writes() bool {
 func (s *stage) asked(region string, since time.Time) []asking {
 	s.Helper()
 	text, err := os.ReadFile(s.world.Cluster(region).AuditLog())
-	s.must(err)
+	must.OK(s, err)
 	var out []asking
 	for line := range bytes.Lines(text) {
 		if !bytes.HasSuffix(line, []byte("\n")) {
@@ -112,7 +113,7 @@ func (s *stage) asked(region string, since time.Time) []asking {
 			ResponseStatus           struct{ Code int }
 			ObjectRef                struct{ Resource, Subresource string }
 		}
-		s.must(json.Unmarshal(line, &one))
+		must.OK(s, json.Unmarshal(line, &one))
 		// A watch is told twice: when it begins, and when it ends.
 		if one.Verb == "watch" && one.Stage != "ResponseStarted" || one.RequestReceivedTimestamp.Before(since) {
 			continue

@@ -24,6 +24,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // witness sees what clients in some clusters are told, all the time, and fails the
@@ -49,7 +50,7 @@ func (s *stage) testify(regions ...string) *witness {
 	var wg sync.WaitGroup
 	for _, region := range regions {
 		seen, err := mirrorOf(s, s.world.Cluster(region)).changes()
-		s.must(err)
+		must.OK(s, err)
 		where := w.place("imports of " + region)
 		wg.Go(func() { w.slices(ctx, where, seen) })
 		for _, r := range s.Replicas(region) {
@@ -183,16 +184,16 @@ func (f *faults) written(t *testing.T, names ...string) map[string]string {
 	for _, c := range f.world.Clusters[1:] {
 		for _, name := range names {
 			i, err := c.Clients.MCS.MulticlusterV1beta1().ServiceImports(shop).Get(ctx, name, metav1.GetOptions{})
-			must(t, err)
+			must.OK(t, err)
 			out[c.Name+" import "+name] = i.ResourceVersion
 			ours := metav1.ListOptions{LabelSelector: "federator.dev/import=" + name}
 			services, err := c.Clients.Core.CoreV1().Services(shop).List(ctx, ours)
-			must(t, err)
+			must.OK(t, err)
 			for _, s := range services.Items {
 				out[c.Name+" service "+s.Name] = s.ResourceVersion
 			}
 			parts, err := c.Clients.Core.DiscoveryV1().EndpointSlices(shop).List(ctx, ours)
-			must(t, err)
+			must.OK(t, err)
 			for _, s := range parts.Items {
 				out[c.Name+" slice "+s.Name] = s.ResourceVersion
 			}
@@ -231,17 +232,17 @@ func (s *stage) through(region string) *gate {
 	s.Helper()
 	path := strings.TrimSuffix(s.config[region], ".agent.yaml") + ".kubeconfig"
 	config, err := clientcmd.LoadFromFile(path)
-	s.must(err)
+	must.OK(s, err)
 	server, err := url.Parse(config.Clusters["c"].Server)
-	s.must(err)
+	must.OK(s, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	s.must(err)
+	must.OK(s, err)
 	g := &gate{to: server.Host, conns: map[net.Conn]struct{}{}}
 	var wg sync.WaitGroup
 	wg.Go(func() { g.serve(l, &wg) })
 	s.Cleanup(func() { _ = l.Close(); g.shut(); wg.Wait() })
 	config.Clusters["c"].Server = fmt.Sprintf("https://%s", l.Addr())
-	s.must(clientcmd.WriteToFile(*config, path))
+	must.OK(s, clientcmd.WriteToFile(*config, path))
 	for _, r := range s.Replicas(region) {
 		r.Stop()
 		r.Start("--config", s.config[region])

@@ -14,24 +14,25 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 func refusalIsAnEvent(t *testing.T, s *site, svid string) {
 	conn, err := grpc.NewClient(strings.Replace(s.replica.Peer, ":7443", ":7444", 1), grpc.WithTransportCredentials(credentials.NewTLS(xdsserver.Showing(svid))))
-	must(t, err)
+	must.OK(t, err)
 	defer conn.Close()
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).StreamAggregatedResources(t.Context(), grpc.WaitForReady(true))
-	must(t, err)
+	must.OK(t, err)
 	tries := 0
-	must(t, await.Poll(t.Context(), late, func() error { // a replica that has yet to read its cluster writes nothing there
+	must.OK(t, await.Poll(t.Context(), late, func() error { // a replica that has yet to read its cluster writes nothing there
 		tries++
 		request := &discoveryv3.DiscoveryRequest{TypeUrl: "type.googleapis.com/envoy.config.listener.v3.Listener", ResourceNames: []string{fmt.Sprint("server/0.0.0.0:", tries)}}
-		must(t, stream.Send(request))
+		must.OK(t, stream.Send(request))
 		response, err := stream.Recv()
-		must(t, err)
+		must.OK(t, err)
 		request.ResponseNonce, request.ErrorDetail = response.GetNonce(), &status.Status{Message: "unknown filter"}
-		must(t, stream.Send(request))
+		must.OK(t, stream.Send(request))
 		events, err := s.Clients.Core.CoreV1().Events("shop").List(t.Context(), metav1.ListOptions{FieldSelector: "reason=XDSRefused,involvedObject.name=web"})
 		if err == nil && (len(events.Items) == 0 || !strings.Contains(events.Items[0].Message, "unknown filter")) {
 			err = fmt.Errorf("found %v", events.Items)

@@ -28,6 +28,7 @@ import (
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
@@ -80,7 +81,7 @@ func redirect(printed string, to netip.AddrPort) string {
 // recordReport returns what a real Envoy sends when it calls the first group. Three of the services also have errors.
 func (f federation) recordReport() (recorded report) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	f.must(err)
+	must.OK(f, err)
 	r := &recorder{}
 	server := grpc.NewServer(grpc.UnknownServiceHandler(r.handle))
 	go server.Serve(l)
@@ -124,15 +125,15 @@ type usage struct{ percentOfCore, resident float64 }
 func (f federation) measure(r *fleet.Replica, period time.Duration) usage {
 	metric := func(name string) float64 {
 		response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + r.HTTP + "/metrics")
-		f.must(err)
+		must.OK(f, err)
 		defer response.Body.Close()
 		page, err := io.ReadAll(response.Body)
-		f.must(err)
+		must.OK(f, err)
 		if response.StatusCode != http.StatusOK {
 			f.Fatalf("scraping the metrics: %s: %s", response.Status, page)
 		}
 		value, err := strconv.ParseFloat(string(regexp.MustCompile(`(?m)^` + name + ` (\S+)`).FindSubmatch(page)[1]), 64)
-		f.must(err)
+		must.OK(f, err)
 		return value
 	}
 	before, began := metric("process_cpu_seconds_total"), time.Now()
@@ -161,9 +162,9 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 		}
 		tls := credentials.NewTLS(xdsserver.Showing(svid))
 		conn, err := grpc.NewClient(strings.Replace(replica.Peer, ":7443", ":7444", 1), grpc.WithTransportCredentials(tls), grpc.WithNoProxy())
-		f.must(err)
+		must.OK(f, err)
 		defer conn.Close()
-		f.must(conn.Invoke(t.Context(), xdsserver.ExportMethod, &emptypb.Empty{}, &emptypb.Empty{}, grpc.WaitForReady(true)))
+		must.OK(f, conn.Invoke(t.Context(), xdsserver.ExportMethod, &emptypb.Empty{}, &emptypb.Empty{}, grpc.WaitForReady(true)))
 		conns = append(conns, conn)
 	}
 	silent := f.measure(replica, period)
@@ -187,7 +188,7 @@ func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 	time.Sleep(period) // the history of the last minute fills
 	loaded := f.measure(replica, period)
 	top, err := f.load("west").Top(ctx, &loadpb.TopRequest{By: []string{"caller", "service"}})
-	f.must(err)
+	must.OK(f, err)
 	if want := sidecars / sidecarsOfAnIdentity * servicesOfAGroup; len(top.GetRows()) != want || top.GetTotal().GetPercentiles() == nil {
 		t.Errorf("expected %d rows with percentiles, found %d and the total %v", want, len(top.GetRows()), top.GetTotal())
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 const patience = 2 * time.Minute
@@ -33,13 +34,6 @@ func newFederation(t *testing.T, regions ...string) federation {
 	f := federation{fleet.New(t, binary)}
 	f.Grow(1, regions...)
 	return f
-}
-
-func (f federation) must(err error) {
-	f.Helper()
-	if err != nil {
-		f.Fatal(err)
-	}
 }
 
 // run repeats a command until it succeeds, and returns its output.
@@ -57,7 +51,7 @@ func (f federation) run(region, input string, args ...string) string {
 
 func (f federation) load(region string) loadpb.LoadClient {
 	conn, err := grpc.NewClient("unix:"+f.Replicas(region)[0].Sock, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	f.must(err)
+	must.OK(f, err)
 	f.Cleanup(func() { _ = conn.Close() })
 	return loadpb.NewLoadClient(conn)
 }
@@ -67,7 +61,7 @@ func (f federation) load(region string) loadpb.LoadClient {
 func (f federation) serve(region string, services ...string) {
 	address := f.Address()
 	l, err := net.Listen("tcp", address+":8080")
-	f.must(err)
+	must.OK(f, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		delay, _ := time.ParseDuration(r.URL.Query().Get("delay"))
 		time.Sleep(delay)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/ir"
 )
@@ -148,7 +149,7 @@ func TestPercentilesAreThoseThatTheClientsMeasure(t *testing.T) {
 	stop()
 	running.Wait()
 	for _, g := range generators {
-		f.must(g.failure)
+		must.OK(f, g.failure)
 	}
 }
 

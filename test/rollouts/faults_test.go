@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/network"
 )
 
@@ -47,13 +48,6 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-func (l *lab) must(err error) {
-	l.Helper()
-	if err != nil {
-		l.Fatal(err)
-	}
-}
-
 // run repeats a command until it succeeds, and returns its output.
 func (l *lab) run(region string, args ...string) string {
 	l.Helper()
@@ -71,7 +65,7 @@ func (l *lab) run(region string, args ...string) string {
 func (l *lab) start() {
 	l.Helper()
 	var status canary.Status
-	l.must(json.Unmarshal([]byte(l.run("west", "rollout", "start", "shop/checkout", "--to", next, "--steps", "50,100", "--interval", "1h", "-o", "json")), &status))
+	must.OK(l, json.Unmarshal([]byte(l.run("west", "rollout", "start", "shop/checkout", "--to", next, "--steps", "50,100", "--interval", "1h", "-o", "json")), &status))
 	l.id = status.ID
 	l.expect(canary.Running, 50, regions...)
 }
@@ -125,7 +119,7 @@ func TestNoRegionEndsOnAVersionThatAnotherRolledBack(t *testing.T) {
 	t.Log("a region that is cut off rolls back alone, and wins against a promotion")
 	l.calls.fail("")
 	l.start()
-	l.must(l.net.Isolate("south"))
+	must.OK(l, l.net.Isolate("south"))
 	west.Kill()
 	l.expect(canary.Paused, 50, "east", "south")
 	l.calls.fail("south")
@@ -133,7 +127,7 @@ func TestNoRegionEndsOnAVersionThatAnotherRolledBack(t *testing.T) {
 	l.run("east", "rollout", "promote", "--full", "--without", "west")
 	west.Start()
 	l.expect(canary.Paused, 50, "west", "east")
-	l.must(l.net.Heal())
+	must.OK(l, l.net.Heal())
 	l.expect(canary.RolledBack, 0, regions...)
 
 	t.Log("an operator finishes without the starting region, which follows when it returns")

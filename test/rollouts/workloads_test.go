@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	_ "google.golang.org/grpc/xds" // for the scheme xds
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/network"
 )
 
@@ -83,7 +84,7 @@ func (s server) Check(_ context.Context, r *healthpb.HealthCheckRequest) (*healt
 
 func (l *lab) host(region, name string) *network.Host {
 	h, err := l.net.Host(region, name)
-	l.must(err)
+	must.OK(l, err)
 	return h
 }
 
@@ -92,7 +93,7 @@ func (l *lab) deploy(region string) {
 	for _, version := range []string{stable, next} {
 		h := l.host(region, version)
 		listener, err := h.Listen("tcp", h.Address()+":8080")
-		l.must(err)
+		must.OK(l, err)
 		rpc := grpc.NewServer()
 		healthpb.RegisterHealthServer(rpc, server{calls: l.calls, version: version})
 		go rpc.Serve(listener)
@@ -104,7 +105,7 @@ func (l *lab) deploy(region string) {
 	l.run(region, "svid", "issue", "shop/frontend", "--out", svid)
 	client := exec.Command(os.Args[0], clientArgument, region)
 	client.Env = append(os.Environ(), "GRPC_XDS_BOOTSTRAP_CONFIG="+l.run(region, "xds", "bootstrap", "--svid", svid, "--node", region))
-	l.must(l.host(region, "client").Start(client))
+	must.OK(l, l.host(region, "client").Start(client))
 	l.Cleanup(func() {
 		_ = client.Process.Kill() // it may have ended with the network
 		_ = client.Wait()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // exchange is one request over mutual TLS. A preamble goes before it in the clear, and is answered by a byte.
@@ -66,10 +67,10 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool) ([][]*x509.Certific
 // rootOf returns the root above the certificate in dir, in PEM.
 func (m *machine) rootOf(dir string) string {
 	pair, roots, err := files(dir)
-	m.ok(err)
+	must.OK(m, err)
 	chain, err := identity.ParseCertificates(pair.Certificate)
-	m.ok(err)
+	must.OK(m, err)
 	paths, err := verify(chain, roots)
-	m.ok(err)
+	must.OK(m, err)
 	return string(identity.PEM(paths[0][2].Raw))
 }

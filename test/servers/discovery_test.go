@@ -16,6 +16,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // discovery is a federation whose service shop/checkout has endpoints in two regions. The
@@ -68,7 +69,7 @@ func newDiscovery(t *testing.T, near, far int) *discovery {
 	d.agent.CLI("services", "apply", d.fleet.Write("far.yaml", servicesFile(d.far))).OK(t)
 	d.replica = d.fleet.Place("us-west", "us-west-0")
 	d.replica.DNS = strings.Replace(d.replica.DNS, ":8600", ":53", 1) // resolv.conf cannot name a port
-	d.ok(d.replica.JoinBy(d.agent.Token()))
+	must.OK(d, d.replica.JoinBy(d.agent.Token()))
 	d.replica.Start()
 	d.replica.Ready()
 	d.fleet.AnswersAll(patience, []*fleet.Replica{d.replica}, "shop/checkout", "west", endpointsAt(d.far)...)
@@ -87,7 +88,7 @@ func (d *discovery) startEndpoints(n int) (addresses []string) {
 	for range n {
 		address := d.fleet.Address()
 		l, err := net.Listen("tcp", address+":8080")
-		d.ok(err)
+		must.OK(d, err)
 		server := &http.Server{ReadHeaderTimeout: patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprint(w, address)
 		})}
@@ -205,13 +206,13 @@ func (d *discovery) startHAProxy() haproxy {
 // answers returns how many valid DNS answers HAProxy has received.
 func (h haproxy) answers() (total int) {
 	conn, err := net.Dial("unix", h.home+"/haproxy.sock")
-	h.ok(err)
+	must.OK(h, err)
 	defer conn.Close()
-	h.ok(conn.SetDeadline(time.Now().Add(patience)))
+	must.OK(h, conn.SetDeadline(time.Now().Add(patience)))
 	_, err = io.WriteString(conn, "show resolvers\n")
-	h.ok(err)
+	must.OK(h, err)
 	text, err := io.ReadAll(conn)
-	h.ok(err)
+	must.OK(h, err)
 	for line := range strings.Lines(string(text)) {
 		var n int
 		if _, err := fmt.Sscanf(line, " valid: %d", &n); err == nil {
@@ -232,7 +233,7 @@ func (h haproxy) staysUnchanged() {
 		return nil
 	})
 	log, err := os.ReadFile(h.home + "/haproxy.log")
-	h.ok(err)
+	must.OK(h, err)
 	if n := strings.Count(string(log), "is going DOWN"); n > 0 {
 		h.Errorf("HAProxy removed a server %d times", n)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/parallel"
 )
 
@@ -47,20 +48,13 @@ func newMachine(t *testing.T) *machine {
 	t.Parallel() // after the build, which would starve the others
 	var err error
 	m.home, err = os.MkdirTemp("/tmp", "federator-servers") // others cannot enter t.TempDir, nor every TMPDIR
-	m.ok(err)
-	t.Cleanup(func() { m.ok(os.RemoveAll(m.home)) })
-	m.ok(os.Chown(m.home, nobody, nobody))
+	must.OK(m, err)
+	t.Cleanup(func() { must.OK(m, os.RemoveAll(m.home)) })
+	must.OK(m, os.Chown(m.home, nobody, nobody))
 	m.fleet = fleet.New(t, binary)
 	m.fleet.Grow(1, "west")
 	m.agent, m.address = m.fleet.Replicas("west")[0], m.fleet.Address()
 	return m
-}
-
-func (m *machine) ok(err error) {
-	m.Helper()
-	if err != nil {
-		m.Fatal(err)
-	}
 }
 
 // says waits until a command succeeds and prints something.
@@ -86,7 +80,7 @@ func (m *machine) keep(account string, flags ...string) (dir string) {
 func (m *machine) start(name string, cmd *exec.Cmd) *child.Process {
 	log := filepath.Join(m.home, name+".log")
 	process, err := child.Launch(m.fleet.Start, log, cmd)
-	m.ok(err)
+	must.OK(m, err)
 	m.Cleanup(func() {
 		if process.End(syscall.SIGTERM, 10*time.Second); m.Failed() {
 			m.Logf("%s:\n%s", name, child.Tail(log, 10))
@@ -104,13 +98,13 @@ func (m *machine) unprivileged(args ...string) *exec.Cmd {
 
 func (m *machine) read(path string) string {
 	text, err := os.ReadFile(path)
-	m.ok(err)
+	must.OK(m, err)
 	return string(text)
 }
 
 func (m *machine) write(name, text string) (path string) {
 	path = filepath.Join(m.home, name)
-	m.ok(errors.Join(os.WriteFile(path, []byte(text), 0o600), os.Chown(path, nobody, nobody)))
+	must.OK(m, errors.Join(os.WriteFile(path, []byte(text), 0o600), os.Chown(path, nobody, nobody)))
 	return path
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/sandbox"
 )
 
@@ -41,7 +42,7 @@ func (p prometheus) hasTargets(want []string) error {
 			ActiveTargets []struct{ Labels struct{ Instance string } }
 		}
 	}
-	p.ok(json.Unmarshal([]byte(body), &answer))
+	must.OK(p, json.Unmarshal([]byte(body), &answer))
 	var found []string
 	for _, target := range answer.Data.ActiveTargets {
 		label := strings.TrimSuffix(target.Labels.Instance, ".checkout.shop.svc.clusterset.local:8080")
@@ -61,10 +62,10 @@ func (p prometheus) scrapes(want []string) {
 // lookups returns how often Prometheus has looked up its targets.
 func (p prometheus) lookups() (n int) {
 	metrics, err := p.get(p.url + "/metrics")
-	p.ok(err)
+	must.OK(p, err)
 	_, rest, _ := strings.Cut(metrics, "\nprometheus_sd_dns_lookups_total ")
 	_, err = fmt.Sscan(rest, &n)
-	p.ok(err)
+	must.OK(p, err)
 	return n
 }
 
@@ -73,7 +74,7 @@ func (p prometheus) staysUnchanged(want []string) {
 	p.Helper()
 	before := p.lookups()
 	await.Until(p, patience, "three more lookups of Prometheus", func() error {
-		p.ok(p.hasTargets(want))
+		must.OK(p, p.hasTargets(want))
 		if n := p.lookups() - before; n < 3 {
 			return fmt.Errorf("it made %d", n)
 		}

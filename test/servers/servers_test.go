@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // server is called with the files in a directory.
@@ -46,7 +47,7 @@ func TestServersRunThroughRenewalsAndANewRoot(t *testing.T) {
 		}
 		for _, s := range servers {
 			shown, err := s.answers(frontend, "hello")
-			m.ok(err)
+			must.OK(m, err)
 			if serial := identity.Serial(shown); !slices.Contains(serials[s.name], serial) {
 				serials[s.name] = append(serials[s.name], serial)
 			}

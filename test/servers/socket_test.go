@@ -28,6 +28,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 )
@@ -35,7 +36,7 @@ import (
 // serve starts the Workload API. This process is shop/checkout, and every one of its user shop/frontend.
 func (m *machine) serve() *child.Process {
 	self, err := os.Executable()
-	m.ok(err)
+	must.OK(m, err)
 	file := m.write("workloads.yaml", fmt.Sprintf(`{kind: Workload, name: shop/checkout, spec: {users: [root], paths: [%q]}}
 ---
 {kind: Workload, name: shop/frontend, spec: {users: [root]}}`, self))
@@ -50,8 +51,8 @@ func (m *machine) source(index int) *workloadapi.X509Source {
 	defer cancel()
 	source, err := workloadapi.NewX509Source(ctx, workloadapi.WithClientOptions(workloadapi.WithAddr(m.socket())),
 		workloadapi.WithDefaultX509SVIDPicker(func(all []*x509svid.SVID) *x509svid.SVID { return all[index] }))
-	m.ok(err)
-	m.Cleanup(func() { m.ok(source.Close()) })
+	must.OK(m, err)
+	m.Cleanup(func() { must.OK(m, source.Close()) })
 	return source
 }
 
@@ -62,9 +63,9 @@ func shop(account string) spiffeid.ID {
 // chainOf returns leaf, CA and root.
 func (m *machine) chainOf(source *workloadapi.X509Source) []*x509.Certificate {
 	own, err := source.GetX509SVID()
-	m.ok(err)
+	must.OK(m, err)
 	_, chains, err := x509svid.Verify(own.Certificates, source)
-	m.ok(err)
+	must.OK(m, err)
 	return chains[0]
 }
 
@@ -117,8 +118,8 @@ func (m *machine) answer(source *workloadapi.X509Source) {
 	config := tlsconfig.MTLSServerConfig(source, source, tlsconfig.AuthorizeID(shop("frontend")))
 	config.SessionTicketsDisabled = true
 	l, err := tls.Listen("tcp", m.address+":8443", config)
-	m.ok(err)
-	m.Cleanup(func() { m.ok(l.Close()) })
+	must.OK(m, err)
+	m.Cleanup(func() { must.OK(m, l.Close()) })
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			go func() {
@@ -182,7 +183,7 @@ func (m *machine) keepCalling(name string, dial dialer) (stop func()) {
 	}
 	await.Until(m, patience, name+" to start", fresh)
 	long, err := dial()
-	m.ok(err)
+	must.OK(m, err)
 	ctx, cancel := context.WithCancel(m.Context())
 	var running sync.WaitGroup
 	running.Go(func() {

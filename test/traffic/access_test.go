@@ -23,6 +23,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/svid"
 )
 
@@ -43,7 +44,7 @@ func (s *scenario) callerTLS(account string) *tls.Config {
 	s.Helper()
 	dir := s.svid("west", account)
 	certificate, err := tls.LoadX509KeyPair(filepath.Join(dir, svid.CertificateFile), filepath.Join(dir, svid.KeyFile))
-	s.must(err)
+	must.OK(s, err)
 	return &tls.Config{Certificates: []tls.Certificate{certificate}, InsecureSkipVerify: true} // only the server's decision is tested
 }
 
@@ -127,7 +128,7 @@ func (s *scenario) securedServers() (proxyless, behindEnvoy *echoServer, sidecar
 func TestAccessPolicyGuide(t *testing.T) {
 	s := newScenario(t)
 	page, err := os.ReadFile("../../docs/access.md")
-	s.must(err)
+	must.OK(s, err)
 	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(strings.NewReplacer("namespace: shop", "namespace: $NS", "shop/", "$NS/", "name: checkout}", "name: shop}").Replace(string(page)), 2)
 	defaultDeny, checkout := blocks[0][1], blocks[1][1]
 	proxyless, behindEnvoy, sidecar := s.securedServers()
@@ -194,10 +195,10 @@ func TestDenyingACallerClosesItsConnectionsOnly(t *testing.T) {
 	s.awaitStatus(stays, behindEnvoy, "GET", "/", 200)
 	s.awaitStatus(s.callerTLS("unlisted"), behindEnvoy, "GET", "/", 0)
 	kept, err := dialRaw(stays, behindEnvoy.address())
-	s.must(err)
+	must.OK(s, err)
 	defer kept.Close()
 	closed, err := dialRaw(leaves, behindEnvoy.address())
-	s.must(err)
+	must.OK(s, err)
 	defer closed.Close()
 	if kept.status("GET", "/") != 200 || closed.status("GET", "/") != 200 {
 		t.Fatal("an allowed caller was refused")
@@ -219,7 +220,7 @@ func TestDenyingACallerClosesItsConnectionsOnly(t *testing.T) {
 	s.awaitStatus(leaves, behindEnvoy, "GET", "/", 0)
 	s.awaitStatus(s.callerTLS("other/neighbor"), behindEnvoy, "GET", "/", 200)
 	rpc.await(request{}, "a denial", accessDenied)
-	s.must(kept.SetDeadline(time.Now().Add(patience)))
+	must.OK(s, kept.SetDeadline(time.Now().Add(patience)))
 	if kept.status("GET", "/") != 200 {
 		t.Error("the connection of a caller whose access did not change was closed")
 	}
@@ -256,7 +257,7 @@ func TestHTTPModeCarriesWebSocketsAndLeavesTCPPortsAlone(t *testing.T) {
 	s.awaitStatus(caller, &echoServer{ip: ip}, "GET", "/admin", 403)
 
 	conn, err := dialRaw(caller, ip+":8080")
-	s.must(err)
+	must.OK(s, err)
 	defer conn.Close()
 	if found := conn.status("GET", "/chat", "Connection: Upgrade", "Upgrade: websocket"); found != 101 {
 		t.Fatalf("got the status %d for a WebSocket", found)

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/inprocess"
 )
@@ -74,9 +75,9 @@ func (s *scenario) grpcClient(region, account, service string, bootstrapFlags ..
 	s.Helper()
 	bootstrap, node := s.bootstrap(region, account, bootstrapFlags...)
 	resolver, err := inprocess.Resolver([]byte(bootstrap))
-	s.must(err)
+	must.OK(s, err)
 	creds, err := xdscredentials.NewClientCredentials(xdscredentials.ClientOptions{FallbackCreds: insecure.NewCredentials()})
-	s.must(err)
+	must.OK(s, err)
 	c := s.dialGRPC("grpc-go", "xds:///"+s.host(service), grpc.WithTransportCredentials(creds), grpc.WithResolvers(resolver))
 	c.node = node
 	return c
@@ -85,7 +86,7 @@ func (s *scenario) grpcClient(region, account, service string, bootstrapFlags ..
 func (s *scenario) dialGRPC(kind, target string, options ...grpc.DialOption) *client {
 	s.Helper()
 	conn, err := grpc.NewClient(target, append(options, grpc.WithNoProxy())...)
-	s.must(err)
+	must.OK(s, err)
 	s.Cleanup(func() { _ = conn.Close() })
 	return &client{s: s, kind: kind, conn: conn, send: func(ctx context.Context, r request) response {
 		var header metadata.MD

@@ -15,24 +15,26 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // readBundle returns the files of a support bundle. Profiles are compressed, and are unpacked too.
 func readBundle(s *scenario, path string) map[string][]byte {
 	unpack := func(data []byte) []byte {
 		reader, err := gzip.NewReader(bytes.NewReader(data))
-		s.must(err)
+		must.OK(s, err)
 		data, err = io.ReadAll(reader)
-		s.must(err)
+		must.OK(s, err)
 		return data
 	}
 	data, err := os.ReadFile(path)
-	s.must(err)
+	must.OK(s, err)
 	files, archive := map[string][]byte{}, tar.NewReader(bytes.NewReader(unpack(data)))
 	for header, err := archive.Next(); err != io.EOF; header, err = archive.Next() {
-		s.must(err)
+		must.OK(s, err)
 		content, err := io.ReadAll(archive)
-		s.must(err)
+		must.OK(s, err)
 		if strings.HasSuffix(header.Name, ".pprof") {
 			content = unpack(content)
 		}
@@ -43,7 +45,7 @@ func readBundle(s *scenario, path string) map[string][]byte {
 
 // privateKeys returns a stretch of each private key in a directory, in the encodings that it could leak in.
 func privateKeys(s *scenario, dir string) (secrets []string) {
-	s.must(filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+	must.OK(s, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() || strings.HasSuffix(path, ".db") {
 			return nil // the running replica may have removed a temporary file
 		}

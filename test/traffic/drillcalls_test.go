@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -82,7 +83,7 @@ func TestDrillJudgesTheCallsThatItMoves(t *testing.T) {
 			s.run("south", start...)
 			var report drill.Report
 			await.Until(s, 2*time.Minute, "the drill to end with a finding", func() error {
-				s.must(json.Unmarshal([]byte(s.run("east", "drill", "report", id, "-o", "json").Out), &report))
+				must.OK(s, json.Unmarshal([]byte(s.run("east", "drill", "report", id, "-o", "json").Out), &report))
 				west := report.Regions[len(report.Regions)-1]
 				if report.Outcome == "" || west.Calls == nil || !west.Calls.Complete {
 					return fmt.Errorf("found the outcome %q and %+v", report.Outcome, west.Calls)

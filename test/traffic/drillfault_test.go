@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
@@ -47,7 +48,7 @@ func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
 	}
 	await.Until(s, patience, "the report to count the requests", func() error {
 		var report drill.Report
-		s.must(json.Unmarshal([]byte(s.run("east", "drill", "report", id, "-o", "json").Out), &report))
+		must.OK(s, json.Unmarshal([]byte(s.run("east", "drill", "report", id, "-o", "json").Out), &report))
 		if report.Verdict != drill.Passed || report.Totals.Requests.Total == 0 {
 			return fmt.Errorf("found the verdict %s (%v) and %+v", report.Verdict, report.Why, report.Totals)
 		}

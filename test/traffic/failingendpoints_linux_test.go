@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -71,14 +72,14 @@ func grpcKeepsTheOnlyEndpoint(c *policyCase) {
 // dropConnections makes the kernel ignore attempts to connect to an address, because its queue of connections is full.
 func (s *scenario) dropConnections(address string) {
 	l, err := net.Listen("tcp", address)
-	s.must(err)
+	must.OK(s, err)
 	s.Cleanup(func() { _ = l.Close() })
 	raw, err := l.(*net.TCPListener).SyscallConn()
-	s.must(err)
+	must.OK(s, err)
 	controlErr := raw.Control(func(fd uintptr) { err = syscall.Listen(int(fd), 0) })
-	s.must(errors.Join(controlErr, err))
+	must.OK(s, errors.Join(controlErr, err))
 	first, err := net.Dial("tcp", address)
-	s.must(err)
+	must.OK(s, err)
 	s.Cleanup(func() { _ = first.Close() })
 }
 

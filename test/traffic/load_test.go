@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // sumOfMetric adds the series of a metrics page that start with a prefix and have all of the labels.
@@ -33,7 +34,7 @@ func TestClientsReportRequestsErrorsAndLatency(t *testing.T) {
 	s := newScenario(t)
 	server := s.server("east")
 	orca, err := proto.Marshal(&orcav3.OrcaLoadReport{NamedMetrics: map[string]float64{"latency_seconds": 0.25}})
-	s.must(err)
+	must.OK(s, err)
 	server.setBehavior(func(e echo) behavior {
 		b := behavior{trailer: map[string]string{"endpoint-load-metrics-bin": string(orca)}, header: map[string]string{"endpoint-load-metrics": "TEXT named_metrics.latency_seconds=0.25"}}
 		if strings.HasSuffix(e.Path, "/Fail") {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestLoadBalancingPolicies(t *testing.T) {
@@ -146,7 +147,7 @@ func orcaReportsSetTheWeights(c *policyCase) {
 	for i, server := range c.serve("west", "hot", "cool") {
 		utilization := []float64{0.8, 0.2}[i]
 		report, err := proto.Marshal(&orcav3.OrcaLoadReport{CpuUtilization: utilization, RpsFractional: 100})
-		c.must(err)
+		must.OK(c, err)
 		server.setBehavior(always(behavior{
 			header:  map[string]string{"endpoint-load-metrics": fmt.Sprintf("TEXT cpu_utilization=%g, rps_fractional=100", utilization)},
 			trailer: map[string]string{"endpoint-load-metrics-bin": string(report)},

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // allowed returns how many of ten requests are served. The others must be refused by a rate limit.
@@ -103,7 +104,7 @@ func TestRateLimitsByCaller(t *testing.T) {
 
 	const listenerUpdates = "/stats?filter=listener_manager.listener_modified"
 	before, err := sidecar.Admin(listenerUpdates)
-	s.must(err)
+	must.OK(s, err)
 	limit(`{requests: 1, unit: Hour, caller: "*"}`)
 	free.await(request{}, "the new limit", func(r response) bool { return r.code == codes.ResourceExhausted })
 	if after, _ := sidecar.Admin(listenerUpdates); after != before {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestResolveAgreesWithEnvoy(t *testing.T) {
@@ -33,14 +34,14 @@ func TestResolveAgreesWithEnvoy(t *testing.T) {
 	}
 	for _, name := range append(joined, "x-c", "x-d") {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+proxy.address, nil)
-		s.must(err)
+		must.OK(s, err)
 		r.Host, r.Header[name], r.Close = s.expand("shop.$NS"), []string{"yes", "no"}, true
 		if name == "user-agent" {
 			r.Header["User-Agent"] = nil // Go would add its own
 		}
 		answer, err := new(http.Transport).RoundTrip(r)
-		s.must(err)
-		s.must(answer.Body.Close())
+		must.OK(s, err)
+		must.OK(s, answer.Body.Close())
 		if matched := answer.StatusCode == http.StatusOK; matched == (name == "x-d") {
 			t.Errorf("a repeated header %s got the status %d", name, answer.StatusCode)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // rolloutScenario has the services shop and shop-v2 in every region. A grpc-go client in every
@@ -203,7 +204,7 @@ func TestGoodRolloutFinishesDespiteNotFoundAndOutlivesTheOldVersion(t *testing.T
 	}
 	s.awaitEnd(1, canary.Finished)
 	s.reach("v2")
-	s.must(s.replica("west").Answers(fleet.ServiceName(s.expand("$NS/shop")), s.v2[0].ip))
+	must.OK(s, s.replica("west").Answers(fleet.ServiceName(s.expand("$NS/shop")), s.v2[0].ip))
 }
 
 func TestBlueGreenRolloutFailsNoRequestInEitherDirection(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // startBlueGreen switches a grpc-go client in west to v2, in a step that cannot pass. It returns the new version.
@@ -35,9 +36,9 @@ func (s *scenario) relayToReplica() (stop func()) {
 	var relay net.Listener
 	s.editBootstrap = func(bootstrap string) string {
 		host, _, err := net.SplitHostPort(s.replica("west").DNS)
-		s.must(err)
+		must.OK(s, err)
 		relay, err = net.Listen("tcp", host+":0")
-		s.must(err)
+		must.OK(s, err)
 		s.Cleanup(func() { _ = relay.Close() })
 		go relayConnections(relay, host+":7444")
 		return regexp.MustCompile(`"server_uri": *"[^"]*"`).ReplaceAllString(bootstrap, fmt.Sprintf(`"server_uri": "%s"`, relay.Addr()))

@@ -7,12 +7,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // routeExamples returns the YAML examples of docs/routes.md, moved to the scenario's namespace.
 func routeExamples(s *scenario) (examples []string) {
 	page, err := os.ReadFile("../../docs/routes.md")
-	s.must(err)
+	must.OK(s, err)
 	routes, _, _ := strings.Cut(string(page), "\n## Traffic policies\n")
 	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(routes, -1) {
 		examples = append(examples, strings.NewReplacer("namespace: shop", "namespace: $NS", "namespace: staging", "namespace: $NS-staging").Replace(block[1]))

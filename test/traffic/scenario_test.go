@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -58,13 +59,6 @@ func newExclusiveScenario(t *testing.T) *scenario {
 	return s
 }
 
-func (s *scenario) must(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
-}
-
 func (s *scenario) expand(text string) string { return strings.ReplaceAll(text, "$NS", s.namespace) }
 
 func (s *scenario) replica(region string) *fleet.Replica { return s.federation.Replicas(region)[0] }
@@ -109,7 +103,7 @@ func (s *scenario) apply(region, yaml string, flags ...string) (result fleet.Res
 	s.Helper()
 	await.Until(s, patience, "apply to succeed in "+region, func() error {
 		if result = s.try(region, yaml, append([]string{"apply", "-f", "-"}, flags...)...); result.Code != 0 {
-			s.must(failure(s.local.Pipe(s.expand(yaml), "validate", "-f", "-")))
+			must.OK(s, failure(s.local.Pipe(s.expand(yaml), "validate", "-f", "-")))
 		}
 		return failure(result)
 	})

@@ -26,6 +26,7 @@ import (
 	grpcxds "google.golang.org/grpc/xds"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/internal/xds/inprocess"
 )
@@ -157,7 +158,7 @@ func (s *scenario) listen(e *echoServer) net.Listener {
 	s.Helper()
 	e.ip = s.local.Address()
 	l, err := net.Listen("tcp", e.address())
-	s.must(err)
+	must.OK(s, err)
 	return l
 }
 
@@ -200,7 +201,7 @@ func (s *scenario) xdsServer(region, account, name string, options ...grpc.Serve
 	e := &echoServer{name: name, identity: s.identity(account)}
 	bootstrap, _ := s.bootstrap(region, account)
 	creds, err := xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()})
-	s.must(err)
+	must.OK(s, err)
 	waiting, serving := context.WithTimeout(s.Context(), patience)
 	defer serving()
 	server, err := grpcxds.NewGRPCServer(append(options,
@@ -210,7 +211,7 @@ func (s *scenario) xdsServer(region, account, name string, options ...grpc.Serve
 				serving()
 			}
 		}))...)
-	s.must(err)
+	must.OK(s, err)
 	go server.Serve(s.listen(e))
 	e.stop = server.Stop
 	s.Cleanup(e.stop)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/tracingexample"
 )
 
@@ -42,10 +43,10 @@ func TestOneTraceCrossesGRPCEnvoyAndTwoRegions(t *testing.T) {
 	s := newScenario(t)
 	otlp := s.collector()
 	webSpans, err := tracingexample.NewProvider(t.Context(), otlp.endpoint.address(), "web", "west")
-	s.must(err)
+	must.OK(s, err)
 	defer webSpans.Shutdown(t.Context())
 	shopSpans, err := tracingexample.NewProvider(t.Context(), otlp.endpoint.address(), "shop", "east")
-	s.must(err)
+	must.OK(s, err)
 	defer shopSpans.Shutdown(t.Context())
 	dialOption, _ := tracingexample.Options(webSpans)
 	_, serverOption := tracingexample.Options(shopSpans)
@@ -66,8 +67,8 @@ func TestOneTraceCrossesGRPCEnvoyAndTwoRegions(t *testing.T) {
 	var chain []span
 	await.Until(s, patience, "a trace of four spans, each the parent of the next", func() error {
 		web.call(request{})
-		s.must(webSpans.ForceFlush(t.Context()))
-		s.must(shopSpans.ForceFlush(t.Context()))
+		must.OK(s, webSpans.ForceFlush(t.Context()))
+		must.OK(s, shopSpans.ForceFlush(t.Context()))
 		for _, root := range otlp.find(func(c span) bool { return c.parent == "" }) {
 			if chain = descendants(otlp, root); len(chain) == 4 {
 				return nil
@@ -174,7 +175,7 @@ func TestEachServiceHasItsOwnSamplingAndCollector(t *testing.T) {
 		c := caller.http(name)
 		c.reaches(request{}, "any")
 		for range requests {
-			s.must(c.call(request{path: "/" + name}).err)
+			must.OK(s, c.call(request{path: "/" + name}).err)
 		}
 		if seen := c.call(sampled).Header.Get("traceparent"); (seen == parent) != (name == "exempt") {
 			t.Errorf("%s: expected a new parent span only with tracing, found %q", name, seen)
@@ -212,7 +213,7 @@ func TestChangingATelemetryPolicyFailsNoRequest(t *testing.T) {
 	}{{"accessLog: {errorsOnly: true}", true, false}, {tracingTo(otlp, 100), true, true}, {"", false, false}, {tracingTo(otlp, 0), true, true}} {
 		s.apply("west", telemetryYAML("shop", step.settings))
 		probe.await(request{}, "the headers of "+step.settings, func(r response) bool {
-			s.must(r.err)
+			must.OK(s, r.err)
 			return (r.Header.Get("x-federator-source-region") == "west") == step.region && (r.Header.Get("traceparent") != "") == step.traced
 		})
 		probe.reaches(request{}, "shop")
@@ -239,7 +240,7 @@ func TestAPolicyDoesNotReachTheServersOfOtherNamespaces(t *testing.T) {
 func TestTheMetricsPortServesOnlyMetrics(t *testing.T) {
 	s := newScenario(t)
 	dir, err := os.MkdirTemp("", "sds") // the path of a socket is short
-	s.must(err)
+	must.OK(s, err)
 	s.Cleanup(func() { _ = os.RemoveAll(dir) })
 	for _, admin := range [][]string{{"--admin", "off", "--sds-dir", dir}, nil} {
 		address := s.local.Address() + ":15090"

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // span is a span as a collector received it. Its attributes include those of its resource.
@@ -72,14 +73,14 @@ func (c *collector) withPath(path string) []span {
 // flushQuickly makes Envoy send each span at once, instead of every few seconds.
 func (e *envoyProxy) flushQuickly() *envoyProxy {
 	e.s.Helper()
-	e.s.must(e.s.httpClient(e.adminAddress, "admin").call(request{method: "POST", path: "/runtime_modify?tracing.opentelemetry.min_flush_spans=1"}).err)
+	must.OK(e.s, e.s.httpClient(e.adminAddress, "admin").call(request{method: "POST", path: "/runtime_modify?tracing.opentelemetry.min_flush_spans=1"}).err)
 	return e
 }
 
 // logLines returns the lines of the access log that have all the fields.
 func (e *envoyProxy) logLines(want map[string]string) (lines []string) {
 	text, err := os.ReadFile(e.Log)
-	e.s.must(err)
+	must.OK(e.s, err)
 	for line := range strings.Lines(string(text)) {
 		var fields map[string]any
 		matches := json.Unmarshal([]byte(line), &fields) == nil

@@ -12,6 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/federator/federator/internal/test/installed"
+	"github.com/federator/federator/internal/test/must"
 )
 
 var themes = []string{"light", "dark"}
@@ -37,12 +38,12 @@ func (b *tab) checkAccessibilityOfReport() {
 	b.Helper()
 	b.has("iframe")
 	response, err := http.Get(b.evaluate("document.querySelector('iframe').src"))
-	b.must(err)
+	must.OK(b, err)
 	defer response.Body.Close()
 	report, err := io.ReadAll(response.Body)
-	b.must(err)
+	must.OK(b, err)
 	path := filepath.Join(b.TempDir(), "report.html")
-	b.must(os.WriteFile(path, report, 0o600))
+	must.OK(b, os.WriteFile(path, report, 0o600))
 	b.do(chromedp.Navigate("file://" + path))
 	b.has("#verdict")
 	for _, theme := range themes {

@@ -26,6 +26,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // patience limits every wait. It is generous, because the machine may be busy.
@@ -88,8 +89,8 @@ func newTab(t testing.TB) *tab {
 	b := &tab{TB: t, ctx: ctx}
 	b.do(chromedp.EmulateViewport(1440, 900))
 	_, err := chromedp.Call(ctx, log.Enable, cdp.Empty{})
-	b.must(err)
-	b.must(chromedp.Listen(ctx, b.record))
+	must.OK(b, err)
+	must.OK(b, chromedp.Listen(ctx, b.record))
 	t.Cleanup(func() {
 		if logged := b.takeConsole(); len(logged) > 0 {
 			t.Errorf("the console shows:\n%s", strings.Join(logged, "\n"))
@@ -119,16 +120,9 @@ func (b *tab) takeConsole() (logged []string) {
 	return logged
 }
 
-func (b *tab) must(err error) {
-	b.Helper()
-	if err != nil {
-		b.Fatal(err)
-	}
-}
-
 func (b *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	b.Helper()
-	b.must(chromedp.Do(b.ctx, actions...))
+	must.OK(b, chromedp.Do(b.ctx, actions...))
 }
 
 // open loads the URL that a command printed. The tab leaves the page before the test stops that command, because the
@@ -161,7 +155,7 @@ func (b *tab) text(selector string) string {
 func (b *tab) evaluate(expression string) string {
 	b.Helper()
 	value, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](expression))
-	b.must(err)
+	must.OK(b, err)
 	return value
 }
 

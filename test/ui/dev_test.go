@@ -13,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // hostile would create an element, and log an error, if the page treated it as markup.
@@ -160,7 +161,7 @@ func (b *tab) checkDrill() {
 
 func (b *tab) checkHostileText(f *fleet.Fleet, run func(...string)) {
 	canary, err := os.ReadFile(filepath.Join(f.Dir, "dev/canary.yaml"))
-	b.must(err)
+	must.OK(b, err)
 	byPath := fmt.Sprintf("path: {type: RegularExpression, value: %q}", hostile)
 	route := strings.Replace(string(canary), `headers: [{name: x-canary, value: "yes"}]`, byPath, 1)
 	run("apply", "-f", f.Write("route.yaml", route))
@@ -252,9 +253,9 @@ func TestScreenshot(t *testing.T) {
 	b.sees("us-west is out", "Latency, p99", "Where traffic goes")
 	b.until("!document.querySelector('.outdated, .alerts .notice') && document.getAnimations().length === 0")
 	image, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
-	b.must(err)
+	must.OK(b, err)
 	if len(image) > 300_000 {
 		t.Fatalf("the screenshot has %d bytes, want at most 300,000", len(image))
 	}
-	b.must(os.WriteFile(*screenshot, image, 0o644))
+	must.OK(b, os.WriteFile(*screenshot, image, 0o644))
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 var screenshots = flag.String("screenshots", "", "the `directory` to which TestEveryViewAtEverySize writes screenshots")
@@ -111,15 +113,15 @@ func (b *tab) inspect(v view, regions int) {
 	if dir == "" {
 		return
 	}
-	b.must(os.MkdirAll(dir, 0o755))
+	must.OK(b, os.MkdirAll(dir, 0o755))
 	for device, width := range map[string]int64{"desktop": 1440, "phone": 375} {
 		b.do(chromedp.EmulateViewport(width, 900))
 		for _, theme := range themes {
 			b.setTheme(theme)
 			b.until("innerWidth === %d && !document.querySelector('.outdated, .stale')", width)
 			image, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
-			b.must(err)
-			b.must(os.WriteFile(filepath.Join(dir, fmt.Sprintf("%02d-%s-%s-%s.png", regions, v.name, device, theme)), image, 0o644))
+			must.OK(b, err)
+			must.OK(b, os.WriteFile(filepath.Join(dir, fmt.Sprintf("%02d-%s-%s-%s.png", regions, v.name, device, theme)), image, 0o644))
 		}
 	}
 	b.do(chromedp.EmulateViewport(1440, 900))

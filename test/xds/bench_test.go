@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/testcatalog"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
@@ -85,7 +86,7 @@ func flips(b *testing.B, start controlPlane) {
 				}
 				c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: []catalog.HealthChange{flip}}, time.Now())
 				for range changed(service, watchers) {
-					ok(b, <-responses)
+					must.OK(b, <-responses)
 				}
 			}
 			b.ReportMetric(float64(cpu()-began)/float64(b.N), "cpu-ns/op")
@@ -101,12 +102,12 @@ func watch(b *testing.B, domain *xdsserver.Domain, address string) (<-chan error
 	creds := showing(domain.SVID("shop/frontend", time.Now()))
 	for i := range benchClients() {
 		conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(creds), grpc.WithReadBufferSize(0))
-		ok(b, err)
+		must.OK(b, err)
 		b.Cleanup(func() { _ = conn.Close() })
 		stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).StreamAggregatedResources(b.Context(), grpc.WaitForReady(true))
-		ok(b, err)
+		must.OK(b, err)
 		names := watchedBy(i)
-		ok(b, stream.Send(&discoveryv3.DiscoveryRequest{Node: &corev3.Node{Id: fmt.Sprint(i)}, TypeUrl: endpointsURL, ResourceNames: names}))
+		must.OK(b, stream.Send(&discoveryv3.DiscoveryRequest{Node: &corev3.Node{Id: fmt.Sprint(i)}, TypeUrl: endpointsURL, ResourceNames: names}))
 		go func() {
 			for err := error(nil); err == nil; responses <- err {
 				var r *discoveryv3.DiscoveryResponse
@@ -116,7 +117,7 @@ func watch(b *testing.B, domain *xdsserver.Domain, address string) (<-chan error
 				}
 			}
 		}()
-		ok(b, <-responses)
+		must.OK(b, <-responses)
 	}
 	return responses, bytes
 }
@@ -140,7 +141,7 @@ func snapshots(eachClient bool) controlPlane {
 		set := func(node int, items map[string]types.ResourceWithTTL) {
 			var s cachev3.Snapshot
 			s.Resources[types.Endpoint] = cachev3.Resources{Version: fmt.Sprint(version), Items: items}
-			ok(b, cache.SetSnapshot(b.Context(), fmt.Sprint(node), &s))
+			must.OK(b, cache.SetSnapshot(b.Context(), fmt.Sprint(node), &s))
 		}
 		var watched [][]string
 		for i := range benchClients() {

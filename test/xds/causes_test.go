@@ -24,6 +24,7 @@ import (
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/telemetry/tap"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -136,7 +137,7 @@ func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
 	}
 	asking.Wait()
 	conn, err := net.Dial("tcp", closing.String())
-	ok(t, err)
+	must.OK(t, err)
 	awaitClose(t, conn)
 	_ = conn.Close()
 	ask(t.Context(), strict, "strict.shop", "/")

@@ -19,6 +19,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -171,7 +172,7 @@ func TestForwardedConnectionsCloseOnlyWhenTheirServerLosesAccess(t *testing.T) {
 	t.Parallel()
 	s := xdsserver.New(t)
 	listener, err := tls.Listen("tcp", anyPort, xdsserver.Showing(s.SVID("shop/a", time.Now())))
-	ok(t, err)
+	must.OK(t, err)
 	secure, one, two := serveOn(t, grpc.NewServer(), "a", listener).address, []string{"shop/a"}, []string{"shop/a", "shop/b"}
 	s.Object(catalog.KindMTLS, "shop/added", catalog.MTLS{})
 	s.Object(catalog.KindMTLS, "shop/removed", catalog.MTLS{})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -28,7 +29,7 @@ func exportBehindLanes(t *testing.T, s *xdsserver.Server, gateway netip.Addr) {
 		page.Lanes = append(page.Lanes, catalog.Lane{Number: catalog.FirstLanePort + 2*uint16(i), LaneTarget: target, State: catalog.LaneOpen})
 	}
 	remote, err := json.Marshal(catalog.Gateway{Address: gateway, Advertise: []string{"192.0.2.9:7445"}})
-	ok(t, err)
+	must.OK(t, err)
 	s.Publish("east",
 		catalog.Record{Replica: &catalog.Replica{Name: "e", Region: "east", Cluster: "east-1", Network: "far"}},
 		catalog.Record{Object: &catalog.Object{ObjectKey: catalog.GatewayKey("east", "g"), Spec: remote, Version: catalog.ObjectVersion{Generation: 1, Region: "east"}}})
@@ -40,7 +41,7 @@ func exportBehindLanes(t *testing.T, s *xdsserver.Server, gateway netip.Addr) {
 
 func serveLane(t *testing.T, at netip.AddrPort, handler http.HandlerFunc) {
 	l, err := net.Listen("tcp", at.String())
-	ok(t, err)
+	must.OK(t, err)
 	server := &http.Server{Handler: handler}
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(func() { _ = server.Close() })
@@ -66,11 +67,11 @@ func TestEnvoyEjectsADeadLaneAndDoesNotRepeatAPost(t *testing.T) {
 		before, failed := swallowed.Load(), int64(0)
 		for range 10 {
 			request, err := http.NewRequest(http.MethodPost, "http://"+proxy.String(), nil)
-			ok(t, err)
+			must.OK(t, err)
 			request.Host = "checkout.shop"
 			answer, err := web.Do(request)
-			ok(t, err)
-			if ok(t, answer.Body.Close()); answer.StatusCode != http.StatusOK {
+			must.OK(t, err)
+			if must.OK(t, answer.Body.Close()); answer.StatusCode != http.StatusOK {
 				failed++
 			}
 		}

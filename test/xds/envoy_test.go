@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -63,7 +64,7 @@ func envoy(t testing.TB, b *bootstrap.Config, p xdsenvoy.Proxy, protocol string)
 func envoyConfig(t testing.TB, b *bootstrap.Config, p xdsenvoy.Proxy) bootstrap.Document {
 	p.Secrets = b.SVID
 	for name, text := range b.EnvoySecrets() {
-		ok(t, os.WriteFile(filepath.Join(p.Secrets, name), text, 0o600))
+		must.OK(t, os.WriteFile(filepath.Join(p.Secrets, name), text, 0o600))
 	}
 	return b.Envoy(p, netip.AddrPort{})
 }
@@ -106,7 +107,7 @@ func gets(t testing.TB, at netip.AddrPort, host, want string) {
 	web := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	await.Until(t, patience, host+" to answer "+want, func() error {
 		request, err := http.NewRequest(http.MethodGet, "http://"+at.String(), nil)
-		ok(t, err)
+		must.OK(t, err)
 		request.Host = host
 		answer, err := web.Do(request)
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/peering/pb"
 )
@@ -142,7 +143,7 @@ func (s *shop) connect(t *testing.T) {
 	relayed := s.bootstrap("relayed", "--language", "java", "--relay", freeAddress(t).String())
 	_, command, _ := strings.Cut(relayed.Err, "  federator ")
 	relay, err := child.Launch(s.Start, filepath.Join(s.Dir, "relay.log"), s.Command(strings.Fields(command)...))
-	ok(t, err)
+	must.OK(t, err)
 	t.Cleanup(relay.Kill)
 	s.clients = map[string]client{"grpc": proxyless(t, s.bootstrap("grpc").Out, "checkout.shop"), "relayed": proxyless(t, relayed.Out, "checkout.shop")}
 	at := freeAddress(t)
@@ -209,7 +210,7 @@ func (s *shop) seen(t *testing.T) {
 
 func (s *shop) refusal(t *testing.T) {
 	taken, err := net.Listen("tcp", anyPort)
-	ok(t, err)
+	must.OK(t, err)
 	defer taken.Close()
 	at := freeAddress(t)
 	runEnvoy(t, s.bootstrap("clumsy", "--envoy", "--listen", at.String(), "--forward", taken.Addr().String()+"=checkout.shop").Out, at)

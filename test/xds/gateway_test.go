@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/summary"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
@@ -122,9 +123,9 @@ func (p *gatewayPair) closing(t *testing.T) {
 	lanes := p.openLanes(1, count, download)
 	open := func(lane uint16) *net.TCPConn {
 		conn, err := net.Dial("tcp", p.from.port(lane).String())
-		ok(t, err)
+		must.OK(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
-		ok(t, conn.SetDeadline(time.Now().Add(patience)))
+		must.OK(t, conn.SetDeadline(time.Now().Add(patience)))
 		return conn.(*net.TCPConn)
 	}
 	p.awaitLane(t, lanes[0], count)
@@ -132,13 +133,13 @@ func (p *gatewayPair) closing(t *testing.T) {
 
 	upload := open(lanes[0])
 	_, err := upload.Write(make([]byte, size))
-	ok(t, errors.Join(err, upload.CloseWrite()))
+	must.OK(t, errors.Join(err, upload.CloseWrite()))
 	if answer, err := io.ReadAll(upload); string(answer) != strconv.Itoa(size) {
 		t.Errorf("expected the answer %d after a half-close, found %q, %v", size, answer, err)
 	}
 	slow := open(lanes[1])
 	_, err = slow.Write([]byte{0})
-	ok(t, err)
+	must.OK(t, err)
 	select {
 	case <-sent:
 	case <-time.After(patience):
@@ -161,7 +162,7 @@ func (p *gatewayPair) aborts(t *testing.T) {
 			return errors.Join(s.Conn.(*net.TCPConn).SetLinger(0), s.Close())
 		})
 	}
-	ok(t, clients.Wait())
+	must.OK(t, clients.Wait())
 }
 
 // awaitLane waits until the first gateway has a lane, and the second one has the endpoints of its set.
@@ -250,7 +251,7 @@ func (p *gatewayPair) status(t *testing.T) {
 	for config := range p.west.Configs(p.from.Name, "") {
 		for _, text := range config.GetResources() {
 			_, err := summary.Summarize(text)
-			ok(t, err)
+			must.OK(t, err)
 		}
 	}
 }
@@ -305,7 +306,7 @@ func (p *gatewayPair) withoutReplicas(t *testing.T) {
 	})
 	serial := func() string {
 		conn, err := tls.Dial("tcp", p.to.port(catalog.GatewayTunnelPort).String(), xdsserver.Showing(p.from.svid))
-		ok(t, err)
+		must.OK(t, err)
 		defer conn.Close()
 		return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
@@ -320,5 +321,5 @@ func (p *gatewayPair) withoutReplicas(t *testing.T) {
 	})
 	p.from.answers(t, tunnel.ReadyPath, http.StatusOK)
 	_, err := openSession(t, p.from.port(p.lanes[0]), "")
-	ok(t, err)
+	must.OK(t, err)
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/dataplane/tunnel"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
@@ -50,10 +51,10 @@ func reportsFirstBytes(t *testing.T, older bool) {
 	for range connections {
 		began := time.Now()
 		conn, err := dialer.Dial("tcp", lane.String())
-		ok(t, err)
+		must.OK(t, err)
 		defer conn.Close()
 		_, err = conn.Write([]byte("hello"))
-		ok(t, err)
+		must.OK(t, err)
 		if time.Since(began) > ackDelay/2 {
 			late++
 		}
@@ -90,7 +91,7 @@ func holdBackTheAck(_, _ string, raw syscall.RawConn) error {
 // then acts as an echo program.
 func acceptTunnels(t *testing.T, g *gateway, received chan<- string) string {
 	l, err := net.Listen("tcp", anyPort)
-	ok(t, err)
+	must.OK(t, err)
 	server := &http.Server{TLSConfig: &tls.Config{Certificates: xdsserver.Showing(g.svid).Certificates}}
 	server.ErrorLog = log.New(io.Discard, "", 0)
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
 )
@@ -60,7 +61,7 @@ func TestPerformanceGatewayTraffic(t *testing.T) {
 	for _, path := range toEcho {
 		sessions[path.at] = awaitSession(t, path.at, "")
 	}
-	times := medianTimes(result.Size(10_000, 100), toEcho, func(at netip.AddrPort) { ok(t, sessions[at].roundTrip()) })
+	times := medianTimes(result.Size(10_000, 100), toEcho, func(at netip.AddrPort) { must.OK(t, sessions[at].roundTrip()) })
 	record("A round trip on an open connection through two gateways", times[throughGateways], times[throughMinimal])
 	record("The latency that the two gateways add to it", times[throughGateways]-times[directly], times[throughMinimal]-times[directly])
 
@@ -74,7 +75,7 @@ func TestPerformanceGatewayTraffic(t *testing.T) {
 	connections := result.Size(1000, 20)
 	gatewaysBefore := toEcho[throughGateways].cpuTime(t)
 	minimalBefore := toEcho[throughMinimal].cpuTime(t)
-	times = medianTimes(connections, toEcho, func(at netip.AddrPort) { ok(t, connect(at)) })
+	times = medianTimes(connections, toEcho, func(at netip.AddrPort) { must.OK(t, connect(at)) })
 	record("A new connection and its first round trip", times[throughGateways], times[throughMinimal])
 	record("The CPU time that the two gateways need for it",
 		(toEcho[throughGateways].cpuTime(t)-gatewaysBefore)/time.Duration(connections),
@@ -87,7 +88,7 @@ func TestPerformanceGatewayTraffic(t *testing.T) {
 		for range burst {
 			clients.Go(func() error { return connect(at) })
 		}
-		ok(t, clients.Wait())
+		must.OK(t, clients.Wait())
 	})
 	record(fmt.Sprintf("%d new connections at once, and their first round trips", burst), times[throughGateways], times[throughMinimal])
 
@@ -118,17 +119,17 @@ func medianTimes(repeats int, paths []proxyPair, operation func(netip.AddrPort))
 // upload returns when the server has read everything and closed the connection.
 func upload(t *testing.T, at netip.AddrPort, mebibytes int) {
 	conn, err := net.Dial("tcp", at.String())
-	ok(t, err)
+	must.OK(t, err)
 	defer conn.Close()
-	ok(t, conn.SetDeadline(time.Now().Add(patience)))
+	must.OK(t, conn.SetDeadline(time.Now().Add(patience)))
 	chunk := make([]byte, 1<<20)
 	for range mebibytes {
 		_, err := conn.Write(chunk)
-		ok(t, err)
+		must.OK(t, err)
 	}
-	ok(t, conn.(*net.TCPConn).CloseWrite())
+	must.OK(t, conn.(*net.TCPConn).CloseWrite())
 	_, err = io.Copy(io.Discard, conn)
-	ok(t, err)
+	must.OK(t, err)
 }
 
 // TestPerformanceGatewayMemory measures the gateways on both sides of many services.
@@ -156,7 +157,7 @@ func TestPerformanceGatewayMemory(t *testing.T) {
 	opening := time.Since(began)
 	for i, lane := range lanes {
 		if i%(endpoints+1) < endpoints {
-			ok(t, awaitSession(t, west.port(lane), "").Close())
+			must.OK(t, awaitSession(t, west.port(lane), "").Close())
 		}
 	}
 	result.Record(t, result.Row{

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/cgroup"
 )
@@ -26,8 +27,8 @@ func TestAGatewayServesABurstThatExceedsItsCPU(t *testing.T) {
 	t.Parallel()
 	const connections, limit = 1000, 3 * time.Minute
 	group, err := cgroup.New(cgroup.Limits{MilliCPU: 100})
-	ok(t, err)
-	t.Cleanup(func() { ok(t, group.Remove()) })
+	must.OK(t, err)
+	t.Cleanup(func() { must.OK(t, group.Remove()) })
 	n := newNetworks(t)
 	west, _ := n.pair()
 	echo := echoSet(t, "shop/echo", "hello")
@@ -35,14 +36,14 @@ func TestAGatewayServesABurstThatExceedsItsCPU(t *testing.T) {
 	lane := west.port(n.openLanes(1, echo)[0])
 	held := awaitSession(t, lane, "")
 	before := failedHandshakes(t, west)
-	ok(t, os.WriteFile(filepath.Join(group.Dirs()[0], "cgroup.procs"), []byte(strconv.Itoa(west.Cmd.Process.Pid)), 0))
+	must.OK(t, os.WriteFile(filepath.Join(group.Dirs()[0], "cgroup.procs"), []byte(strconv.Itoa(west.Cmd.Process.Pid)), 0))
 
 	var clients errgroup.Group
 	for range connections {
 		conn, err := net.Dial("tcp", lane.String())
-		ok(t, err)
+		must.OK(t, err)
 		defer conn.Close()
-		ok(t, conn.SetDeadline(time.Now().Add(limit)))
+		must.OK(t, conn.SetDeadline(time.Now().Add(limit)))
 		clients.Go(func() error {
 			_, err := bufio.NewReader(conn).ReadString('\n')
 			return err
@@ -51,7 +52,7 @@ func TestAGatewayServesABurstThatExceedsItsCPU(t *testing.T) {
 	if err := clients.Wait(); err != nil {
 		t.Errorf("expected every connection to get the server's greeting, found %v", err)
 	}
-	ok(t, held.roundTrip())
+	must.OK(t, held.roundTrip())
 	if after := failedHandshakes(t, west); after != before {
 		t.Errorf("expected no handshake to time out, found %d", after-before)
 	}
@@ -70,6 +71,6 @@ func failedHandshakes(t *testing.T, g *gateway) int {
 		t.Fatalf("expected %s in the metrics, found:\n%s", connectFailures, metrics)
 	}
 	n, err := strconv.Atoi(match[1])
-	ok(t, err)
+	must.OK(t, err)
 	return n
 }

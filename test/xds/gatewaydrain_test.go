@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/dataplane/tunnel"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -26,8 +27,8 @@ func tunnelsThrough(t *testing.T, lane netip.AddrPort, g *gateway) error {
 	before := g.exportedConnections(t)
 	for range connections {
 		s, err := openSession(t, lane, "")
-		ok(t, err)
-		ok(t, s.Close())
+		must.OK(t, err)
+		must.OK(t, s.Close())
 	}
 	if n := g.exportedConnections(t) - before; n != connections {
 		return fmt.Errorf("gateway %s carried %d of %d new connections", g.Name, n, connections)
@@ -57,15 +58,15 @@ func TestNewTunnelsMoveBetweenGatewaysBehindALoadBalancer(t *testing.T) {
 
 	t.Log("a draining gateway turns new tunnels away, although the balancer still uses it")
 	balancer.use(first, second)
-	ok(t, tunnel.Drain(t.Context(), second.admin))
+	must.OK(t, tunnel.Drain(t.Context(), second.admin))
 	second.answers(t, tunnel.ReadyPath, http.StatusServiceUnavailable)
 	await.Until(t, patience, "new tunnels to move", func() error { return tunnelsThrough(t, lane, first) })
 
 	t.Log("tunnels and probes work while all gateways are draining")
 	balancer.use(first)
-	ok(t, errors.Join(tunnel.Drain(t.Context(), first.admin), tunnel.Drain(t.Context(), west.admin)))
+	must.OK(t, errors.Join(tunnel.Drain(t.Context(), first.admin), tunnel.Drain(t.Context(), west.admin)))
 	first.answers(t, tunnel.ReadyPath, http.StatusServiceUnavailable)
-	ok(t, tunnelsThrough(t, lane, first))
+	must.OK(t, tunnelsThrough(t, lane, first))
 	awaitConnectStatus(t, http.StatusOK, west.port(catalog.GatewayProbePort), n.west.ReplicaTLS(), tunnel.PathAuthority, tunnel.RegionHeader, "east")
 
 	t.Log("new advertised addresses cut no tunnel, and a gateway that hangs fails no new one")
@@ -81,11 +82,11 @@ func TestNewTunnelsMoveBetweenGatewaysBehindALoadBalancer(t *testing.T) {
 		}
 		return nil
 	})
-	ok(t, errors.Join(overFirst.roundTrip(), overSecond.roundTrip()))
-	ok(t, first.Cmd.Process.Signal(syscall.SIGSTOP))
-	ok(t, tunnelsThrough(t, lane, second))
+	must.OK(t, errors.Join(overFirst.roundTrip(), overSecond.roundTrip()))
+	must.OK(t, first.Cmd.Process.Signal(syscall.SIGSTOP))
+	must.OK(t, tunnelsThrough(t, lane, second))
 	awaitClose(t, overFirst)
-	ok(t, overSecond.roundTrip())
+	must.OK(t, overSecond.roundTrip())
 }
 
 func TestAGatewayIsNotReadyWithAPartOfItsConfiguration(t *testing.T) {
@@ -94,7 +95,7 @@ func TestAGatewayIsNotReadyWithAPartOfItsConfiguration(t *testing.T) {
 	g := newGateway(t, n.west, "w")
 	lanes := n.openLanes(2, echoSet(t, "shop/echo"))
 	taken, err := net.Listen("tcp", g.port(lanes[1]).String())
-	ok(t, err)
+	must.OK(t, err)
 	defer taken.Close()
 	g.launch(t, envoyprocess.Flags())
 	awaitConnectStatus(t, http.StatusNotFound, g.port(catalog.GatewayProbePort), n.west.ReplicaTLS(), tunnel.PathAuthority)

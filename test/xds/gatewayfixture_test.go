@@ -24,6 +24,7 @@ import (
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
 	"github.com/federator/federator/internal/test/await"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -119,7 +120,7 @@ func (g *gateway) launch(t testing.TB, flags []string) {
 	b := g.server.Bootstrap(gatewayAccount)
 	b.SVID = g.svid
 	for name, text := range b.EnvoySecrets() {
-		ok(t, os.WriteFile(filepath.Join(b.SVID, name), text, 0o600))
+		must.OK(t, os.WriteFile(filepath.Join(b.SVID, name), text, 0o600))
 	}
 	document := b.Gateway(g.Gateway, b.SVID, g.admin)
 	text := asJSON(t, document)
@@ -190,7 +191,7 @@ func connectStatus(t testing.TB, at netip.AddrPort, config *tls.Config, authorit
 	body, sender := io.Pipe()
 	defer sender.Close()
 	request, err := http.NewRequestWithContext(ctx, http.MethodConnect, "https://"+at.String(), body)
-	ok(t, err)
+	must.OK(t, err)
 	request.Host = authority
 	for pair := range slices.Chunk(headers, 2) {
 		request.Header.Set(pair[0], pair[1])
@@ -222,7 +223,7 @@ type balancer struct {
 
 func startBalancer(t testing.TB, targets ...*gateway) *balancer {
 	l, err := net.Listen("tcp", anyPort)
-	ok(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	b := &balancer{Listener: l, targets: targets}
 	go serveConnections(l, b.forward)
@@ -268,7 +269,7 @@ func serveConnections(l net.Listener, handle func(*net.TCPConn)) {
 // tcpService starts a server, and returns it as a set of the region east.
 func tcpService(t testing.TB, name string, handle func(*net.TCPConn)) *catalog.EndpointSet {
 	l, err := net.Listen("tcp", anyPort)
-	ok(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	go serveConnections(l, handle)
 	return xdsserver.Set(name, "east", l.Addr().String())

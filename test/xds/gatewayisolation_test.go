@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // congestedLink passes connections to a gateway. It stops reading each connection on which it has
@@ -61,7 +62,7 @@ func independentTunnels(t *testing.T, older bool) {
 	west.older = older
 	link := &congestedLink{to: east, congested: make(chan struct{}), cut: make(chan struct{})}
 	l, err := net.Listen("tcp", anyPort)
-	ok(t, err)
+	must.OK(t, err)
 	defer l.Close()
 	go serveConnections(l, link.forward)
 	east.Advertise = []string{l.Addr().String()}
@@ -77,10 +78,10 @@ func independentTunnels(t *testing.T, older bool) {
 	n.start(west, east)
 	before := awaitSession(t, west.port(lanes[0]), "")
 	upload, err := openSession(t, west.port(lanes[2]), "")
-	ok(t, err)
+	must.OK(t, err)
 
 	download, err := net.Dial("tcp", west.port(lanes[1]).String())
-	ok(t, err)
+	must.OK(t, err)
 	defer download.Close()
 	select {
 	case <-link.congested:

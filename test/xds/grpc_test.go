@@ -29,6 +29,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
@@ -46,16 +47,9 @@ func TestMain(m *testing.M) {
 	fleet.Main(m)
 }
 
-func ok(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func asJSON(t testing.TB, document any) string {
 	text, err := json.Marshal(document)
-	ok(t, err)
+	must.OK(t, err)
 	return string(text)
 }
 
@@ -88,7 +82,7 @@ type server struct {
 
 func serve(t testing.TB, s grpcServer, name, address string) *server {
 	l, err := net.Listen("tcp", address)
-	ok(t, err)
+	must.OK(t, err)
 	return serveOn(t, s, name, l)
 }
 
@@ -111,7 +105,7 @@ func plainServer(t testing.TB, name string, options ...grpc.ServerOption) string
 func xdsServer(t testing.TB, bootstrap, name, address string, options ...grpc.ServerOption) *server {
 	t.Helper()
 	creds, err := xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()})
-	ok(t, err)
+	must.OK(t, err)
 	waiting, serves := context.WithTimeout(t.Context(), patience)
 	defer serves()
 	mode := grpcxds.ServingModeCallback(func(_ net.Addr, now grpcxds.ServingModeChangeArgs) {
@@ -120,7 +114,7 @@ func xdsServer(t testing.TB, bootstrap, name, address string, options ...grpc.Se
 		}
 	})
 	made, err := grpcxds.NewGRPCServer(append([]grpc.ServerOption{grpc.Creds(creds), mode, grpcxds.BootstrapContentsForTesting(inprocess.Bootstrap([]byte(bootstrap)))}, options...)...)
-	ok(t, err)
+	must.OK(t, err)
 	s := serve(t, made, name, address)
 	if <-waiting.Done(); waiting.Err() != context.Canceled {
 		t.Fatalf("expected the server %s to get its listener", name)
@@ -137,7 +131,7 @@ func dial(t testing.TB, target string, creds credentials.TransportCredentials, o
 
 func channel(t testing.TB, target string, creds credentials.TransportCredentials, options ...grpc.DialOption) *grpc.ClientConn {
 	conn, err := grpc.NewClient(target, append(options, grpc.WithTransportCredentials(creds), grpc.WithNoProxy())...)
-	ok(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
@@ -160,9 +154,9 @@ func proxyless(t testing.TB, bootstrap, target string) client {
 
 func proxylessChannel(t testing.TB, bootstrap, target string) *grpc.ClientConn {
 	resolver, err := inprocess.Resolver([]byte(bootstrap))
-	ok(t, err)
+	must.OK(t, err)
 	creds, err := xdscredentials.NewClientCredentials(xdscredentials.ClientOptions{FallbackCreds: insecure.NewCredentials()})
-	ok(t, err)
+	must.OK(t, err)
 	return channel(t, "xds:///"+target, creds, grpc.WithResolvers(resolver))
 }
 
@@ -188,7 +182,7 @@ func (c client) shares(t testing.TB, want map[string]float64) {
 	found := map[string]float64{}
 	for range calls {
 		name, _, err := c()
-		ok(t, err)
+		must.OK(t, err)
 		found[name] += 1.0 / calls
 	}
 	for name, share := range found {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/translate"
 )
@@ -78,7 +79,7 @@ func (s *grpcSimulation) await(times int, want clientEvent) {
 func (s *grpcSimulation) connect(targets []string) {
 	conn := channel(s.t, s.address, s.creds, grpc.WithReadBufferSize(0))
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).StreamAggregatedResources(s.t.Context(), grpc.WaitForReady(true))
-	ok(s.t, err)
+	must.OK(s.t, err)
 	go s.follow(stream, targets)
 	s.await(1, gotEndpoints)
 }

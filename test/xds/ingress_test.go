@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -31,7 +32,7 @@ spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web, port: 80}]
 // serveCallerID starts a server with an identity, which answers with that of its caller.
 func serveCallerID(t *testing.T, svid string) netip.AddrPort {
 	l, err := net.Listen("tcp", anyPort)
-	ok(t, err)
+	must.OK(t, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.TLS.PeerCertificates[0].URIs[0].Path)
 	})}

@@ -26,6 +26,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/relay"
@@ -42,7 +43,7 @@ type language struct {
 func languages(t *testing.T) []language {
 	suite.Full.Require(t)
 	libraries, err := grpcLibraries()
-	ok(t, err)
+	must.OK(t, err)
 	t.Parallel() // after the installation, which would starve the others
 	return []language{
 		{"java", []string{"java", "-XX:TieredStopAtLevel=1", "-cp", libraries + "/classes:" + libraries + "/java/*", "Peer"}, nil, true},
@@ -91,7 +92,7 @@ func (l language) bootstrap(t *testing.T, s *xdsserver.Server, workload string) 
 	}
 	at := freeAddress(t)
 	listener, err := relay.Listen(at)
-	ok(t, err)
+	must.OK(t, err)
 	r := &relay.Relay{Servers: b.Addresses(), SVID: b.SVID, Log: slog.New(slog.DiscardHandler)}
 	var running sync.WaitGroup
 	running.Go(func() { r.Serve(t.Context(), listener) })
@@ -107,7 +108,7 @@ func (l language) start(t *testing.T, bootstrap string, args ...string) (io.Writ
 	log, logErr := os.Create(filepath.Join(t.TempDir(), "stderr"))
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
-	ok(t, errors.Join(logErr, inErr, outErr))
+	must.OK(t, errors.Join(logErr, inErr, outErr))
 	cmd.Stderr = log
 	t.Cleanup(func() {
 		stop()
@@ -117,7 +118,7 @@ func (l language) start(t *testing.T, bootstrap string, args ...string) (io.Writ
 			t.Logf("the end of the program's log:\n%s", child.Tail(log.Name(), 15))
 		}
 	})
-	ok(t, cmd.Start())
+	must.OK(t, cmd.Start())
 	return in, bufio.NewScanner(out)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -38,10 +39,10 @@ func TestAnEnvoyThatStartsBeforeItsCertificateConnects(t *testing.T) {
 				proxy.Secrets = t.TempDir()
 			}
 			for name, text := range b.EnvoySecrets() {
-				ok(t, os.WriteFile(filepath.Join(proxy.Secrets, name), text, 0o600))
+				must.OK(t, os.WriteFile(filepath.Join(proxy.Secrets, name), text, 0o600))
 			}
 			config, err := json.Marshal(b.Envoy(proxy, admin))
-			if ok(t, err); tt.released {
+			if must.OK(t, err); tt.released {
 				config = regexp.MustCompile(`,"watched_directory":\{[^}]*\}`).ReplaceAll(config, nil)
 			}
 			e := runEnvoyWith(t, string(config), admin, envoyprocess.Flags()...)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -107,7 +108,7 @@ func TestServersAndReplicasRefuseWhoHasNoValidSVID(t *testing.T) {
 	server, now := secured(t, s), time.Now()
 	valid := showing(s.SVID("shop/frontend", now))
 	dial(t, server.address, valid).reaches(t, "west")
-	ok(t, subscribe(t, s.Address, valid))
+	must.OK(t, subscribe(t, s.Address, valid))
 	for name, creds := range map[string]credentials.TransportCredentials{
 		"no TLS":               insecure.NewCredentials(),
 		"no certificate":       showing(""),
@@ -129,7 +130,7 @@ const endpointsURL = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAs
 // subscribe is nil if a replica answers a request.
 func subscribe(t testing.TB, address string, creds credentials.TransportCredentials) error {
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(creds))
-	ok(t, err)
+	must.OK(t, err)
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/xds/inprocess"
 )
 
@@ -27,7 +28,7 @@ func (o *outage) printBootstrap(svid string, flags ...string) string {
 	if _, command, needed := strings.Cut(printed.Err, "  federator xds relay"); needed {
 		command, _, _ = strings.Cut(command, "\n")
 		relay, err := child.Launch(o.Start, filepath.Join(o.root.TempDir(), "relay.log"), o.Command(strings.Fields("xds relay"+command)...))
-		ok(o, err)
+		must.OK(o, err)
 		o.root.Cleanup(relay.Kill)
 	}
 	return printed.Out
@@ -67,13 +68,13 @@ func (o *outage) goPrograms() []*program {
 	programs := clientPrograms("grpc-go", func(host string) client { return proxyless(o, ofClients, host) })
 	// The servers of one process share a stream.
 	creds, err := xdscredentials.NewServerCredentials(xdscredentials.ServerOptions{FallbackCreds: insecure.NewCredentials()})
-	ok(o, err)
+	must.OK(o, err)
 	shared := grpcxds.BootstrapContentsForTesting(inprocess.Bootstrap([]byte(ofServers)))
 	for _, name := range []string{"grpc-go", "second grpc-go"} {
 		at := freeAddress(o)
 		programs = append(programs, o.serverProgram(name, at, func() {
 			made, err := grpcxds.NewGRPCServer(grpc.Creds(creds), shared)
-			ok(o, err)
+			must.OK(o, err)
 			serve(o, made, "vault", at.String())
 		}))
 	}

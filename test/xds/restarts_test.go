@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -75,7 +76,7 @@ func TestLanguagesFollowAChangeAfterReplicasHaveStoppedAndReturned(t *testing.T)
 
 func playOutage(t *testing.T, prepare func(*outage) []*program) {
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64)
-	ok(t, err)
+	must.OK(t, err)
 	o := newOutage(t, seed)
 	o.programs = prepare(o)
 	o.publish("old")
@@ -161,7 +162,7 @@ func (o *outage) awaitService(host string) {
 
 func (o *outage) takeBackup() {
 	key, err := identity.NewSealKey()
-	ok(o, err)
+	must.OK(o, err)
 	o.key, o.backup = o.Write("backup.key", key.Secret()+"\n"), filepath.Join(o.Dir, "backup")
 	o.done(o.west, "backup", o.backup, "--recipient", key.Recipient())
 }
@@ -264,13 +265,13 @@ func (o *outage) replaceOne() {
 	lost, other := o.replicas[i], o.replicas[(i+1)%len(o.replicas)]
 	o.Logf("replacing %s", lost)
 	lost.Kill()
-	ok(o, os.RemoveAll(lost.Dir))
+	must.OK(o, os.RemoveAll(lost.Dir))
 	o.done(other, "leave", lost.Name)
 	o.joinAgain(lost, other)
 }
 
 func (o *outage) joinAgain(r, member *fleet.Replica) {
-	ok(o, r.JoinBy(member.Token()))
+	must.OK(o, r.JoinBy(member.Token()))
 	r.Start()
 	r.Ready()
 }
@@ -279,7 +280,7 @@ func (o *outage) joinAgain(r, member *fleet.Replica) {
 func (o *outage) restoreAll() {
 	o.stopAll()
 	for _, r := range o.replicas {
-		ok(o, os.RemoveAll(r.Dir))
+		must.OK(o, os.RemoveAll(r.Dir))
 	}
 	first := o.replicas[o.random.IntN(len(o.replicas))]
 	o.Logf("restoring the region on %s", first)
@@ -301,7 +302,7 @@ func (o *outage) loseOtherRegion() {
 	o.Log("deleting the copies of east")
 	o.east.Kill()
 	for _, r := range o.replicas {
-		ok(o, os.Remove(filepath.Join(r.Dir, "imports.db")))
+		must.OK(o, os.Remove(filepath.Join(r.Dir, "imports.db")))
 	}
 	o.startAll()
 	await.Until(o, patience, "xDS to be served", func() error {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -56,7 +57,7 @@ func startFailingService(t *testing.T, actions map[string]string, policy string)
 	rules := []traffic.RouteRule{ruleFor(everyCall, weighted("checkout", 1))}
 	for name, action := range actions {
 		rule := ruleFor(traffic.Match{Path: "/" + name}, weighted("checkout", 1))
-		ok(t, json.Unmarshal([]byte(action), &rule.Action))
+		must.OK(t, json.Unmarshal([]byte(action), &rule.Action))
 		rules = append(rules, rule)
 	}
 	routeCheckout(s, rules...)
@@ -75,7 +76,7 @@ func (f *failingService) send(t *testing.T, method, path string, body io.Reader)
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	defer transport.CloseIdleConnections()
 	request, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprint("http://", f.proxy, path, "?", method), body)
-	ok(t, err)
+	must.OK(t, err)
 	request.Host = "checkout.shop"
 	transport.Protocols.SetHTTP1(method != "gRPC")
 	if method == "gRPC" {
@@ -84,8 +85,8 @@ func (f *failingService) send(t *testing.T, method, path string, body io.Reader)
 		transport.Protocols.SetUnencryptedHTTP2(true)
 	}
 	response, err := (&http.Client{Transport: transport, Timeout: patience}).Do(request)
-	ok(t, err)
-	ok(t, response.Body.Close())
+	must.OK(t, err)
+	must.OK(t, response.Body.Close())
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return response, f.tries[request.Method+" "+request.URL.RequestURI()]

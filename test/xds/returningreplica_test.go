@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wiring/xds"
 	xdsgrpc "github.com/federator/federator/internal/xds/translate/grpc"
@@ -22,7 +23,7 @@ import (
 // appearAt makes a replica reachable at another address, as if it had started there.
 func appearAt(t *testing.T, address string, s *xdsserver.Server) {
 	l, err := net.Listen("tcp", address)
-	ok(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	pass := func(from, to net.Conn) {
 		_, _ = io.Copy(to, from)

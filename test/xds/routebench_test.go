@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/testcatalog"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
@@ -58,7 +59,7 @@ func (r *routeBench) route(service int) catalog.Record {
 		ruleFor(everyCall, backend(0), backend(1)),
 		ruleFor(traffic.Match{Headers: []traffic.ValueMatch{{Name: "x-canary", Value: "yes"}}}, backend(r.canary)),
 	}})
-	ok(r.t, err)
+	must.OK(r.t, err)
 	r.changes++
 	return catalog.Record{Object: &catalog.Object{
 		ObjectKey: catalog.ObjectKey{Kind: catalog.ObjectKind(traffic.HTTPRoute.StoredAs()), Name: nameOf(service).String()},
@@ -70,7 +71,7 @@ func (r *routeBench) route(service int) catalog.Record {
 func (r *routeBench) store(records ...catalog.Record) {
 	version := r.Catalog.Version("r")
 	version.Seq++
-	ok(r.t, r.Catalog.Apply(catalog.Delta{Region: "r", Version: version, Upserts: records}, time.Now()))
+	must.OK(r.t, r.Catalog.Apply(catalog.Delta{Region: "r", Version: version, Upserts: records}, time.Now()))
 }
 
 // The two changes of the route of service 0.
@@ -158,7 +159,7 @@ func (e *routedEnvoy) awaitBackends() {
 
 func (e *routedEnvoy) reaches(canary string, backend int) error {
 	request, err := http.NewRequest(http.MethodGet, "http://"+e.port.String(), nil)
-	ok(e.t, err)
+	must.OK(e.t, err)
 	request.Host = clusterOf(0)
 	request.Header.Set("X-Canary", canary)
 	response, err := e.web.Do(request)

@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/source/probe"
@@ -36,7 +37,7 @@ type echoProgram struct {
 
 func startEcho(t testing.TB, address, greeting string) *echoProgram {
 	l, err := net.Listen("tcp", address)
-	ok(t, err)
+	must.OK(t, err)
 	p := &echoProgram{Listener: l, open: map[net.Conn]bool{}}
 	t.Cleanup(func() { _ = l.Close() })
 	go func() {
@@ -90,7 +91,7 @@ func openSession(t testing.TB, at netip.AddrPort, svid string) (*session, error)
 		conn = tls.Client(conn, xdsserver.Showing(svid))
 	}
 	s := &session{Conn: conn, lines: bufio.NewReader(conn)}
-	ok(t, conn.SetDeadline(time.Now().Add(patience)))
+	must.OK(t, conn.SetDeadline(time.Now().Add(patience)))
 	if _, err = fmt.Fprintln(s, "first"); err == nil { // a TLS port rejects this at once
 		s.greeting, err = s.lines.ReadString('\n')
 	}
@@ -139,7 +140,7 @@ func (s *session) stopsWorking(t testing.TB) {
 // awaitClose waits, without sending anything, until the peer closes the connection.
 func awaitClose(t testing.TB, conn net.Conn) {
 	t.Helper()
-	ok(t, conn.SetDeadline(time.Now().Add(patience)))
+	must.OK(t, conn.SetDeadline(time.Now().Add(patience)))
 	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatal("expected the idle connection to be closed, found it open")
 	}
@@ -222,11 +223,11 @@ func TestServeConnectsToTheProgramOnlyAfterTheHandshake(t *testing.T) {
 	s.allow("shop/frontend")
 	runEnvoy(t, asJSON(t, s.config), s.endpoint)
 	svid := s.svid("shop/frontend")
-	ok(t, awaitSession(t, s.endpoint, svid).Close())
+	must.OK(t, awaitSession(t, s.endpoint, svid).Close())
 	const bare = 5
 	for range bare {
 		conn, err := net.Dial("tcp", s.endpoint.String())
-		ok(t, err)
+		must.OK(t, err)
 		defer conn.Close()
 	}
 	caller := awaitSession(t, s.endpoint, svid) // Envoy accepted it after the bare connections
@@ -270,7 +271,7 @@ func TestTheTCPCheckSeesADeadProgramBehindServe(t *testing.T) {
 		}
 		awaitSession(t, s.endpoint, svid)
 		s.checkReports(t, true)
-		ok(t, s.program.Close())
+		must.OK(t, s.program.Close())
 		s.checkReports(t, false)
 		s.program = startEcho(t, s.program.Addr().String(), "near")
 		s.checkReports(t, true)
@@ -286,7 +287,7 @@ func TestServeFailsTheHandshakeWhileTheProgramIsDown(t *testing.T) {
 	runEnvoy(t, asJSON(t, s.config), s.endpoint)
 	svid := s.svid("shop/frontend")
 	established := awaitSession(t, s.endpoint, svid)
-	ok(t, s.program.Close())
+	must.OK(t, s.program.Close())
 	await.Until(t, patience, "the TLS handshake to fail", func() error {
 		conn, err := tls.Dial("tcp", s.endpoint.String(), xdsserver.Showing(svid))
 		if err != nil {
@@ -294,7 +295,7 @@ func TestServeFailsTheHandshakeWhileTheProgramIsDown(t *testing.T) {
 		}
 		return errors.Join(errors.New("it succeeds"), conn.Close())
 	})
-	ok(t, established.roundTrip()) // a program that shuts down gracefully can finish its work
+	must.OK(t, established.roundTrip()) // a program that shuts down gracefully can finish its work
 }
 
 func TestServeWorksWithABootstrapWithoutInternalListeners(t *testing.T) {
@@ -316,6 +317,6 @@ func TestServeWorksWithABootstrapWithoutInternalListeners(t *testing.T) {
 		t.Error("expected the removed caller to be refused")
 	}
 	batch.stopsWorking(t)
-	ok(t, s.program.Close())
+	must.OK(t, s.program.Close())
 	s.checkReports(t, false)
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
@@ -39,7 +40,7 @@ import (
 func TestServersEnforceTheVerdictsOfTheModel(t *testing.T) {
 	t.Parallel()
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64)
-	ok(t, err)
+	must.OK(t, err)
 	t.Logf("FEDERATOR_SEED=%d", seed)
 	rounds := uint64(4)
 	if suite.Full.Selected() {
@@ -109,7 +110,7 @@ func drawMesh(t *testing.T, random *rand.Rand, withDefaults bool) *drawnMesh {
 	}
 	for _, written := range drawnServices {
 		name, err := catalog.ParseServiceName(written)
-		ok(t, err)
+		must.OK(t, err)
 		for _, cluster := range drawnClusters[:oneOf(m.random, 1, 1, 2)] {
 			m.drawSet(catalog.SetKey{Cluster: cluster, Service: name})
 		}
@@ -120,7 +121,7 @@ func drawMesh(t *testing.T, random *rand.Rand, withDefaults bool) *drawnMesh {
 		m.drawDefaults()
 	}
 	all := catalog.Snapshot{Region: xdsserver.Region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: m.records}
-	ok(t, m.catalog.Reset(all, time.Now()))
+	must.OK(t, m.catalog.Reset(all, time.Now()))
 	for _, o := range m.catalog.Conditions().Access.All() {
 		if o.Invalid != "" {
 			t.Fatalf("drew the invalid policy %s: %s", o.Origin, o.Invalid)
@@ -172,7 +173,7 @@ func (m *drawnMesh) drawRoute(parent catalog.ServiceName) {
 	}
 	backend := func() traffic.Backend {
 		name, err := catalog.ParseServiceName(oneOf(m.random, drawnServices...))
-		ok(m, err)
+		must.OK(m, err)
 		return traffic.Backend{Service: traffic.Name(name), Port: oneOf[uint16](m.random, 0, 80, 81), Weight: oneOf[uint32](m.random, 0, 1, 1)}
 	}
 	rule := ruleFor(everyCall, backend(), backend())
@@ -369,7 +370,7 @@ func (m *drawnMesh) isServed(c drawnCall) bool {
 	ctx, cancel := context.WithTimeout(m.Context(), patience)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, c.request.Method, scheme+c.at.String()+c.request.Path, nil)
-	ok(m, err)
+	must.OK(m, err)
 	request.Header.Set("Content-Type", "application/grpc")
 	response, err := m.clients[c.caller].Do(request)
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 
@@ -73,15 +74,15 @@ func (s setting) is(name string) bool { return strings.HasSuffix(s.path, "."+nam
 func settingsOf(t *testing.T, path string, m proto.Message) (all []setting) {
 	if packed, is := m.(*anypb.Any); is {
 		inner, err := packed.UnmarshalNew()
-		ok(t, err)
+		must.OK(t, err)
 		return settingsOf(t, path, inner)
 	}
 	var written map[string]json.RawMessage
 	text, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m)
-	if ok(t, err); m.ProtoReflect().Descriptor().ParentFile().Package() == "google.protobuf" {
+	if must.OK(t, err); m.ProtoReflect().Descriptor().ParentFile().Package() == "google.protobuf" {
 		return nil
 	}
-	ok(t, json.Unmarshal(text, &written))
+	must.OK(t, json.Unmarshal(text, &written))
 	fields := m.ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
@@ -119,7 +120,7 @@ func children(m protoreflect.Message, f protoreflect.FieldDescriptor) (out []pro
 // documentedSettings reads the tables of the manual: heading, then setting, then value.
 func documentedSettings(t *testing.T) map[string]map[string]string {
 	page, err := os.ReadFile("../../internal/xds/DESIGN.md")
-	ok(t, err)
+	must.OK(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Envoy settings\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	tables := map[string]map[string]string{}
@@ -161,14 +162,14 @@ func generatedResources(t *testing.T) (all []proto.Message) {
 	})
 	for _, text := range texts {
 		packed := &anypb.Any{}
-		ok(t, protojson.Unmarshal([]byte(text), packed))
+		must.OK(t, protojson.Unmarshal([]byte(text), packed))
 		m, err := packed.UnmarshalNew()
-		ok(t, err)
+		must.OK(t, err)
 		all = append(all, m)
 	}
 	for _, text := range config["static_resources"].(bootstrap.Document)["clusters"].([]json.RawMessage) {
 		c := &clusterv3.Cluster{}
-		ok(t, protojson.Unmarshal(text, c))
+		must.OK(t, protojson.Unmarshal(text, c))
 		all = append(all, c)
 	}
 	return all

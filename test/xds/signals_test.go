@@ -20,6 +20,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 	"github.com/federator/federator/peering/pb"
@@ -107,11 +108,11 @@ func TestEnvoyReportsEachRequestAndConnectionOnce(t *testing.T) {
 		}
 	}
 	_, _, err := through(t, proxy, "secure.shop")()
-	ok(t, err)
+	must.OK(t, err)
 	_, err = openSession(t, db, "") // one of the two tries the dead endpoint first
-	ok(t, err)
+	must.OK(t, err)
 	session, err := openSession(t, db, "")
-	ok(t, err)
+	must.OK(t, err)
 	if _, err := openSession(t, down, ""); err == nil {
 		t.Fatal("expected a connection without a server to fail")
 	}
@@ -131,7 +132,7 @@ func TestEnvoyReportsEachRequestAndConnectionOnce(t *testing.T) {
 		s.Received.Await(t, fmt.Sprint("shop/s", i), fmt.Sprint(from, "shop/s", i, " in west-1 plaintext: 2xx=1"))
 	}
 
-	ok(t, errors.Join(session.roundTrip(), session.Close()))
+	must.OK(t, errors.Join(session.roundTrip(), session.Close()))
 	s.Received.Await(t, "shop/db", from+"shop/db in east-1 plaintext: connections=2 sent=17 received=23 open")
 	if n := s.Received.Ignored(); n > 0 {
 		t.Errorf("expected no ignored entries, found %d", n)

@@ -11,13 +11,14 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
 // setTrafficPolicy replaces the TrafficPolicy of shop/checkout with settings in JSON.
 func setTrafficPolicy(t *testing.T, s *xdsserver.Server, settings string) {
 	p := traffic.Policy{TargetRefs: []traffic.TargetRef{{Kind: "Service", Name: "checkout"}}}
-	ok(t, json.Unmarshal([]byte(settings), &p.Settings))
+	must.OK(t, json.Unmarshal([]byte(settings), &p.Settings))
 	if errs := p.Validate(); len(errs) > 0 {
 		t.Fatal(errs)
 	}
@@ -55,7 +56,7 @@ func TestLanguagesAcceptTrafficPolicies(t *testing.T) {
 				found := map[string]int{}
 				for range 300 {
 					name, _, err := c()
-					ok(t, err)
+					must.OK(t, err)
 					found[name]++
 				}
 				if found[west] < 195 || found[west] > 255 {

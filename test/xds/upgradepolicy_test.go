@@ -16,6 +16,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
@@ -41,14 +42,14 @@ func TestADeclinedUpgradeDoesNotBypassAnAccessPolicy(t *testing.T) {
 	for _, protocol := range []string{"websocket", "SPDY/3.1", "tcp", "TLS/1.2", "h2c"} {
 		for when, early := range map[string]string{"before": next, "after": ""} {
 			conn, err := net.Dial("tcp", endpoint.String())
-			ok(t, err)
-			ok(t, conn.SetDeadline(time.Now().Add(patience)))
+			must.OK(t, err)
+			must.OK(t, conn.SetDeadline(time.Now().Add(patience)))
 			fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n%s", protocol, early)
 			responses := bufio.NewReader(conn)
 			_, _ = responses.Peek(1)
 			fmt.Fprint(conn, next)
 			_, _ = io.Copy(io.Discard, responses) // Envoy may reset the connection
-			ok(t, conn.Close())
+			must.OK(t, conn.Close())
 			if denied.Swap(0) > 0 {
 				t.Errorf("%s: a request that was sent %s the response reached the program", protocol, when)
 			}

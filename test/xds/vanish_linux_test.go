@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/test/xdsserver"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
@@ -54,7 +55,7 @@ func TestClientsLeaveAnEndpointThatDropsAllPackets(t *testing.T) {
 	b, forward := s.Bootstrap("shop/frontend"), freeAddress(t)
 	proxy := envoy(t, b, xdsenvoy.Proxy{Forward: map[netip.AddrPort]string{forward: "checkout.shop"}}, delta)
 	resolver, err := grpcxds.NewXDSResolverWithConfigForTesting([]byte(asJSON(t, b.GRPC())))
-	ok(t, err)
+	must.OK(t, err)
 	documented := grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 5 * time.Minute, Timeout: 20 * time.Second})
 	clients := map[string]client{
 		"Envoy over HTTP/2":                       through(t, proxy, "checkout.shop"),
@@ -66,10 +67,10 @@ func TestClientsLeaveAnEndpointThatDropsAllPackets(t *testing.T) {
 		c.reaches(t, "near")
 	}
 	idle, err := net.Dial("tcp", forward.String())
-	ok(t, err)
+	must.OK(t, err)
 	defer idle.Close()
 	_, err = idle.Read(make([]byte, 1)) // the server's HTTP/2 settings
-	ok(t, err)
+	must.OK(t, err)
 
 	for _, direction := range []string{"--source", "--destination"} {
 		mustRun(t, exec.Command("iptables", "-A", "INPUT", direction, near.Addr().String(), "-j", "DROP"))
@@ -104,7 +105,7 @@ func TestSlowCallsToAnUndeclaredPortStayOpen(t *testing.T) {
 	proxy := envoy(t, s.Bootstrap("shop/frontend"), xdsenvoy.Proxy{}, delta)
 	through(t, proxy, "reports.shop").reaches(t, "reports")
 	conn, err := grpc.NewClient(proxy.String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithAuthority("reports.shop"))
-	ok(t, err)
+	must.OK(t, err)
 	defer conn.Close()
 	var streams []grpc.ClientStream
 	for i := range calls {
@@ -112,7 +113,7 @@ func TestSlowCallsToAnUndeclaredPortStayOpen(t *testing.T) {
 			time.Sleep(interval)
 		}
 		stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, "/shop.Reports/Build")
-		ok(t, err)
+		must.OK(t, err)
 		streams = append(streams, stream)
 	}
 	close(answer)
@@ -138,7 +139,7 @@ func TestAPausedReceiverIsNotTakenForOneThatDropsAllPackets(t *testing.T) {
 	envoy(t, s.Bootstrap("shop/frontend"), xdsenvoy.Proxy{Forward: map[netip.AddrPort]string{forward: "files.shop"}}, delta)
 	upload := awaitSession(t, forward, "")
 	_, err := upload.Write(make([]byte, size-len("first\n")))
-	ok(t, errors.Join(err, upload.Conn.(*net.TCPConn).CloseWrite(), upload.expect(fmt.Sprint(size))))
+	must.OK(t, errors.Join(err, upload.Conn.(*net.TCPConn).CloseWrite(), upload.expect(fmt.Sprint(size))))
 }
 
 func TestServeClosesAConnectionWithoutAHandshake(t *testing.T) {
@@ -148,7 +149,7 @@ func TestServeClosesAConnectionWithoutAHandshake(t *testing.T) {
 	runEnvoy(t, asJSON(t, s.config), s.endpoint)
 	awaitSession(t, s.endpoint, s.svid("shop/frontend"))
 	conn, err := net.Dial("tcp", s.endpoint.String())
-	ok(t, err)
+	must.OK(t, err)
 	defer conn.Close()
 	awaitClose(t, conn)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -41,25 +42,18 @@ type probePort struct {
 	caller                   atomic.Pointer[tls.ConnectionState]
 }
 
-func checked[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func startProbePort(t *testing.T) *probePort {
-	p := &probePort{root: checked(identity.NewRoot(probeTrustDomain, time.Now()))}
-	caKey, key := checked(identity.NewKey()), checked(identity.NewKey())
-	certificate := checked(p.root.SignIntermediate("west", 1, caKey.Public(), time.Now()))
-	p.ca = checked(identity.OpenIntermediate(certificate.Raw, p.root.Certificate.Raw, checked(identity.MarshalKey(caKey))))
+	p := &probePort{root: must.Get(identity.NewRoot(probeTrustDomain, time.Now()))}
+	caKey, key := must.Get(identity.NewKey()), must.Get(identity.NewKey())
+	certificate := must.Get(p.root.SignIntermediate("west", 1, caKey.Public(), time.Now()))
+	p.ca = must.Get(identity.OpenIntermediate(certificate.Raw, p.root.Certificate.Raw, must.Get(identity.MarshalKey(caKey))))
 	p.list = identity.List{TrustDomain: probeTrustDomain, Roots: [][]byte{p.root.Certificate.Raw}, Intermediates: []identity.ListedIntermediate{{Region: "west", Epoch: 1, KeyID: p.ca.KeyID()}}}
 	verifier := identity.NewVerifier(probeTrustDomain, p.root.Certificate)
-	p.dialer = Dialer{TLS: identity.TLS{Source: checked(identity.NewSource()), Verifier: verifier, Now: time.Now}, Guard: identity.NewGuard(verifier), Dial: new(net.Dialer).DialContext}
+	p.dialer = Dialer{TLS: identity.TLS{Source: must.Get(identity.NewSource()), Verifier: verifier, Now: time.Now}, Guard: identity.NewGuard(verifier), Dial: new(net.Dialer).DialContext}
 	p.publishList()
 	p.renewReplica()
 
-	chain := checked(p.ca.SignWorkload(identity.WorkloadRequest{Namespace: "federator-system", ServiceAccount: catalog.GatewayAccount, PublicKey: key.Public()}, time.Now()))
+	chain := must.Get(p.ca.SignWorkload(identity.WorkloadRequest{Namespace: "federator-system", ServiceAccount: catalog.GatewayAccount, PublicKey: key.Public()}, time.Now()))
 	p.leaf = tls.Certificate{Certificate: chain[:2], PrivateKey: key}
 	p.readyStatus.Store(http.StatusOK)
 	p.Server = httptest.NewUnstartedServer(p)
@@ -78,12 +72,12 @@ func startProbePort(t *testing.T) *probePort {
 func (p *probePort) publishList() {
 	p.list.Sequence++
 	p.list.IssuedAt = time.Now()
-	checked(p.dialer.TLS.Verifier.Update(checked(p.root.SignList(p.list))))
+	must.Get(p.dialer.TLS.Verifier.Update(must.Get(p.root.SignList(p.list))))
 }
 
 func (p *probePort) renewReplica() {
 	source := p.dialer.TLS.Source
-	checked(0, source.Replace(checked(p.ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: source.Signer().Public()}, time.Now()))))
+	must.Get(0, source.Replace(must.Get(p.ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: source.Signer().Public()}, time.Now()))))
 }
 
 func (p *probePort) client(t *testing.T, spiffeID string) *Client {
@@ -126,7 +120,7 @@ func cartSlot(slot uint8) catalog.LaneTarget {
 func expectEcho(t *testing.T, conn net.Conn) {
 	t.Helper()
 	answer := make([]byte, 5)
-	checked(conn.Write([]byte("hello")))
+	must.Get(conn.Write([]byte("hello")))
 	if _, err := io.ReadFull(conn, answer); err != nil || string(answer) != "hello" {
 		t.Fatalf("the tunnel returned %q, %v; want the echo", answer, err)
 	}
@@ -175,16 +169,16 @@ func TestOnlyTheRegisteredIdentityIsAccepted(t *testing.T) {
 func TestATunnelBehavesLikeAConnection(t *testing.T) {
 	c := startProbePort(t).client(t, probedGateway)
 	dialing, cancel := context.WithCancel(t.Context())
-	conn := checked(c.Dial(dialing, "east", cartSlot(1)))
+	conn := must.Get(c.Dial(dialing, "east", cartSlot(1)))
 	defer conn.Close()
 	cancel()
 	expectEcho(t, conn)
-	checked(0, conn.SetDeadline(time.Now()))
+	must.Get(0, conn.SetDeadline(time.Now()))
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a read after the deadline gave %v", err)
 	}
 
-	closing := checked(c.Dial(t.Context(), "east", cartSlot(2)))
+	closing := must.Get(c.Dial(t.Context(), "east", cartSlot(2)))
 	defer closing.Close()
 	if last, err := io.ReadAll(closing); string(last) != "bye" || err != nil {
 		t.Errorf("read %q, %v; want what the endpoint sent before it closed", last, err)
@@ -197,10 +191,10 @@ func TestATunnelBehavesLikeAConnection(t *testing.T) {
 func TestANewCertificateIsUsedAndOpenTunnelsSurvive(t *testing.T) {
 	p := startProbePort(t)
 	c := p.client(t, probedGateway)
-	conn := checked(c.Dial(t.Context(), "east", cartSlot(1)))
+	conn := must.Get(c.Dial(t.Context(), "east", cartSlot(1)))
 	defer conn.Close()
 	p.renewReplica()
-	checked(0, c.Ready(t.Context()))
+	must.Get(0, c.Ready(t.Context()))
 	if !p.caller.Load().PeerCertificates[0].Equal(p.dialer.TLS.Source.Leaf()) {
 		t.Error("the probe used the replica's previous certificate")
 	}
@@ -212,11 +206,11 @@ func TestAKeptConnectionDoesNotHideAnInvalidCertificate(t *testing.T) {
 		p, now := startProbePort(t), time.Now()
 		p.dialer.TLS.Now = func() time.Time { return now }
 		c := p.client(t, probedGateway)
-		checked(0, c.Ready(t.Context()))
+		must.Get(0, c.Ready(t.Context()))
 		if reason == "expired" {
 			now = now.Add(2 * identity.WorkloadTTL)
 		} else {
-			leaf := checked(identity.ParseCertificate(p.leaf.Certificate[0]))
+			leaf := must.Get(identity.ParseCertificate(p.leaf.Certificate[0]))
 			p.list.Revoked = []identity.Revocation{{KeyID: identity.CertKeyID(leaf), Reason: "test", At: now}}
 			p.publishList()
 		}
@@ -229,7 +223,7 @@ func TestAKeptConnectionDoesNotHideAnInvalidCertificate(t *testing.T) {
 func TestABrokenConnectionIsReplaced(t *testing.T) {
 	p := startProbePort(t)
 	c := p.client(t, probedGateway)
-	checked(0, c.Ready(t.Context()))
+	must.Get(0, c.Ready(t.Context()))
 	p.CloseClientConnections()
 	patience, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // world is the state machine and the catalog of the region west. The region east is in another network.
@@ -33,17 +34,10 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, catalog: catalog.New("west", "west"), state: state.NewState()}
-	w.must(w.Write(t.Context(), &state.Found{TrustDomain: "x", Region: "west", Epoch: 1, Founder: "f", Replica: catalog.Replica{
+	must.OK(w.t, w.Write(t.Context(), &state.Found{TrustDomain: "x", Region: "west", Epoch: 1, Founder: "f", Replica: catalog.Replica{
 		Name: "a", Region: "west", Cluster: "west-1", DiskID: "d", PeerAddress: "127.0.0.1:1", Recipient: "age1", PublicKey: []byte("k"), MinProtocol: 1, MaxProtocol: state.Protocol,
 	}}))
 	return w
-}
-
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
 }
 
 func (w *world) Read(read func(*state.State)) {
@@ -99,7 +93,7 @@ func (w *world) lead() (stop func()) {
 
 func (w *world) addGateway() {
 	spec, _ := json.Marshal(catalog.Gateway{Address: netip.MustParseAddr("10.0.0.1")})
-	w.must(w.Write(w.t.Context(), &state.PutObject{ObjectKey: catalog.GatewayKey("west", "g"), Spec: spec}))
+	must.OK(w.t, w.Write(w.t.Context(), &state.PutObject{ObjectKey: catalog.GatewayKey("west", "g"), Spec: spec}))
 }
 
 // export replaces the services of east, and lets the runner react.
@@ -109,7 +103,7 @@ func (w *world) export(sets ...*catalog.EndpointSet) {
 		records = append(records, catalog.Record{Set: set})
 	}
 	w.eastSeq++
-	w.must(w.catalog.Reset(catalog.Snapshot{Region: "east", Version: catalog.Version{Epoch: 1, Seq: w.eastSeq}, Records: records}, time.Now()))
+	must.OK(w.t, w.catalog.Reset(catalog.Snapshot{Region: "east", Version: catalog.Version{Epoch: 1, Seq: w.eastSeq}, Records: records}, time.Now()))
 	w.pass(3 * time.Second)
 }
 

@@ -20,24 +20,18 @@ import (
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/gateway"
 	"github.com/federator/federator/internal/sidecar/machinecatalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
 )
 
 var envoys = catalog.ServiceName{Namespace: "federator-system", Name: gateway.Account}
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // object is written as "REGION KIND NAME SPEC".
 func object(t testing.TB, text string) *catalog.Object {
 	parts := strings.SplitN(text, " ", 4)
 	spec, err := yaml.YAMLToJSON([]byte(parts[3]))
-	must(t, err)
+	must.OK(t, err)
 	return &catalog.Object{
 		ObjectKey: catalog.ObjectKey{Kind: catalog.ObjectKind(parts[1]), Name: parts[2]},
 		Spec:      spec,
@@ -72,7 +66,7 @@ func viewOf(t testing.TB, healthy string, objects ...string) *ir.View {
 	}
 	c := catalog.New("west", "west")
 	for _, region := range regions {
-		must(t, c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records[region]}, time.Now()))
+		must.OK(t, c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records[region]}, time.Now()))
 	}
 	v := ir.NewView(c, "example.org")
 	v.External = external.NewDirectory(c, "clusterset.local", nil, nil) // it does not run
@@ -101,7 +95,7 @@ func TestSidecarsGetOnlyTheEnvoysOfTheRegionsThatTheyMayUse(t *testing.T) {
 		tunnels := Tunnels{Gateway: &gateway.Gateway{Name: "exit", Service: envoys}, Protocol: external.TLS}
 		builder := EndpointsFor(translate.Client{Place: catalog.Locality{Region: "west"}}, tunnels.Name())
 		var assignment endpointv3.ClusterLoadAssignment
-		must(t, builder.Build(viewOf(t, tt.healthy, tt.gateway), &translate.Memo{})[0].Body.UnmarshalTo(&assignment))
+		must.OK(t, builder.Build(viewOf(t, tt.healthy, tt.gateway), &translate.Memo{})[0].Body.UnmarshalTo(&assignment))
 		var regions []string
 		for _, l := range assignment.GetEndpoints() {
 			regions = append(regions, l.GetLocality().GetRegion())
@@ -117,13 +111,13 @@ func policiesOf(t testing.TB, v *ir.View) map[string]*rbacv3.Policy {
 	machines := machinecatalog.New(v.Catalog).Machine(&sidecar.Machine{}, "", "")
 	builder := Translator{Service: envoys, Region: "west", Machines: machines}.Builder(translate.Client{}, translate.RDS, listenerName)
 	var routes routev3.RouteConfiguration
-	must(t, builder.Build(v, &translate.Memo{})[0].Body.UnmarshalTo(&routes))
-	must(t, routes.ValidateAll())
+	must.OK(t, builder.Build(v, &translate.Memo{})[0].Body.UnmarshalTo(&routes))
+	must.OK(t, routes.ValidateAll())
 	all := map[string]*rbacv3.Policy{}
 	for _, route := range routes.GetVirtualHosts()[0].GetRoutes() {
 		var rules rbacfilterv3.RBACPerRoute
-		must(t, route.GetTypedPerFilterConfig()[translate.CallersFilter].UnmarshalTo(&rules))
-		must(t, rules.ValidateAll())
+		must.OK(t, route.GetTypedPerFilterConfig()[translate.CallersFilter].UnmarshalTo(&rules))
+		must.OK(t, rules.ValidateAll())
 		if route.GetRoute() != nil && rules.GetRbac().GetRules() == nil {
 			t.Errorf("a route has no rules: %v", route)
 		}

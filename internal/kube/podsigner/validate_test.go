@@ -11,14 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // ofAKubelet is a request as a kubelet makes it, and its pod.
 func ofAKubelet() (*request, *corev1.Pod) {
@@ -28,25 +22,25 @@ func ofAKubelet() (*request, *corev1.Pod) {
 	r := &request{}
 	pod.UID, r.Spec.PodUID = "u", "u"
 	r.Namespace, r.Spec.PodName, r.Spec.ServiceAccountName, r.Spec.NodeName = "shop", "web-0", "web", "n"
-	r.Spec.StubPKCS10Request = must(identity.NewRequest(must(identity.NewKey()), identity.ID{}, nil, nil))
+	r.Spec.StubPKCS10Request = must.Get(identity.NewRequest(must.Get(identity.NewKey()), identity.ID{}, nil, nil))
 	return r, pod
 }
 
 func TestOnlyARequestThatFitsItsPodIsSigned(t *testing.T) {
-	key, p384 := must(identity.NewKey()), must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))
+	key, p384 := must.Get(identity.NewKey()), must.Get(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))
 	for name, tt := range map[string]struct {
 		change func(*request, *corev1.Pod)
 		denied string
 	}{
 		"as it is": {func(*request, *corev1.Pod) {}, ""},
 		"a bare key": {func(r *request, _ *corev1.Pod) {
-			r.Spec.StubPKCS10Request, r.Spec.PKIXPublicKey = nil, must(identity.MarshalPublic(key.Public()))
+			r.Spec.StubPKCS10Request, r.Spec.PKIXPublicKey = nil, must.Get(identity.MarshalPublic(key.Public()))
 		}, ""},
 		"names in the CSR, which do not count": {func(r *request, _ *corev1.Pod) {
-			r.Spec.StubPKCS10Request = must(identity.NewRequest(key, identity.WorkloadID("acme.example", "bank", "vault"), nil, nil))
+			r.Spec.StubPKCS10Request = must.Get(identity.NewRequest(key, identity.WorkloadID("acme.example", "bank", "vault"), nil, nil))
 		}, ""},
 		"another curve": {func(r *request, _ *corev1.Pod) {
-			r.Spec.StubPKCS10Request = must(identity.NewRequest(p384, identity.ID{}, nil, nil))
+			r.Spec.StubPKCS10Request = must.Get(identity.NewRequest(p384, identity.ID{}, nil, nil))
 		}, "UnsupportedKeyType"},
 		"no key":          {func(r *request, _ *corev1.Pod) { r.Spec.StubPKCS10Request = []byte("x") }, "keyType: ECDSAP256"},
 		"annotations":     {func(r *request, _ *corev1.Pod) { r.Spec.UnverifiedUserAnnotations = map[string]string{"a.b/c": ""} }, `found "a.b/c"`},
@@ -75,9 +69,9 @@ func TestOnlyARequestThatFitsItsPodIsSigned(t *testing.T) {
 
 func TestTimesKeepTheRulesOfTheAPIServer(t *testing.T) {
 	founded := time.Date(2026, 1, 1, 0, 0, 0, 5e8, time.UTC)
-	root, key := must(identity.NewRoot("acme.example", founded)), must(identity.NewKey())
-	cert := must(root.SignIntermediate("west", 1, key.Public(), founded))
-	ca := must(identity.OpenIntermediate(cert.Raw, root.Certificate.Raw, must(identity.MarshalKey(key))))
+	root, key := must.Get(identity.NewRoot("acme.example", founded)), must.Get(identity.NewKey())
+	cert := must.Get(root.SignIntermediate("west", 1, key.Public(), founded))
+	ca := must.Get(identity.OpenIntermediate(cert.Raw, root.Certificate.Raw, must.Get(identity.MarshalKey(key))))
 	for _, tt := range []struct {
 		now   time.Time
 		most  int32
@@ -96,7 +90,7 @@ func TestTimesKeepTheRulesOfTheAPIServer(t *testing.T) {
 			t.Fatalf("%+v: found %v", tt, err)
 		}
 		for jitter := 0.0; err == nil && jitter < 1; jitter += 0.99 {
-			s := issued(must(identity.ParseCertificate(chain[0])), chain[1:2], tt.now, jitter)
+			s := issued(must.Get(identity.ParseCertificate(chain[0])), chain[1:2], tt.now, jitter)
 			before, after := s.BeginRefreshAt.Sub(s.NotBefore.Time), s.NotAfter.Sub(s.BeginRefreshAt.Time)
 			if before+after != tt.lives || min(before, after) < 10*time.Minute || tt.now.Sub(s.NotBefore.Time) > 3*time.Minute {
 				t.Errorf("%+v: found from %v, %v until the renewal and %v after it", tt, s.NotBefore, before, after)

@@ -22,14 +22,8 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/internal/test/must"
 )
-
-func ok(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func expect(t *testing.T, what string, err error, failure string) {
 	t.Helper()
@@ -44,7 +38,7 @@ func TestEachKindOfCheckPassesAndFails(t *testing.T) {
 	web := httptest.NewServer(mux)
 	defer web.Close()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	ok(t, err)
+	must.OK(t, err)
 	server := grpc.NewServer()
 	healthpb.RegisterHealthServer(server, health.NewServer())
 	go func() { _ = server.Serve(listener) }()
@@ -66,7 +60,7 @@ func TestEachKindOfCheckPassesAndFails(t *testing.T) {
 	} {
 		flags := definition.Flags{Service: "a/b", Ports: ports, Checks: []string{tt.check}, Interval: "1m", Timeout: tt.timeout}
 		s, err := flags.Parse(definition.Options{})
-		ok(t, err)
+		must.OK(t, err)
 		e := Environment{Env: []string{"GIVEN=yes", "PATH=" + os.Getenv("PATH")}}
 		expect(t, tt.check, e.New(s.Checks[0], netip.MustParseAddr("127.0.0.1")).Once(t.Context()), tt.failure)
 	}
@@ -75,8 +69,8 @@ func TestEachKindOfCheckPassesAndFails(t *testing.T) {
 func TestATTLCountsFromTheLastRenewal(t *testing.T) {
 	path, start := filepath.Join(t.TempDir(), "alive"), time.Now()
 	touch := func(content string, at time.Duration) {
-		ok(t, os.WriteFile(path, []byte(content), 0o600))
-		ok(t, os.Chtimes(path, start.Add(at), start.Add(at)))
+		must.OK(t, os.WriteFile(path, []byte(content), 0o600))
+		must.OK(t, os.Chtimes(path, start.Add(at), start.Add(at)))
 	}
 	c := &ttl{path: path, ttl: time.Minute}
 	expect(t, "without a file", c.check(start), "does not exist")
@@ -153,7 +147,7 @@ func TestACommandIsNamedByItsProgramOnly(t *testing.T) {
 		"PGPASSWORD='a secret' psql -c1": "command /bin/sh",
 	} {
 		s, err := definition.Flags{Service: "a/b", Ports: []string{"80"}, Checks: []string{"command:" + line}}.Parse(definition.Options{})
-		ok(t, err)
+		must.OK(t, err)
 		if got := s.Checks[0].String(); got != want {
 			t.Errorf("%s: expected %q, found %q", line, want, got)
 		}

@@ -19,14 +19,8 @@ import (
 	"github.com/federator/federator/internal/machine/definition"
 	"github.com/federator/federator/internal/machine/lease"
 	"github.com/federator/federator/internal/spiffe/machinetoken"
+	"github.com/federator/federator/internal/test/must"
 )
-
-func ok(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // recorder is a lease client that is never connected, and notes what it is given.
 type recorder struct {
@@ -63,13 +57,13 @@ func TestAnEndpointIsRegisteredFromItsFirstPassUntilItIsUndefined(t *testing.T) 
 	file := filepath.Join(t.TempDir(), "alive")
 	synctest.Test(t, func(t *testing.T) {
 		scope, err := machinetoken.ParseScope([]string{"shop/*"}, "c", []string{"192.0.2.0/24"})
-		ok(t, err)
+		must.OK(t, err)
 		leases := &recorder{Client: lease.New(lease.Config{})}
 		r := New(Config{Leases: leases, Scope: scope, Log: slog.New(slog.DiscardHandler), Report: leases.report})
 		service := func(name, check, weight string) definition.Service {
 			flags := definition.Flags{Service: name, Address: "192.0.2.1", Ports: []string{"80"}, Checks: []string{check}, Weight: weight}
 			s, err := flags.Parse(definition.Options{})
-			ok(t, err)
+			must.OK(t, err)
 			return s
 		}
 		expect := func(step, want string) {
@@ -89,7 +83,7 @@ func TestAnEndpointIsRegisteredFromItsFirstPassUntilItIsUndefined(t *testing.T) 
 
 		r.Define([]definition.Service{service("shop/a", "ttl:1m:"+file, "")})
 		expect("before the check passes", "")
-		ok(t, os.WriteFile(file, nil, 0o600))
+		must.OK(t, os.WriteFile(file, nil, 0o600))
 		expect("when it passes", "[a healthy 1]")
 		r.Define([]definition.Service{service("shop/a", "ttl:2m:"+file, "")})
 		expect("when only the check changes", "")
@@ -121,7 +115,7 @@ func TestTheMachineChoosesAnAddressThatItsTokenAllows(t *testing.T) {
 		"127.0.0.0/8 10.2.0.0/16": "invalid IP",
 	} {
 		scope, err := machinetoken.ParseScope([]string{"a/b"}, "c", strings.Fields(cidrs))
-		ok(t, err)
+		must.OK(t, err)
 		if got, err := chooseAddress(m, scope); got.String() != want || got.IsValid() != (err == nil) {
 			t.Errorf("%s: expected %s, found %s, %v", cidrs, want, got, err)
 		}
@@ -171,10 +165,10 @@ func TestAnEndpointFollowsTheAddressOfItsMachine(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				scope, err := machinetoken.ParseScope([]string{"shop/*"}, "c", []string{"10.0.0.0/8"})
-				ok(t, err)
+				must.OK(t, err)
 				flags := definition.Flags{Service: "shop/a", Address: test.ip, Ports: []string{"80"}, Checks: []string{"none"}}
 				service, err := flags.Parse(definition.Options{})
-				ok(t, err)
+				must.OK(t, err)
 				var machine atomic.Value
 				machine.Store(test.steps[0].machine)
 				leases := &addressRecorder{Client: lease.New(lease.Config{})}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestTheMetricHasOnlyTheBreakersOfItsRegion(t *testing.T) {
@@ -17,7 +19,7 @@ func TestTheMetricHasOnlyTheBreakersOfItsRegion(t *testing.T) {
 			registry := prometheus.NewPedanticRegistry()
 			registry.MustRegister(NewCollector(w.catalog, region))
 			families, err := registry.Gather()
-			w.must(err)
+			must.OK(w.t, err)
 			var labels []string
 			for _, family := range families {
 				for _, m := range family.GetMetric() {

@@ -7,6 +7,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/signals/loadreport"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // restart replaces the replica of west with one that has no reports, and whose clients are away for a time.
@@ -47,7 +48,7 @@ func (w *world) routeToCanary(weight string) {
 	set := exported("east")
 	set.Set.Service = canary
 	records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "east-1"}}, exported("east"), set}
-	w.must(w.catalog.Reset(catalog.Snapshot{Region: "east", Version: catalog.Version{Epoch: 1, Seq: 2}, Records: records}, time.Now()))
+	must.OK(w.t, w.catalog.Reset(catalog.Snapshot{Region: "east", Version: catalog.Version{Epoch: 1, Seq: 2}, Records: records}, time.Now()))
 	backend := func(name, weight string) string {
 		return `{"service":{"namespace":"n","name":"` + name + `"},"weight":` + weight + `}`
 	}

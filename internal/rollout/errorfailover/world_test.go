@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/signals/loadreport"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/locality"
 )
 
@@ -72,12 +73,12 @@ func simulate(t *testing.T, seed uint64, section string, test func(*world)) {
 			w.stores[region] = loadreport.NewStore()
 			time.Sleep(time.Duration(w.random.IntN(1000)) * time.Millisecond) // the stores' seconds differ
 		}
-		w.must(w.Write(t.Context(), &state.Found{TrustDomain: "x", Region: "west", Epoch: 1, Founder: "f", Replica: catalog.Replica{
+		must.OK(w.t, w.Write(t.Context(), &state.Found{TrustDomain: "x", Region: "west", Epoch: 1, Founder: "f", Replica: catalog.Replica{
 			Name: "a", Region: "west", Cluster: "west-1", DiskID: "d", PeerAddress: "127.0.0.1:1", Recipient: "age1", PublicKey: []byte("k"), MinProtocol: 1, MaxProtocol: state.Protocol,
 		}}))
 		for _, region := range regions[1:] {
 			records := []catalog.Record{{Cluster: &catalog.Cluster{Name: region + "-1"}}, exported(region)}
-			w.must(w.catalog.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
+			must.OK(w.t, w.catalog.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
 		}
 		w.put(catalog.KindPolicy, catalog.DefaultPolicy, `{"regionOrder":["west","east","south"]}`)
 		w.setPolicy(`"errorFailover":` + section)
@@ -101,15 +102,8 @@ func exported(region string, zones ...string) catalog.Record {
 	}}
 }
 
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
-
 func (w *world) put(kind catalog.ObjectKind, name, spec string) {
-	w.must(w.Write(w.t.Context(), &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: []byte(spec)}))
+	must.OK(w.t, w.Write(w.t.Context(), &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: []byte(spec)}))
 }
 
 func (w *world) setPolicy(sections string) {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/internal/dataplane/sidecar"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func port(number int) string { return fmt.Sprint(":", number) }
@@ -26,7 +27,7 @@ func TestEachConnectionReachesItsListener(t *testing.T) {
 		t.Run(fmt.Sprintf("%+v", kernel), func(t *testing.T) {
 			t.Parallel()
 			pod, peer := connectedNamespaces(t)
-			must(t, install(Config{
+			must.OK(t, install(Config{
 				ExcludeInboundPorts:     []uint16{81, 83},
 				ExcludeOutboundPorts:    []uint16{82},
 				ExcludeOutboundNetworks: []netip.Prefix{netip.MustParsePrefix("192.0.2.128/25"), netip.MustParsePrefix("2001:db8::100/120")},
@@ -95,7 +96,7 @@ func TestEachConnectionReachesItsListener(t *testing.T) {
 func TestACallWaitsForTheSidecarToListen(t *testing.T) {
 	t.Parallel()
 	pod, _ := connectedNamespaces(t)
-	must(t, Install(Config{Namespace: pod.path()}))
+	must.OK(t, Install(Config{Namespace: pod.path()}))
 	answer := caller{in: pod}.startCall("192.0.2.2:80")
 	pod.serve("outbound", port(sidecar.OutboundPort))
 	if got := <-answer; got != "outbound" {
@@ -110,10 +111,10 @@ func TestReplacingTheTableKeepsConnectionsAndRemovingItEndsCapture(t *testing.T)
 	pod.serve("outbound", port(sidecar.OutboundPort))
 	peer.serve("peer", ":80")
 	peer.serve("peer", ":1000")
-	must(t, Remove(pod.path()))
-	must(t, pod.do(func() error { return Install(Config{}) }))
+	must.OK(t, Remove(pod.path()))
+	must.OK(t, pod.do(func() error { return Install(Config{}) }))
 	conn, err := program.dial("192.0.2.2:1000")
-	must(t, err)
+	must.OK(t, err)
 	defer conn.Close()
 
 	largest := Config{Namespace: pod.path()}
@@ -124,7 +125,7 @@ func TestReplacingTheTableKeepsConnectionsAndRemovingItEndsCapture(t *testing.T)
 	for i := range MaxNetworks {
 		largest.ExcludeOutboundNetworks = append(largest.ExcludeOutboundNetworks, netip.MustParsePrefix(fmt.Sprintf("2001:db8:%d::/48", i+1)))
 	}
-	must(t, Install(largest))
+	must.OK(t, Install(largest))
 	fmt.Fprintln(conn, "still open")
 	lines := bufio.NewScanner(conn)
 	lines.Scan() // the greeting
@@ -135,7 +136,7 @@ func TestReplacingTheTableKeepsConnectionsAndRemovingItEndsCapture(t *testing.T)
 		t.Errorf("with the new table: got %q", got)
 	}
 	before, _ := Present(pod.path())
-	must(t, Remove(pod.path()))
+	must.OK(t, Remove(pod.path()))
 	if after, err := Present(pod.path()); !before || after || err != nil {
 		t.Errorf("the table is present before Remove: %t, and after: %t, %v", before, after, err)
 	}
@@ -157,8 +158,8 @@ func TestWaitReturnsOnlyOnceTheTableIsThere(t *testing.T) {
 	}
 	done := make(chan error)
 	go func() { done <- wait(time.Minute) }()
-	must(t, Install(Config{Namespace: pod.path()}))
-	must(t, <-done)
+	must.OK(t, Install(Config{Namespace: pod.path()}))
+	must.OK(t, <-done)
 }
 
 func TestInstallNamesTheMissingCapability(t *testing.T) {
@@ -173,26 +174,26 @@ func TestInvalidPacketsGetNoReset(t *testing.T) {
 	t.Parallel()
 	pod, peer := connectedNamespaces(t)
 	var raw net.Conn
-	must(t, peer.do(func() (err error) {
+	must.OK(t, peer.do(func() (err error) {
 		raw, err = net.Dial("ip6:tcp", "2001:db8::1")
 		return err
 	}))
 	defer raw.Close()
 	socket, _ := raw.(*net.IPConn).SyscallConn()
-	socket.Control(func(fd uintptr) { must(t, unix.SetsockoptInt(int(fd), unix.SOL_IPV6, unix.IPV6_CHECKSUM, 16)) })
-	must(t, raw.SetDeadline(time.Now().Add(time.Minute)))
+	socket.Control(func(fd uintptr) { must.OK(t, unix.SetsockoptInt(int(fd), unix.SOL_IPV6, unix.IPV6_CHECKSUM, 16)) })
+	must.OK(t, raw.SetDeadline(time.Now().Add(time.Minute)))
 	const fin, syn = 1, 2
 	firstResetFrom := func() byte {
 		for _, packet := range []struct{ port, flags byte }{{80, fin}, {81, syn}} {
 			_, err := raw.Write([]byte{0: 200, 3: packet.port, 12: 5 << 4, 13: packet.flags, 19: 0})
-			must(t, err)
+			must.OK(t, err)
 		}
 		answers := make([]byte, 100)
 		_, err := raw.Read(answers)
-		must(t, err)
+		must.OK(t, err)
 		return answers[1]
 	}
-	must(t, Install(Config{Namespace: pod.path()}))
+	must.OK(t, Install(Config{Namespace: pod.path()}))
 	if got := firstResetFrom(); got != 81 {
 		t.Errorf("with the table, port %d answered first", got)
 	}
@@ -217,7 +218,7 @@ func TestInstallExemptsOnlyTheConfiguredUser(t *testing.T) {
 	t.Parallel()
 	const user = 1000659999
 	pod, peer := connectedNamespaces(t)
-	must(t, Install(Config{Namespace: pod.path(), User: user}))
+	must.OK(t, Install(Config{Namespace: pod.path(), User: user}))
 	pod.serve("outbound", port(sidecar.OutboundPort))
 	peer.serve("peer", port(80))
 	for from, want := range map[caller]string{{in: pod, user: user}: "peer", {in: pod, user: sidecar.User}: "outbound"} {
@@ -237,9 +238,9 @@ func TestGapsAreVisibleWithoutPrivileges(t *testing.T) {
 			t.Errorf("%+v is never offered", kernel)
 		}
 		pod := newNamespace(t)
-		must(t, install(Config{Namespace: pod.path()}, kernel))
+		must.OK(t, install(Config{Namespace: pod.path()}, kernel))
 		var got []Gap
-		must(t, pod.do(func() (err error) {
+		must.OK(t, pod.do(func() (err error) {
 			if err = dropPrivileges(); err == nil {
 				got, err = Gaps(t.Context())
 			}
@@ -255,9 +256,9 @@ func TestTheRulesForAKernelUseOnlyWhatItHas(t *testing.T) {
 	t.Parallel()
 	for _, kernel := range []features{fallbacks()[0], likeCOS, likeTalos} {
 		pod := newNamespace(t)
-		must(t, install(Config{Namespace: pod.path()}, kernel))
+		must.OK(t, install(Config{Namespace: pod.path()}, kernel))
 		var used features
-		must(t, transact(pod.path(), func(conn *nftables.Conn) error {
+		must.OK(t, transact(pod.path(), func(conn *nftables.Conn) error {
 			chains, err := conn.ListChains()
 			for _, chain := range chains {
 				rules, _ := conn.GetRules(chain.Table, chain) // the library cannot read every expression back

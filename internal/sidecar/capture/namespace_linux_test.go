@@ -18,6 +18,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // namespace is a network namespace that ends with its test.
@@ -47,7 +49,7 @@ func newNamespace(t *testing.T) *namespace {
 	if errors.Is(err, os.ErrPermission) {
 		t.Skip("creating a network namespace requires root")
 	}
-	must(t, err)
+	must.OK(t, err)
 	t.Cleanup(func() { n.file.Close() })
 	n.up("lo")
 	return n
@@ -56,7 +58,7 @@ func newNamespace(t *testing.T) *namespace {
 // connectedNamespaces returns a pod and its peer, which are joined by a veth pair.
 func connectedNamespaces(t *testing.T) (pod, peer *namespace) {
 	pod, peer = newNamespace(t), newNamespace(t)
-	must(t, pod.do(func() error {
+	must.OK(t, pod.do(func() error {
 		return netlink.LinkAdd(&netlink.Veth{
 			LinkAttrs:     netlink.LinkAttrs{Name: "eth0"},
 			PeerName:      "eth0",
@@ -66,13 +68,6 @@ func connectedNamespaces(t *testing.T) (pod, peer *namespace) {
 	pod.up("eth0", "192.0.2.1/24", "2001:db8::1/64")
 	peer.up("eth0", "192.0.2.2/24", "2001:db8::2/64", "192.0.2.130/24", "2001:db8::130/64")
 	return pod, peer
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (n *namespace) path() string { return fmt.Sprintf("/proc/self/fd/%d", n.file.Fd()) }
@@ -87,7 +82,7 @@ func (n *namespace) do(f func() error) error {
 }
 
 func (n *namespace) up(name string, addresses ...string) {
-	must(n.t, n.do(func() error {
+	must.OK(n.t, n.do(func() error {
 		link, err := netlink.LinkByName(name)
 		if err != nil {
 			return err
@@ -106,7 +101,7 @@ func (n *namespace) up(name string, addresses ...string) {
 // serve greets each connection with a name and the original destination, and then echoes.
 func (n *namespace) serve(name, address string) {
 	var listener net.Listener
-	must(n.t, n.do(func() (err error) {
+	must.OK(n.t, n.do(func() (err error) {
 		listener, err = net.Listen("tcp", address)
 		return err
 	}))
@@ -196,7 +191,7 @@ func (c caller) startCall(address string) <-chan string {
 	answer := make(chan string, 1)
 	go func() { answer <- c.call(address) }()
 	for synSent := false; !synSent && len(answer) == 0; time.Sleep(5 * time.Millisecond) {
-		must(c.in.t, c.in.do(func() error {
+		must.OK(c.in.t, c.in.do(func() error {
 			sockets, err := os.ReadFile("/proc/thread-self/net/tcp")
 			synSent = strings.Contains(string(sockets), ":0050 02 ")
 			return err

@@ -12,18 +12,19 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/internal/dataplane/sidecar"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // listenAsSidecar returns a listener whose connections belong to the sidecar's user.
 func (n *namespace) listenAsSidecar(address string) (accept func(within time.Duration) (net.Conn, error)) {
 	var listener net.Listener
-	must(n.t, n.do(func() (err error) {
+	must.OK(n.t, n.do(func() (err error) {
 		listener, err = net.Listen("tcp", address)
 		return err
 	}))
 	n.t.Cleanup(func() { listener.Close() })
 	return func(within time.Duration) (conn net.Conn, err error) {
-		must(n.t, listener.(*net.TCPListener).SetDeadline(time.Now().Add(within)))
+		must.OK(n.t, listener.(*net.TCPListener).SetDeadline(time.Now().Add(within)))
 		err = onOwnThread(func() error {
 			if err := unix.Setfsuid(sidecar.User); err != nil {
 				return err
@@ -52,7 +53,7 @@ func (n *namespace) dialAsSidecarFrom(source net.Addr, address string, ttl int) 
 		})
 	}}
 	var conn net.Conn
-	must(n.t, n.do(func() (err error) {
+	must.OK(n.t, n.do(func() (err error) {
 		if err = unix.Setfsuid(sidecar.User); err == nil {
 			conn, err = dialer.Dial("tcp", address)
 		}
@@ -69,7 +70,7 @@ func inEachFamily(t *testing.T, test func(t *testing.T, pod, peer *namespace, po
 		t.Run(at[0], func(t *testing.T) {
 			t.Parallel()
 			pod, peer := connectedNamespaces(t)
-			must(t, Install(Config{Namespace: pod.path()}))
+			must.OK(t, Install(Config{Namespace: pod.path()}))
 			pod.serve("program", ":80")
 			test(t, pod, peer, at[0], at[1])
 		})
@@ -99,16 +100,16 @@ func TestAnAnnouncedConnectionIsAcceptedWithItsFirstBytes(t *testing.T) {
 					t.Fatalf("TTL %d to %s: expected no connection before the first bytes, found the error %v", c.ttl, c.to, err)
 				}
 				_, err := caller.Write([]byte("hello"))
-				must(t, err)
+				must.OK(t, err)
 			}
 			server, err := c.accept(firstBytesTimeout / 2)
-			must(t, err)
+			must.OK(t, err)
 			// The transfer needs the acknowledgements that were dropped at first.
 			const size = 1 << 20
 			go server.Write(make([]byte, size))
-			must(t, caller.SetDeadline(time.Now().Add(firstBytesTimeout/2)))
+			must.OK(t, caller.SetDeadline(time.Now().Add(firstBytesTimeout/2)))
 			_, err = io.CopyN(io.Discard, caller, size)
-			must(t, err)
+			must.OK(t, err)
 		}
 	})
 }
@@ -122,9 +123,9 @@ func TestTheDataOfAnotherConnectionFromTheSameSourcePortDoesNotEndTheWait(t *tes
 		first := peer.dialAsSidecarFrom(source, podAddress, sidecar.AnnouncingTTL)
 		peer.dialAsSidecarFrom(source, podAddress+"80", sidecar.AnnouncingTTL)
 		_, err := first.Write([]byte("hello"))
-		must(t, err)
+		must.OK(t, err)
 		_, err = accept(firstBytesTimeout / 2)
-		must(t, err)
+		must.OK(t, err)
 		// The second one acknowledges again when the server repeats its answer after a second.
 		if _, err := accept(2 * time.Second); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("expected no second connection before its first bytes, found the error %v", err)
@@ -135,14 +136,14 @@ func TestTheDataOfAnotherConnectionFromTheSameSourcePortDoesNotEndTheWait(t *tes
 func TestAHalfCloseArrivesOnlyAfterTheInspection(t *testing.T) {
 	inEachFamily(t, func(t *testing.T, pod, peer *namespace, podAddress, _ string) {
 		accept := pod.listenAsSidecar(port(sidecar.InboundPort))
-		must(t, peer.dialAsSidecar(podAddress, 64).CloseWrite())
+		must.OK(t, peer.dialAsSidecar(podAddress, 64).CloseWrite())
 		time.Sleep(inspectionTime + inspectionTime/10) // the sidecar is busy
 		accepting := time.Now()
 		server, err := accept(time.Minute)
-		must(t, err)
-		must(t, server.SetDeadline(time.Now().Add(time.Minute)))
+		must.OK(t, err)
+		must.OK(t, server.SetDeadline(time.Now().Add(time.Minute)))
 		_, err = io.ReadAll(server)
-		must(t, err)
+		must.OK(t, err)
 		if took := time.Since(accepting); took < inspectionTime || took > acceptTimeout {
 			t.Errorf("expected the end between %v and %v after the connection was accepted, found %v", inspectionTime, acceptTimeout, took)
 		}

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // nft runs a script in the namespace, and returns its output.
@@ -15,7 +17,7 @@ func (n *namespace) nft(script string) string {
 		n.t.Skip("nft is not installed")
 	}
 	var out []byte
-	must(n.t, n.do(func() (err error) {
+	must.OK(n.t, n.do(func() (err error) {
 		cmd := exec.Command("nft", "-f", "-")
 		cmd.Stdin = strings.NewReader(script + "\n")
 		if out, err = cmd.CombinedOutput(); err != nil {
@@ -51,7 +53,7 @@ func captureProgram(n *namespace) (c *ProgramCapture, install func()) {
 	}
 	c = &ProgramCapture{}
 	n.t.Cleanup(c.Close)
-	install = func() { must(n.t, n.do(func() error { return c.Install(p) })) }
+	install = func() { must.OK(n.t, n.do(func() error { return c.Install(p) })) }
 	install()
 	return c, install
 }
@@ -71,7 +73,7 @@ func TestASavedRulesetLoadsAfterABootAndWhileTheProgramRuns(t *testing.T) {
 func TestOneTableSurvivesTheFirewallAndTheOtherSurvivesTheProcess(t *testing.T) {
 	n, c, install := capturedProgram(t)
 	intact := func() (yes bool) {
-		must(t, n.do(func() (err error) {
+		must.OK(t, n.do(func() (err error) {
 			yes, err = c.Intact()
 			return err
 		}))

@@ -11,27 +11,28 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/dataplane/sidecar"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestAHalfClosedCallOutlastsTheKernelsTimeout(t *testing.T) {
 	t.Parallel()
 	pod, _ := connectedNamespaces(t)
-	must(t, Install(Config{Namespace: pod.path()}))
-	must(t, pod.do(func() error {
+	must.OK(t, Install(Config{Namespace: pod.path()}))
+	must.OK(t, pod.do(func() error {
 		return os.WriteFile("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait", []byte("1"), 0)
 	}))
 	accept := pod.listenAsSidecar(port(sidecar.OutboundPort))
 	program, err := caller{in: pod, user: 1000}.dial("192.0.2.2:80")
-	must(t, err)
+	must.OK(t, err)
 	defer program.Close()
 	envoy, err := accept(time.Minute)
-	must(t, err)
-	must(t, program.(*net.TCPConn).CloseWrite())
+	must.OK(t, err)
+	must.OK(t, program.(*net.TCPConn).CloseWrite())
 	time.Sleep(1500 * time.Millisecond)
 	fmt.Fprint(envoy, "late")
-	must(t, program.SetDeadline(time.Now().Add(10*time.Second)))
+	must.OK(t, program.SetDeadline(time.Now().Add(10*time.Second)))
 	_, err = io.ReadFull(program, make([]byte, len("late")))
-	must(t, err)
+	must.OK(t, err)
 }
 
 const reusedPort = 40000
@@ -40,18 +41,18 @@ const reusedPort = 40000
 func (c caller) getReset(server *namespace, address string) {
 	t := server.t
 	var listener net.Listener
-	must(t, server.do(func() (err error) {
+	must.OK(t, server.do(func() (err error) {
 		listener, err = net.Listen("tcp", address)
 		return err
 	}))
 	defer listener.Close()
 	conn, err := c.dialFrom(reusedPort, address)
-	must(t, err)
+	must.OK(t, err)
 	defer conn.Close()
 	accepted, err := listener.Accept()
-	must(t, err)
-	must(t, accepted.(*net.TCPConn).SetLinger(0))
-	must(t, accepted.Close())
+	must.OK(t, err)
+	must.OK(t, accepted.(*net.TCPConn).SetLinger(0))
+	must.OK(t, accepted.Close())
 	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 		t.Fatalf("expected a reset, got %v", err)
 	}
@@ -61,7 +62,7 @@ func TestACallFromTheSourcePortOfAResetConnectionIsCaptured(t *testing.T) {
 	t.Parallel()
 	const address = "192.0.2.2:80"
 	pod, peer := connectedNamespaces(t)
-	must(t, Install(Config{Namespace: pod.path()}))
+	must.OK(t, Install(Config{Namespace: pod.path()}))
 	caller{in: pod, user: sidecar.User}.getReset(peer, address)
 	pod.serve("outbound", port(sidecar.OutboundPort))
 	peer.serve("peer", address)
@@ -88,18 +89,18 @@ func TestAConnectionInTimeWaitDoesNotLetACallerAroundTheSidecar(t *testing.T) {
 	const address = "[2001:db8::1]:8080"
 	machine, peer := connectedNamespaces(t)
 	var listener net.Listener
-	must(t, machine.do(func() (err error) {
+	must.OK(t, machine.do(func() (err error) {
 		listener, err = net.Listen("tcp", address)
 		return err
 	}))
 	remote := caller{in: peer}
 	conn, err := remote.dialFrom(reusedPort, address)
-	must(t, err)
+	must.OK(t, err)
 	accepted, err := listener.Accept()
-	must(t, err)
-	must(t, errors.Join(accepted.Close(), listener.Close()))
+	must.OK(t, err)
+	must.OK(t, errors.Join(accepted.Close(), listener.Close()))
 	_, err = io.ReadAll(conn)
-	must(t, errors.Join(err, conn.Close()))
+	must.OK(t, errors.Join(err, conn.Close()))
 
 	captureProgram(machine)
 	machine.serve("program", address)
@@ -111,7 +112,7 @@ func TestAConnectionInTimeWaitDoesNotLetACallerAroundTheSidecar(t *testing.T) {
 func TestTheUntrackedConnectionsOfAPodWaitUntilTheyCanBeCaptured(t *testing.T) {
 	t.Parallel()
 	pod, peer := connectedNamespaces(t)
-	must(t, Install(Config{Namespace: pod.path(), ExcludeInboundPorts: []uint16{81}, ExcludeOutboundPorts: []uint16{81}}))
+	must.OK(t, Install(Config{Namespace: pod.path(), ExcludeInboundPorts: []uint16{81}, ExcludeOutboundPorts: []uint16{81}}))
 	pod.serve("outbound", port(sidecar.OutboundPort))
 	pod.serve("inbound", port(sidecar.InboundPort))
 	for _, number := range []int{80, 81} {

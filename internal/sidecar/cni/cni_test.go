@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/internal/sidecar/capture"
+	"github.com/federator/federator/internal/test/must"
 )
 
 const (
@@ -19,31 +20,24 @@ const (
 	otherUID    = "0a1b2c3d-0000-4000-8000-000000000002"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func write(t testing.TB, path, content string) {
 	t.Helper()
-	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	must(t, os.WriteFile(path, []byte(content), 0o644))
+	must.OK(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	must.OK(t, os.WriteFile(path, []byte(content), 0o644))
 }
 
 func read(t testing.TB, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	must(t, err)
+	must.OK(t, err)
 	return string(text)
 }
 
 func TestThePluginCapturesOnlyNotedPodsAndFailsNoOthers(t *testing.T) {
 	const result = `{"cniVersion":"1.0.0","ips":[{"address":"10.0.0.2/24"}]}`
 	dir := notes(t.TempDir())
-	must(t, dir.sync(map[string]capture.Config{otherUID: {}}))
-	must(t, dir.sync(map[string]capture.Config{injectedUID: {ExcludeInboundPorts: []uint16{25}}}))
+	must.OK(t, dir.sync(map[string]capture.Config{otherUID: {}}))
+	must.OK(t, dir.sync(map[string]capture.Config{injectedUID: {ExcludeInboundPorts: []uint16{25}}}))
 	for _, c := range []struct {
 		command, uid string
 		notes        notes
@@ -95,7 +89,7 @@ func TestThePluginJoinsTheActiveChainOnceAndLeavesItAsItWas(t *testing.T) {
 	write(t, c.binaryDir+"/"+PluginName, "an older release")
 	for range 2 { // the network plugin rewrites its file when it restarts
 		write(t, path, networkConfig)
-		must(t, errors.Join(c.join(), c.join()))
+		must.OK(t, errors.Join(c.join(), c.join()))
 		if text := read(t, path); strings.Count(text, PluginName) != 1 || strings.Index(text, PluginName) < strings.Index(text, "ptp") {
 			t.Errorf("want the plugin once, after the network's: %s", text)
 		}
@@ -103,11 +97,11 @@ func TestThePluginJoinsTheActiveChainOnceAndLeavesItAsItWas(t *testing.T) {
 	if read(t, c.binaryDir+"/"+PluginName) != "this release" || read(t, c.configDir+"/20-unused.conflist") != networkConfig {
 		t.Error("want the new program, and the unused configuration unchanged")
 	}
-	must(t, c.leave())
+	must.OK(t, c.leave())
 	decode := func(text string) (value any) {
 		decoder := json.NewDecoder(strings.NewReader(text))
 		decoder.UseNumber()
-		must(t, decoder.Decode(&value))
+		must.OK(t, decoder.Decode(&value))
 		return value
 	}
 	if diff := cmp.Diff(decode(networkConfig), decode(read(t, path))); diff != "" {
@@ -159,7 +153,7 @@ func TestAgentsAreFoundByTheirCgroupAndCommand(t *testing.T) {
 		write(t, filepath.Join(proc, pid, "cmdline"), process[1])
 	}
 	got, err := agents(proc)
-	must(t, err)
+	must.OK(t, err)
 	if diff := cmp.Diff(map[string]string{injectedUID: proc + "/10", otherUID: proc + "/13"}, got); diff != "" {
 		t.Error(diff)
 	}

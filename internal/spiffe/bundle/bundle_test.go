@@ -14,50 +14,44 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func sample(sequence uint64) Bundle {
-	root := must(identity.NewRoot("partner.example", time.Now())).Certificate
-	return Bundle{Sequence: sequence, Refresh: time.Minute, Roots: []*x509.Certificate{root}, JWTKeys: []JWTKey{{"one", must(identity.NewKey()).Public()}}}
+	root := must.Get(identity.NewRoot("partner.example", time.Now())).Certificate
+	return Bundle{Sequence: sequence, Refresh: time.Minute, Roots: []*x509.Certificate{root}, JWTKeys: []JWTKey{{"one", must.Get(identity.NewKey()).Public()}}}
 }
 
 func TestTheFormatIsSPIFFEs(t *testing.T) {
 	b := sample(7)
-	text := must(b.MarshalJSON())
-	theirs := must(spiffebundle.Parse(spiffeid.RequireTrustDomainFromString("partner.example"), text))
+	text := must.Get(b.MarshalJSON())
+	theirs := must.Get(spiffebundle.Parse(spiffeid.RequireTrustDomainFromString("partner.example"), text))
 	sequence, _ := theirs.SequenceNumber()
 	hint, _ := theirs.RefreshHint()
 	if sequence != 7 || hint != time.Minute || !theirs.HasX509Authority(b.Roots[0]) || !theirs.HasJWTAuthority("one") {
 		t.Errorf("go-spiffe reads something else of %s", text)
 	}
-	if again := must(must(Parse(must(theirs.Marshal()))).MarshalJSON()); !bytes.Equal(again, text) {
+	if again := must.Get(must.Get(Parse(must.Get(theirs.Marshal()))).MarshalJSON()); !bytes.Equal(again, text) {
 		t.Errorf("expected %s back, found %s", text, again)
 	}
 	var d document[map[string]any]
 	if err := json.Unmarshal(text, &d); err != nil || d.Keys[1]["use"] != "x509-svid" || d.Keys[1]["kid"] != nil || len(d.Keys[1]["x5c"].([]any)) != 1 {
 		t.Errorf("expected a root without a kid and with one x5c, found %s", text)
 	}
-	if text := string(must(b.JWKS())); strings.Contains(text, "x509") || !strings.Contains(text, `"use":"jwt-svid"`) {
+	if text := string(must.Get(b.JWKS())); strings.Contains(text, "x509") || !strings.Contains(text, `"use":"jwt-svid"`) {
 		t.Errorf("expected JWT keys alone, found %s", text)
 	}
-	if text := string(must(b.OpenIDKeys())); strings.Contains(text, "svid") || !strings.Contains(text, `"use":"sig"`) || !strings.Contains(text, `"alg":"RS256"`) {
+	if text := string(must.Get(b.OpenIDKeys())); strings.Contains(text, "svid") || !strings.Contains(text, `"use":"sig"`) || !strings.Contains(text, `"alg":"RS256"`) {
 		t.Errorf("expected use and alg as OpenID has them, found %s", text)
 	}
-	if text := string(must(Bundle{}.MarshalJSON())); text != `{"keys":[]}` {
+	if text := string(must.Get(Bundle{}.MarshalJSON())); text != `{"keys":[]}` {
 		t.Errorf("expected an empty list, found %s", text)
 	}
 }
 
 func TestWhatIsSkippedAndWhatIsRefused(t *testing.T) {
 	var d document[json.RawMessage]
-	if err := json.Unmarshal(must(sample(1).MarshalJSON()), &d); err != nil {
+	if err := json.Unmarshal(must.Get(sample(1).MarshalJSON()), &d); err != nil {
 		t.Fatal(err)
 	}
 	jwt, root := string(d.Keys[0]), string(d.Keys[1])
@@ -84,13 +78,13 @@ func TestWhatIsSkippedAndWhatIsRefused(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add(must(sample(1).MarshalJSON()))
+	f.Add(must.Get(sample(1).MarshalJSON()))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		b, err := Parse(file)
 		if err != nil {
 			return
 		}
-		if text, err := b.MarshalJSON(); err == nil && !bytes.Equal(must(must(Parse(text)).MarshalJSON()), text) {
+		if text, err := b.MarshalJSON(); err == nil && !bytes.Equal(must.Get(must.Get(Parse(text)).MarshalJSON()), text) {
 			t.Errorf("%s is not read back as it was written", text)
 		}
 	})
@@ -99,7 +93,7 @@ func FuzzParse(f *testing.F) {
 func TestWorkloadsGetTheNewestBundleOfAnyRegion(t *testing.T) {
 	version, now := catalog.ObjectVersion{Generation: 2}, time.Now()
 	object := func(key catalog.ObjectKey, spec any) *catalog.Object {
-		return &catalog.Object{ObjectKey: key, Version: version, Spec: must(json.Marshal(spec))}
+		return &catalog.Object{ObjectKey: key, Version: version, Spec: must.Get(json.Marshal(spec))}
 	}
 	fetched := func(sequence uint64, at time.Time) Fetched {
 		return Fetched{For: version, Bundle: new(sample(sequence)), At: at}

@@ -13,13 +13,14 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // endpoint serves a bundle, with a certificate of the web unless it is given another.
 func endpoint(t *testing.T, certificates ...tls.Certificate) *httptest.Server {
 	mux := http.NewServeMux()
 	s := httptest.NewUnstartedServer(mux)
-	mux.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(must(sample(3).MarshalJSON())) })
+	mux.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(must.Get(sample(3).MarshalJSON())) })
 	mux.HandleFunc("/huge", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 2*MaxDocument)) })
 	mux.Handle("/moved", http.RedirectHandler("/", http.StatusTemporaryRedirect))
 	mux.Handle("/loop", http.RedirectHandler("/loop", http.StatusTemporaryRedirect))
@@ -31,10 +32,10 @@ func endpoint(t *testing.T, certificates ...tls.Certificate) *httptest.Server {
 }
 
 func TestAnEndpointIsProvenByItsProfile(t *testing.T) {
-	root := must(identity.NewRoot("partner.example", time.Now()))
-	ca := must(root.TestCA(time.Now()))
-	key := must(identity.NewKey())
-	web, spiffe := endpoint(t), endpoint(t, tls.Certificate{Certificate: must(ca.SignBundleEndpoint(key.Public(), time.Now()))[:2], PrivateKey: key})
+	root := must.Get(identity.NewRoot("partner.example", time.Now()))
+	ca := must.Get(root.TestCA(time.Now()))
+	key := must.Get(identity.NewKey())
+	web, spiffe := endpoint(t), endpoint(t, tls.Certificate{Certificate: must.Get(ca.SignBundleEndpoint(key.Public(), time.Now()))[:2], PrivateKey: key})
 	webRoots := [][]byte{web.Certificate().Raw}
 	known := map[string]Bundle{"partner.example": {Roots: []*x509.Certificate{root.Certificate}}, "other.example": sample(1)}
 	for _, c := range []struct {

@@ -10,28 +10,22 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func TestOnlyAWorkloadsOwnKeyProvesItsRequest(t *testing.T) {
-	now, key := time.Now(), must(identity.NewKey())
-	root := must(identity.NewRoot("acme.example", now))
-	ca, unlisted := must(root.TestCA(now)), must(root.TestCA(now))
+	now, key := time.Now(), must.Get(identity.NewKey())
+	root := must.Get(identity.NewRoot("acme.example", now))
+	ca, unlisted := must.Get(root.TestCA(now)), must.Get(root.TestCA(now))
 	trust := identity.NewVerifier("acme.example", root.Certificate)
-	must(trust.Update(must(root.SignList(identity.List{
+	must.Get(trust.Update(must.Get(root.SignList(identity.List{
 		TrustDomain: "acme.example", Sequence: 1, Roots: [][]byte{root.Certificate.Raw}, Intermediates: []identity.ListedIntermediate{{Region: "test", Epoch: 1, KeyID: ca.KeyID()}},
 	}))))
 	workload := identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: key.Public()}
-	web := Holder{must(ca.SignWorkload(workload, now)), key}
+	web := Holder{must.Get(ca.SignWorkload(workload, now)), key}
 	ask := func(h Holder, at time.Time, change func(*pb.IssueJWTRequest)) *pb.IssueJWTRequest {
-		r := must(h.AskToken([]string{"ab", "c"}, time.Minute, at))
+		r := must.Get(h.AskToken([]string{"ab", "c"}, time.Minute, at))
 		change(r)
 		return r
 	}
@@ -41,15 +35,15 @@ func TestOnlyAWorkloadsOwnKeyProvesItsRequest(t *testing.T) {
 		want    string
 	}{
 		"its own":           {ask(web, now, same), "/ns/shop/sa/web <nil>"},
-		"another key":       {ask(Holder{web.Chain, must(identity.NewKey())}, now, same), "signature"},
+		"another key":       {ask(Holder{web.Chain, must.Get(identity.NewKey())}, now, same), "signature"},
 		"another audience":  {ask(web, now, func(r *pb.IssueJWTRequest) { r.Audience = []string{"a", "bc"} }), "signature"},
 		"a longer life":     {ask(web, now, func(r *pb.IssueJWTRequest) { r.Ttl = durationpb.New(time.Hour) }), "signature"},
-		"one for bundles":   {ask(web, now, func(r *pb.IssueJWTRequest) { r.Proof = must(web.AskBundles("", now)).GetProof() }), "signature"},
+		"one for bundles":   {ask(web, now, func(r *pb.IssueJWTRequest) { r.Proof = must.Get(web.AskBundles("", now)).GetProof() }), "signature"},
 		"an old one":        {ask(web, now.Add(-time.Hour), same), "clocks"},
 		"an old one, dated": {ask(web, now.Add(-time.Hour), func(r *pb.IssueJWTRequest) { r.Proof.Time = timestamppb.New(now) }), "signature"},
 		"no proof":          {&pb.IssueJWTRequest{}, "chain of 0"},
-		"an unlisted CA":    {ask(Holder{must(unlisted.SignWorkload(workload, now)), key}, now, same), "not in the trust list"},
-		"an operator":       {ask(Holder{must(ca.SignOperator(identity.OperatorRequest{Name: "jo", PublicKey: key.Public()}, now)), key}, now, same), "expected a workload"},
+		"an unlisted CA":    {ask(Holder{must.Get(unlisted.SignWorkload(workload, now)), key}, now, same), "not in the trust list"},
+		"an operator":       {ask(Holder{must.Get(ca.SignOperator(identity.OperatorRequest{Name: "jo", PublicKey: key.Public()}, now)), key}, now, same), "expected a workload"},
 	} {
 		id, _, err := Prove(trust, c.request.GetProof(), c.request, now)
 		if got := fmt.Sprint(id, " ", err); !strings.Contains(got, c.want) {

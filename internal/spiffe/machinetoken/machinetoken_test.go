@@ -11,20 +11,14 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
 )
 
-func ok(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestAScopeAllowsOnlyItsServicesClusterAndAddresses(t *testing.T) {
 	scope, err := ParseScope([]string{"shop/checkout", "jobs/*"}, "west-1", []string{"10.1.0.0/16", "192.0.2.7", "2001:db8::/48"})
-	ok(t, err)
+	must.OK(t, err)
 	for _, tt := range []struct {
 		scope                     Scope
 		service, cluster, address string
@@ -41,7 +35,7 @@ func TestAScopeAllowsOnlyItsServicesClusterAndAddresses(t *testing.T) {
 		{Scope{}, "shop/checkout", "", "10.1.0.1", "no permission to register"},
 	} {
 		service, err := catalog.ParseServiceName(tt.service)
-		ok(t, err)
+		must.OK(t, err)
 		err = tt.scope.Allows(tt.cluster, service, netip.MustParseAddr(tt.address))
 		if tt.refusal == "" && err != nil || tt.refusal != "" && (!errors.Is(err, ErrNotAllowed) || !strings.Contains(err.Error(), tt.refusal)) {
 			t.Errorf("%s in %s at %s: expected the refusal %q, found %v", tt.service, tt.cluster, tt.address, tt.refusal, err)
@@ -67,13 +61,13 @@ func TestAnAmbiguousScopeIsRefused(t *testing.T) {
 func TestATicketAdmitsOnlyItsKeyToItsToken(t *testing.T) {
 	secret, mine, other := token.Secret{1}, identity.KeyID{1}, identity.KeyID{2}
 	group, err := NewGroup(rand.Reader, secret, 5)
-	ok(t, err)
+	must.OK(t, err)
 	sameSecret, err := NewGroup(rand.Reader, secret, 5)
-	ok(t, err)
+	must.OK(t, err)
 	text, err := json.Marshal(Record{Group: group})
-	ok(t, err)
+	must.OK(t, err)
 	var stored Record
-	ok(t, json.Unmarshal(text, &stored))
+	must.OK(t, json.Unmarshal(text, &stored))
 
 	if !stored.Admits(mine, group.Ticket(secret, mine)) {
 		t.Error("expected the ticket to admit its key")
@@ -97,9 +91,9 @@ func TestATicketAdmitsOnlyItsKeyToItsToken(t *testing.T) {
 func TestATokenWithoutAScopeIsStoredAsBefore(t *testing.T) {
 	machine := token.Machine{Workload: "shop/db", SecretHash: []byte{1}}
 	before, err := json.Marshal(machine)
-	ok(t, err)
+	must.OK(t, err)
 	now, err := json.Marshal(Record{Machine: machine})
-	ok(t, err)
+	must.OK(t, err)
 	if !bytes.Equal(before, now) {
 		t.Errorf("expected %s, found %s", before, now)
 	}
@@ -107,10 +101,10 @@ func TestATokenWithoutAScopeIsStoredAsBefore(t *testing.T) {
 
 func TestAProofHoldsOnlyForItsChallengeAndToken(t *testing.T) {
 	key, err := identity.NewKey()
-	ok(t, err)
+	must.OK(t, err)
 	challenge := []byte("0123456789abcdef")
 	proof, err := Prove(enroll.Machine{TokenID: "00000000000000aa", Key: key}, challenge)
-	ok(t, err)
+	must.OK(t, err)
 	if id, err := proof.Verify(challenge); err != nil || id != identity.SPKIKeyID(proof.Key) {
 		t.Fatalf("expected the machine's key, found %v, %v", id, err)
 	}

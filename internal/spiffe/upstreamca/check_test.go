@@ -13,20 +13,14 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/test/must"
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // answer is a company's root, its issuing CA and our root beneath, after a change of the one at a depth.
 func answer(key crypto.Signer, depth int, change func(*x509.Certificate)) (chain [][]byte) {
 	var parent *x509.Certificate
 	var signer crypto.Signer
-	for i, own := range []crypto.Signer{must(identity.NewKey()), must(identity.NewKey()), key} {
+	for i, own := range []crypto.Signer{must.Get(identity.NewKey()), must.Get(identity.NewKey()), key} {
 		template := caTemplate(-1, 365*brief.Day, time.Now())
 		template.Subject, template.SubjectKeyId = pkix.Name{CommonName: fmt.Sprint("Company ", i)}, []byte{byte(i + 1)}
 		if i == depth {
@@ -35,14 +29,14 @@ func answer(key crypto.Signer, depth int, change func(*x509.Certificate)) (chain
 		if i == 0 {
 			parent, signer = template, own
 		}
-		chain = append(chain, must(x509.CreateCertificate(rand.Reader, template, parent, own.Public(), signer)))
+		chain = append(chain, must.Get(x509.CreateCertificate(rand.Reader, template, parent, own.Public(), signer)))
 		parent, signer = template, own
 	}
 	return chain
 }
 
 func TestAnswersThatCannotWorkAreRefusedByName(t *testing.T) {
-	key := must(identity.NewKey())
+	key := must.Get(identity.NewKey())
 	good := answer(key, -1, nil)
 	pathLength := func(n int) func(*x509.Certificate) {
 		return func(c *x509.Certificate) { c.MaxPathLen, c.MaxPathLenZero = n, n == 0 }
@@ -53,7 +47,7 @@ func TestAnswersThatCannotWorkAreRefusedByName(t *testing.T) {
 		want  string
 	}{
 		"good":                   {good, "<nil>"},
-		"twice, with a stranger": {slices.Concat(good, good, answer(must(identity.NewKey()), -1, nil)), "<nil>"},
+		"twice, with a stranger": {slices.Concat(good, good, answer(must.Get(identity.NewKey()), -1, nil)), "<nil>"},
 		"path length 1":          {answer(key, 2, pathLength(1)), "<nil>"},
 		"path length 0":          {answer(key, 2, pathLength(0)), `2": expected a path length of 1 or more, found 0`},
 		"path length 1 above":    {answer(key, 1, pathLength(1)), `1": expected a path length of 2`},
@@ -68,7 +62,7 @@ func TestAnswersThatCannotWorkAreRefusedByName(t *testing.T) {
 		"without its parents":    {good[2:], `found no "CN=Company 1"`},
 		"without the top":        {good[1:], `found no "CN=Company 0"`},
 		"parents of that name":   {append(answer(key, -1, nil)[:2], good[2]), `found no "CN=Company 1"`},
-		"another key's":          {answer(must(identity.NewKey()), -1, nil), "found only other keys"},
+		"another key's":          {answer(must.Get(identity.NewKey()), -1, nil), "found only other keys"},
 		"too many":               {slices.Repeat(good, 6), "at most 16"},
 	} {
 		if _, _, err := checkFirst("acme.example", key, c.chain, time.Hour, time.Now()); !strings.Contains(fmt.Sprint(err), c.want) {
@@ -78,7 +72,7 @@ func TestAnswersThatCannotWorkAreRefusedByName(t *testing.T) {
 }
 
 func TestTheChainEndsWithItsFirstCertificateToEnd(t *testing.T) {
-	key, end := must(identity.NewKey()), time.Now().Add(30*brief.Day).Truncate(time.Second)
+	key, end := must.Get(identity.NewKey()), time.Now().Add(30*brief.Day).Truncate(time.Second)
 	given := answer(key, 0, func(c *x509.Certificate) { c.NotAfter = end })
 	root, second, err := checkFirst("acme.example", key, given, time.Hour, time.Now())
 	if err != nil || !second.NotAfter.Equal(end) || len(second.Chain) != 2 || root.Certificate.Subject.CommonName != "Company 2" || root.Certificate.SubjectKeyId[0] != 3 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/test/must"
 )
 
 const prod = "prod.acme.example"
@@ -104,10 +105,10 @@ func generalSubtree(form, value string) subtree {
 	case "dirName":
 		kind, text, _ := strings.Cut(value, "=")
 		oid := map[string]asn1.ObjectIdentifier{"O": {2, 5, 4, 10}, "OU": oidUnit, "CN": oidCommonName}[kind]
-		base.Tag, base.IsCompound, base.Bytes = formDirectory, true, must(asn1.Marshal(pkix.RDNSequence{{{Type: oid, Value: text}}}))
+		base.Tag, base.IsCompound, base.Bytes = formDirectory, true, must.Get(asn1.Marshal(pkix.RDNSequence{{{Type: oid, Value: text}}}))
 	case "otherName": // a user principal name, as Active Directory has them
-		oid := must(asn1.Marshal(asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 311, 20, 2, 3}))
-		base.IsCompound, base.Bytes = true, append(oid, must(asn1.MarshalWithParams(value, "explicit,tag:0,utf8"))...)
+		oid := must.Get(asn1.Marshal(asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 311, 20, 2, 3}))
+		base.IsCompound, base.Bytes = true, append(oid, must.Get(asn1.MarshalWithParams(value, "explicit,tag:0,utf8"))...)
 	case "registeredID":
 		base.Tag, base.Bytes = 8, []byte{42, 3}
 	default:
@@ -128,7 +129,7 @@ func constrain(template *x509.Certificate, text string) {
 		}
 	}
 	if text != "" {
-		template.ExtraExtensions = []pkix.Extension{{Id: oidNameConstraints, Critical: critical, Value: must(asn1.Marshal(all))}}
+		template.ExtraExtensions = []pkix.Extension{{Id: oidNameConstraints, Critical: critical, Value: must.Get(asn1.Marshal(all))}}
 	}
 }
 
@@ -136,7 +137,7 @@ func constrain(template *x509.Certificate, text string) {
 type company []crypto.Signer
 
 func newCompany() company {
-	return company{must(identity.NewKey()), must(identity.NewKey()), must(identity.NewKey())}
+	return company{must.Get(identity.NewKey()), must.Get(identity.NewKey()), must.Get(identity.NewKey())}
 }
 
 // certify returns the chain of a key from the top down, with constraints by CA.
@@ -152,8 +153,8 @@ func (c company) certify(key crypto.Signer, constraints map[int]string) (chain [
 		if constrain(template, constraints[i]); i == top {
 			parent = template
 		}
-		chain = append(chain, must(x509.CreateCertificate(rand.Reader, template, parent, own.Public(), c[max(i-1, 0)])))
-		parent = must(x509.ParseCertificate(chain[i]))
+		chain = append(chain, must.Get(x509.CreateCertificate(rand.Reader, template, parent, own.Public(), c[max(i-1, 0)])))
+		parent = must.Get(x509.ParseCertificate(chain[i]))
 	}
 	return chain
 }
@@ -173,7 +174,7 @@ func eachConstrainedChain(key crypto.Signer, verifyTestChain func(name string, c
 }
 
 func TestNameConstraintsThatAVerifierRejectsAreRefused(t *testing.T) {
-	key := must(identity.NewKey())
+	key := must.Get(identity.NewKey())
 	eachConstrainedChain(key, func(name string, c constraintCase, chain [][]byte) {
 		if _, _, err := checkFirst(c.trustDomain, key, chain, time.Hour, time.Now()); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: expected %q, found %v", name, c.want, err)
@@ -182,10 +183,10 @@ func TestNameConstraintsThatAVerifierRejectsAreRefused(t *testing.T) {
 }
 
 func TestAnImportedChainKeepsRenewingWithAWarning(t *testing.T) {
-	key := must(identity.NewKey())
+	key := must.Get(identity.NewKey())
 	for at := top; at <= ourRoot; at++ {
 		acme, constraints := newCompany(), map[int]string{at: "+DNS:company.example"}
-		old := acme.certify(must(identity.NewKey()), constraints)
+		old := acme.certify(must.Get(identity.NewKey()), constraints)
 		inUse := &identity.Upstream{Chain: [][]byte{old[ourRoot], old[issuingCA], old[policyCA]}}
 		if warning := Warning(prod, inUse); at != top && !strings.Contains(warning, "company.example") {
 			t.Errorf("depth %d: expected a warning about the stored chain, found %q", at, warning)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/pemfile"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func openssl(dir, args string) error {
@@ -29,10 +30,10 @@ func TestAnUnsupportedSignatureIsNotCalledAMissingParent(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("needs OpenSSL")
 	}
-	dir, key := t.TempDir(), must(identity.NewKey())
-	request := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: must(identity.NewRootRequest(prod, key))})
+	dir, key := t.TempDir(), must.Get(identity.NewKey())
+	request := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: must.Get(identity.NewRootRequest(prod, key))})
 	const pss, ca = "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:", "basicConstraints=critical,CA:TRUE\nkeyUsage=keyCertSign\n"
-	must(0, errors.Join(
+	must.Get(0, errors.Join(
 		os.WriteFile(filepath.Join(dir, "root.csr"), request, 0o600), os.WriteFile(filepath.Join(dir, "ca.ext"), []byte(ca), 0o600),
 		os.WriteFile(filepath.Join(dir, "odd.ext"), []byte(ca+"1.2.3.4=critical,ASN1:NULL\n"), 0o600),
 		// Nobody verifies the signature of the top certificate, so its parameters do not matter.
@@ -48,10 +49,10 @@ func TestAnUnsupportedSignatureIsNotCalledAMissingParent(t *testing.T) {
 		{"rsa", "-sha224", "the algorithm 1.2.840.113549.1.1.14"},
 		{"rsa", "-extfile odd.ext", "critical extension 1.2.3.4"},
 	} {
-		must(0, openssl(dir, fmt.Sprintf("x509 -req -in root.csr -days 30 -out root.pem -CA %s.pem -CAkey %[1]s.key -extfile ca.ext %s", tt.by, tt.options)))
+		must.Get(0, openssl(dir, fmt.Sprintf("x509 -req -in root.csr -days 30 -out root.pem -CA %s.pem -CAkey %[1]s.key -extfile ca.ext %s", tt.by, tt.options)))
 		var chain []*x509.Certificate
 		for _, name := range []string{"root", tt.by} {
-			chain = append(chain, must(pemfile.Certificates(must(os.ReadFile(filepath.Join(dir, name+".pem")))))...)
+			chain = append(chain, must.Get(pemfile.Certificates(must.Get(os.ReadFile(filepath.Join(dir, name+".pem")))))...)
 		}
 		if _, _, err := checkFirst(prod, key, identity.DER(chain), time.Hour, time.Now()); !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s: expected %q, found %v", tt.options, tt.want, err)

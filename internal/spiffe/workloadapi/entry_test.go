@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestAnEntryMatchesWhoIsInEachOfItsLists(t *testing.T) {
-	program := must(filepath.EvalSymlinks(must(os.Executable())))
+	program := must.Get(filepath.EvalSymlinks(must.Get(os.Executable())))
 	link := filepath.Join(t.TempDir(), "link")
-	ok(t, os.Symlink(program, link))
+	must.OK(t, os.Symlink(program, link))
 	for spec, want := range map[string]bool{
 		"users: [root]":                         true,
 		"users: [7, 0], groups: [5]":            true,
@@ -24,7 +26,7 @@ func TestAnEntryMatchesWhoIsInEachOfItsLists(t *testing.T) {
 		"users: [7], paths: [" + program + "]":  false,
 	} {
 		entries, err := ParseEntries([]byte("\ufeffkind: Workload\r\nname: shop/web\r\nspec: {" + spec + "}"))
-		if ok(t, err); entries[0].matches(caller{uid: 0, gid: 5, program: program}) != want {
+		if must.OK(t, err); entries[0].matches(caller{uid: 0, gid: 5, program: program}) != want {
 			t.Errorf("%s: expected %t", spec, want)
 		}
 	}

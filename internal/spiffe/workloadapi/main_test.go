@@ -21,26 +21,13 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/svid"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
 const trustDomain = "acme.example"
-
-func ok(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 func mine(account string) Entry {
 	return Entry{Namespace: "shop", Account: account, UIDs: []int{os.Geteuid()}, GIDs: []int{os.Getegid()}}
@@ -64,43 +51,43 @@ type served struct {
 }
 
 func serve(t *testing.T, entries ...Entry) *served {
-	dir := must(os.MkdirTemp("", "w")) // that of the test is too long for a socket
+	dir := must.Get(os.MkdirTemp("", "w")) // that of the test is too long for a socket
 	s := &served{T: t, replicas: &replicas{}, path: dir + "/new/s"}
 	s.server = New(trustDomain, entries, s.replicas.agent(), slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.server.Serve(ctx, s.path) }()
-	s.stop = sync.OnceFunc(func() { cancel(); ok(t, <-done) })
+	s.stop = sync.OnceFunc(func() { cancel(); must.OK(t, <-done) })
 	s.newRoot()
 	for _, e := range entries {
 		s.issue(e.Account, time.Now())
 	}
-	s.conn = must(grpc.NewClient("unix:"+s.path, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.WaitForReady(true))))
+	s.conn = must.Get(grpc.NewClient("unix:"+s.path, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.WaitForReady(true))))
 	s.ctx = metadata.AppendToOutgoingContext(t.Context(), header, "true")
-	t.Cleanup(func() { s.stop(); ok(t, errors.Join(s.conn.Close(), os.RemoveAll(dir))) })
+	t.Cleanup(func() { s.stop(); must.OK(t, errors.Join(s.conn.Close(), os.RemoveAll(dir))) })
 	return s
 }
 
 func (s *served) newRoot() {
 	founded := time.Now().Add(-24 * time.Hour)
-	root, key := must(identity.NewRoot(trustDomain, founded)), must(identity.NewKey())
-	s.ca = must(identity.OpenIntermediate(must(root.SignIntermediate("west", 1, key.Public(), founded)).Raw, root.Certificate.Raw, must(identity.MarshalKey(key))))
+	root, key := must.Get(identity.NewRoot(trustDomain, founded)), must.Get(identity.NewKey())
+	s.ca = must.Get(identity.OpenIntermediate(must.Get(root.SignIntermediate("west", 1, key.Public(), founded)).Raw, root.Certificate.Raw, must.Get(identity.MarshalKey(key))))
 }
 
 // issue returns leaf and intermediate.
 func (s *served) issue(account string, at time.Time) [][]byte {
-	key := must(identity.NewKey())
-	chain := must(s.ca.SignWorkload(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: account, PublicKey: key.Public()}, at))
-	ok(s.T, s.server.Put(identity.WorkloadID(trustDomain, "shop", account), svid.Bundle{Chain: chain, Key: key, Roots: []*x509.Certificate{s.ca.Root}}))
+	key := must.Get(identity.NewKey())
+	chain := must.Get(s.ca.SignWorkload(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: account, PublicKey: key.Public()}, at))
+	must.OK(s.T, s.server.Put(identity.WorkloadID(trustDomain, "shop", account), svid.Bundle{Chain: chain, Key: key, Roots: []*x509.Certificate{s.ca.Root}}))
 	return chain[:2]
 }
 
 func (s *served) svids(ctx context.Context) workload.SpiffeWorkloadAPI_FetchX509SVIDClient {
-	return must(workload.NewSpiffeWorkloadAPIClient(s.conn).FetchX509SVID(ctx, &workload.X509SVIDRequest{}))
+	return must.Get(workload.NewSpiffeWorkloadAPIClient(s.conn).FetchX509SVID(ctx, &workload.X509SVIDRequest{}))
 }
 
 func (s *served) bundles(ctx context.Context) workload.SpiffeWorkloadAPI_FetchX509BundlesClient {
-	return must(workload.NewSpiffeWorkloadAPIClient(s.conn).FetchX509Bundles(ctx, &workload.X509BundlesRequest{}))
+	return must.Get(workload.NewSpiffeWorkloadAPIClient(s.conn).FetchX509Bundles(ctx, &workload.X509BundlesRequest{}))
 }
 
 // ends returns a check of what a Recv returns.

@@ -13,10 +13,11 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func (s *served) secrets(names ...string) secretv3.SecretDiscoveryService_StreamSecretsClient {
-	stream := must(secretv3.NewSecretDiscoveryServiceClient(s.conn).StreamSecrets(s.Context()))
+	stream := must.Get(secretv3.NewSecretDiscoveryServiceClient(s.conn).StreamSecrets(s.Context()))
 	_ = stream.Send(&discoveryv3.DiscoveryRequest{ResourceNames: names}) // Recv tells a refusal
 	return stream
 }
@@ -25,12 +26,14 @@ func TestSecretsFollowRenewalsAndWhatIsAsked(t *testing.T) {
 	s := serve(t, mine("web"), mine("admin"), anothers("db"))
 	web, admin := s.issue("web", time.Now()), s.issue("admin", time.Now())
 	stream := s.secrets("default", "default")
-	ask := func(name string) { ok(t, stream.Send(&discoveryv3.DiscoveryRequest{ResourceNames: []string{name}})) }
+	ask := func(name string) {
+		must.OK(t, stream.Send(&discoveryv3.DiscoveryRequest{ResourceNames: []string{name}}))
+	}
 	expect := func(name string, want ...[]byte) {
 		t.Helper()
 		var got tlsv3.Secret
-		resources := must(stream.Recv()).GetResources()
-		ok(t, resources[0].UnmarshalTo(&got))
+		resources := must.Get(stream.Recv()).GetResources()
+		must.OK(t, resources[0].UnmarshalTo(&got))
 		content := cmp.Or(got.GetTlsCertificate().GetCertificateChain(), got.GetValidationContext().GetTrustedCa()).GetInlineBytes()
 		if len(resources) != 1 || got.GetName() != name || !bytes.Equal(content, identity.PEM(want...)) {
 			t.Fatalf("expected the present %s alone, found %s among %d", name, got.GetName(), len(resources))

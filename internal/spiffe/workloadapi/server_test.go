@@ -18,16 +18,17 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestEachMessageHasAllOfTheCallerAndNothingElse(t *testing.T) {
 	s := serve(t, mine("web"), anothers("db"), mine("admin"))
 	stream := s.svids(s.ctx)
 	next := func() []*workload.X509SVID {
-		svids, paths := must(stream.Recv()).GetSvids(), ""
+		svids, paths := must.Get(stream.Recv()).GetSvids(), ""
 		for _, got := range svids {
-			parsed := must(x509svid.ParseRaw(got.GetX509Svid(), got.GetX509SvidKey()))
-			id, _, err := x509svid.Verify(parsed.Certificates, must(x509bundle.ParseRaw(parsed.ID.TrustDomain(), got.GetBundle())))
+			parsed := must.Get(x509svid.ParseRaw(got.GetX509Svid(), got.GetX509SvidKey()))
+			id, _, err := x509svid.Verify(parsed.Certificates, must.Get(x509bundle.ParseRaw(parsed.ID.TrustDomain(), got.GetBundle())))
 			paths += id.Path()
 			if id.String() != got.GetSpiffeId() {
 				t.Errorf("expected a certificate of %s, found %s, %v", got.GetSpiffeId(), id, err)
@@ -51,7 +52,7 @@ func TestTheBundleIsPushedWhenItChanges(t *testing.T) {
 	s := serve(t, mine("web"))
 	stream := s.bundles(s.ctx)
 	for range 2 {
-		if got := must(stream.Recv()).GetBundles(); len(got) != 1 || !bytes.Equal(got["spiffe://acme.example"], s.ca.Root.Raw) {
+		if got := must.Get(stream.Recv()).GetBundles(); len(got) != 1 || !bytes.Equal(got["spiffe://acme.example"], s.ca.Root.Raw) {
 			t.Fatalf("expected the present root, found %.20x", got)
 		}
 		s.issue("web", time.Now())
@@ -81,10 +82,10 @@ func TestStrangersShareFewConnections(t *testing.T) {
 	_, _ = s.svids(s.ctx).Recv() // the first of them
 	var open []net.Conn
 	accepted := func() bool {
-		c := must(net.Dial("unix", s.path))
+		c := must.Get(net.Dial("unix", s.path))
 		_, _ = io.WriteString(c, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00") // the preface of HTTP/2
 		if _, err := c.Read(make([]byte, 1)); err != nil {
-			ok(t, c.Close())
+			must.OK(t, c.Close())
 			return false
 		}
 		open = append(open, c)
@@ -96,6 +97,6 @@ func TestStrangersShareFewConnections(t *testing.T) {
 			t.Fatalf("connection %d: accepted: %t", n, got)
 		}
 	}
-	ok(t, open[0].Close())
+	must.OK(t, open[0].Close())
 	await.True(t, time.Minute, "the closed connection to free its place", accepted)
 }

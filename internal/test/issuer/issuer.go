@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // Issuer has one signing key.
@@ -23,16 +25,9 @@ type Issuer struct {
 // Claims are those of a token.
 type Claims = map[string]any
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 // New returns an issuer with a new key for ES256.
 func New(name string) *Issuer {
-	return WithKey(name, must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), jose.ES256)
+	return WithKey(name, must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), jose.ES256)
 }
 
 // WithKey returns an issuer with a given key.
@@ -43,7 +38,7 @@ func WithKey(name string, key crypto.Signer, algorithm jose.SignatureAlgorithm) 
 // JWKS returns its public key as a key set.
 func (i *Issuer) JWKS() string {
 	key := jose.JSONWebKey{Key: i.key.Public(), KeyID: "1", Algorithm: string(i.algorithm), Use: "sig"}
-	return string(must(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{key}})))
+	return string(must.Get(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{key}})))
 }
 
 // Token returns a token that is valid for an hour, unless the claims say otherwise. A nil claim is left out.
@@ -51,6 +46,6 @@ func (i *Issuer) Token(claims Claims) string {
 	all := Claims{"iss": i.Name, "exp": time.Now().Add(time.Hour).Unix()}
 	maps.Copy(all, claims)
 	maps.DeleteFunc(all, func(_ string, value any) bool { return value == nil })
-	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: i.algorithm, Key: jose.JSONWebKey{Key: i.key, KeyID: "1"}}, nil))
-	return must(must(signer.Sign(must(json.Marshal(all)))).CompactSerialize())
+	signer := must.Get(jose.NewSigner(jose.SigningKey{Algorithm: i.algorithm, Key: jose.JSONWebKey{Key: i.key, KeyID: "1"}}, nil))
+	return must.Get(must.Get(signer.Sign(must.Get(json.Marshal(all)))).CompactSerialize())
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/port"
 )
 
@@ -36,17 +37,10 @@ type Party struct {
 func New(t testing.TB) *Domain {
 	t.Helper()
 	root, err := identity.NewRoot(TrustDomain, time.Now())
-	must(t, err)
+	must.OK(t, err)
 	return &Domain{
 		t: t, Root: root, regions: map[string]*identity.Intermediate{},
 		list: identity.List{TrustDomain: TrustDomain, Roots: [][]byte{root.Certificate.Raw}},
-	}
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }
 
@@ -57,7 +51,7 @@ func (d *Domain) Pins() []identity.KeyID { return []identity.KeyID{d.Root.KeyID(
 func (d *Domain) List() []byte {
 	d.t.Helper()
 	signed, err := d.Root.SignList(d.list)
-	must(d.t, err)
+	must.OK(d.t, err)
 	return signed
 }
 
@@ -69,7 +63,7 @@ func (d *Domain) publish() {
 	signed := d.List()
 	for _, p := range d.all {
 		_, err := p.Verifier.Update(signed)
-		must(d.t, err)
+		must.OK(d.t, err)
 	}
 }
 
@@ -94,13 +88,13 @@ func (d *Domain) Region(name string) *identity.Intermediate {
 		return i
 	}
 	key, err := identity.NewKey()
-	must(d.t, err)
+	must.OK(d.t, err)
 	cert, err := d.Root.SignIntermediate(name, 1, key.Public(), time.Now())
-	must(d.t, err)
+	must.OK(d.t, err)
 	der, err := identity.MarshalKey(key)
-	must(d.t, err)
+	must.OK(d.t, err)
 	i, err := identity.OpenIntermediate(cert.Raw, d.Root.Certificate.Raw, der)
-	must(d.t, err)
+	must.OK(d.t, err)
 	d.regions[name] = i
 	d.Enlist(name, i.KeyID())
 	return i
@@ -123,8 +117,8 @@ func (d *Domain) Renew(p *Party) {
 func (d *Domain) sign(p *Party, at time.Time) {
 	d.t.Helper()
 	chain, err := d.Region(p.ID.Region).SignReplica(identity.ReplicaRequest{Name: p.ID.Name, PublicKey: p.Source.Signer().Public()}, at)
-	must(d.t, err)
-	must(d.t, p.Source.Replace(chain))
+	must.OK(d.t, err)
+	must.OK(d.t, p.Source.Replace(chain))
 }
 
 // Operator makes an operator with a certificate.
@@ -132,19 +126,19 @@ func (d *Domain) Operator(region, name string) *Party {
 	d.t.Helper()
 	p := d.party(identity.OperatorID(TrustDomain, name))
 	chain, err := d.Region(region).SignOperator(identity.OperatorRequest{Name: name, PublicKey: p.Source.Signer().Public()}, time.Now())
-	must(d.t, err)
-	must(d.t, p.Source.Replace(chain))
+	must.OK(d.t, err)
+	must.OK(d.t, p.Source.Replace(chain))
 	return p
 }
 
 func (d *Domain) party(id identity.ID) *Party {
 	d.t.Helper()
 	source, err := identity.NewSource()
-	must(d.t, err)
+	must.OK(d.t, err)
 	verifier := identity.NewVerifier(TrustDomain, d.Root.Certificate)
 	if d.list.Sequence > 0 {
 		_, err = verifier.Update(d.List())
-		must(d.t, err)
+		must.OK(d.t, err)
 	}
 	p := &Party{ID: id, Source: source, Verifier: verifier, Guard: identity.NewGuard(verifier), d: d}
 	d.all = append(d.all, p)
@@ -177,12 +171,12 @@ func (p *Party) Port(change func(*port.Options)) *port.Port {
 		change(&opt)
 	}
 	opened, err := port.Listen(opt)
-	must(t, err)
+	must.OK(t, err)
 	done := make(chan error, 1)
 	go func() { done <- opened.Run(t.Context()) }()
 	t.Cleanup(func() {
-		must(t, opened.Close())
-		must(t, <-done)
+		must.OK(t, opened.Close())
+		must.OK(t, <-done)
 	})
 	return opened
 }

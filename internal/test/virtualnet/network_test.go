@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 const oneWay = 30 * time.Millisecond
@@ -20,22 +22,15 @@ func twoHosts() (n *Network, a, b *Host) {
 	return n, n.Host(netip.MustParseAddr("127.0.0.1")), n.Host(netip.MustParseAddr("127.0.0.2"))
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func TestConnectionStallsBehindADroppedSegment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := twoHosts()
-		l := must(b.Listen("tcp", "127.0.0.2:80"))
-		client := must(a.DialContext(t.Context(), "tcp", "127.0.0.2:80"))
-		server := must(l.Accept())
+		l := must.Get(b.Listen("tcp", "127.0.0.2:80"))
+		client := must.Get(a.DialContext(t.Context(), "tcp", "127.0.0.2:80"))
+		server := must.Get(l.Accept())
 		n.SetFilter(func(p Packet) bool { return p.Size > 3 })
 		for _, text := range []string{"a", "large", "b"} {
-			must(io.WriteString(client, text))
+			must.Get(io.WriteString(client, text))
 		}
 		a.Kill()
 
@@ -58,7 +53,7 @@ func TestDialNeedsAListenerAndBothDirections(t *testing.T) {
 		if _, err := a.DialContext(t.Context(), "tcp", "127.0.0.2:80"); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Errorf("without a listener: %v", err)
 		}
-		must(b.Listen("tcp", "127.0.0.2:80"))
+		must.Get(b.Listen("tcp", "127.0.0.2:80"))
 		n.SetFilter(func(p Packet) bool { return p.From == b.addr })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -71,11 +66,11 @@ func TestDialNeedsAListenerAndBothDirections(t *testing.T) {
 func TestDroppedDatagramIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := twoHosts()
-		from, to := must(a.ListenPacket("udp", "127.0.0.1:53")), must(b.ListenPacket("udp", "127.0.0.2:53"))
+		from, to := must.Get(a.ListenPacket("udp", "127.0.0.1:53")), must.Get(b.ListenPacket("udp", "127.0.0.2:53"))
 		n.SetFilter(func(p Packet) bool { return p.UDP })
-		must(from.WriteTo([]byte("first"), to.LocalAddr()))
+		must.Get(from.WriteTo([]byte("first"), to.LocalAddr()))
 		n.SetFilter(func(Packet) bool { return false })
-		must(from.WriteTo([]byte("second"), to.LocalAddr()))
+		must.Get(from.WriteTo([]byte("second"), to.LocalAddr()))
 
 		buffer := make([]byte, 10)
 		size, sender, err := to.ReadFrom(buffer)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/svid"
 )
@@ -24,27 +25,19 @@ type Domain struct {
 	log  string // the path of the log of its ports and servers
 }
 
-// must is for what fails only if a test is wrong, or its machine.
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 // NewDomain makes one, with a root of its own.
 func NewDomain(t testing.TB, name string) *Domain {
 	founded := time.Now().Add(-24 * time.Hour)
-	root, key := must(identity.NewRoot(name, founded)), must(identity.NewKey())
-	cert := must(root.SignIntermediate(Region, 1, key.Public(), founded))
-	return &Domain{t, root, must(identity.OpenIntermediate(cert.Raw, root.Certificate.Raw, must(identity.MarshalKey(key)))), filepath.Join(t.TempDir(), "warnings.log")}
+	root, key := must.Get(identity.NewRoot(name, founded)), must.Get(identity.NewKey())
+	cert := must.Get(root.SignIntermediate(Region, 1, key.Public(), founded))
+	return &Domain{t, root, must.Get(identity.OpenIntermediate(cert.Raw, root.Certificate.Raw, must.Get(identity.MarshalKey(key)))), filepath.Join(t.TempDir(), "warnings.log")}
 }
 
 // Warnings returns what the ports and servers of the trust domain have logged.
-func (d *Domain) Warnings() string { return string(must(os.ReadFile(d.log))) }
+func (d *Domain) Warnings() string { return string(must.Get(os.ReadFile(d.log))) }
 
 func (d *Domain) logger() *slog.Logger {
-	log := must(os.OpenFile(d.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600))
+	log := must.Get(os.OpenFile(d.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600))
 	d.t.Cleanup(func() { _ = log.Close() })
 	return slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
@@ -59,9 +52,9 @@ func (d *Domain) SVID(workload string, issued time.Time) string {
 // Renew replaces the certificate in a folder.
 func (d *Domain) Renew(dir, workload string, issued time.Time) {
 	namespace, account, _ := strings.Cut(workload, "/")
-	key := must(identity.NewKey())
-	chain := must(d.ca.SignWorkload(identity.WorkloadRequest{Namespace: namespace, ServiceAccount: account, PublicKey: key.Public()}, issued))
-	must(0, svid.Write(dir, svid.Bundle{Chain: chain, Key: key, Roots: []*x509.Certificate{d.root.Certificate}}))
+	key := must.Get(identity.NewKey())
+	chain := must.Get(d.ca.SignWorkload(identity.WorkloadRequest{Namespace: namespace, ServiceAccount: account, PublicKey: key.Public()}, issued))
+	must.Get(0, svid.Write(dir, svid.Bundle{Chain: chain, Key: key, Roots: []*x509.Certificate{d.root.Certificate}}))
 }
 
 // Showing is the TLS of somebody who shows the SVID in a folder, or none for "", whatever it is
@@ -69,8 +62,8 @@ func (d *Domain) Renew(dir, workload string, issued time.Time) {
 func Showing(dir string) *tls.Config {
 	c := &tls.Config{InsecureSkipVerify: true}
 	if dir != "" {
-		read := func(name string) []byte { return must(os.ReadFile(filepath.Join(dir, name))) }
-		c.Certificates = []tls.Certificate{must(tls.X509KeyPair(read(svid.CertificateFile), read(svid.KeyFile)))}
+		read := func(name string) []byte { return must.Get(os.ReadFile(filepath.Join(dir, name))) }
+		c.Certificates = []tls.Certificate{must.Get(tls.X509KeyPair(read(svid.CertificateFile), read(svid.KeyFile)))}
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &c.Certificates[0], nil }
 	}
 	return c
@@ -78,21 +71,21 @@ func Showing(dir string) *tls.Config {
 
 // ReplicaTLS is like [Showing], with the certificate of a replica.
 func (d *Domain) ReplicaTLS() *tls.Config {
-	key := must(identity.NewKey())
-	chain := must(d.ca.SignReplica(identity.ReplicaRequest{Name: "b", PublicKey: key.Public()}, time.Now()))
+	key := must.Get(identity.NewKey())
+	chain := must.Get(d.ca.SignReplica(identity.ReplicaRequest{Name: "b", PublicKey: key.Public()}, time.Now()))
 	return &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}}
 }
 
 // Listen opens a port on loopback as a replica has it for workloads, until the test ends.
 func (d *Domain) Listen() net.Listener {
 	name := d.ca.TrustDomain()
-	verifier, source := identity.NewVerifier(name, d.root.Certificate), must(identity.NewSource())
-	must(verifier.Update(must(d.root.SignList(identity.List{
+	verifier, source := identity.NewVerifier(name, d.root.Certificate), must.Get(identity.NewSource())
+	must.Get(verifier.Update(must.Get(d.root.SignList(identity.List{
 		TrustDomain: name, Sequence: 1, IssuedAt: time.Now(), Roots: [][]byte{d.root.Certificate.Raw},
 		Intermediates: []identity.ListedIntermediate{{Region: Region, Epoch: 1, KeyID: d.ca.KeyID()}},
 	}))))
-	must(0, source.Replace(must(d.ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: source.Signer().Public(), IPs: []net.IP{net.IPv4(127, 0, 0, 1)}}, time.Now()))))
-	p := must(port.Listen(port.Options{
+	must.Get(0, source.Replace(must.Get(d.ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: source.Signer().Public(), IPs: []net.IP{net.IPv4(127, 0, 0, 1)}}, time.Now()))))
+	p := must.Get(port.Listen(port.Options{
 		Address: "127.0.0.1:0", TLS: identity.TLS{Source: source, Verifier: verifier, Now: time.Now}, Guard: identity.NewGuard(verifier),
 		Workloads: true, Protocols: map[string]identity.Authoriser{port.GRPC: identity.AllowWorkload(name)}, Log: d.logger(),
 		HandshakeTimeout: Patience,

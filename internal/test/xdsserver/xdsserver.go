@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/xds"
 	"github.com/federator/federator/peering/pb"
 )
@@ -113,7 +114,7 @@ func (s *Server) Bootstrap(workload string) *bootstrap.Config {
 // endpoint at each IP:PORT.
 func Set(service, region string, addresses ...string) *catalog.EndpointSet {
 	set := &catalog.EndpointSet{
-		SetKey: catalog.SetKey{Cluster: region + "-1", Service: must(catalog.ParseServiceName(service))}, Source: "file",
+		SetKey: catalog.SetKey{Cluster: region + "-1", Service: must.Get(catalog.ParseServiceName(service))}, Source: "file",
 		Ports: []catalog.Port{{Name: "grpc", Protocol: catalog.TCP, Number: 80}},
 	}
 	for _, address := range addresses {
@@ -149,7 +150,7 @@ func (s *Server) Withdraw(set *catalog.EndpointSet) {
 // Object writes an object, or deletes it if spec is nil.
 func (s *Server) Object(kind catalog.ObjectKind, name string, spec any) {
 	s.Publish(Region, catalog.Record{Object: &catalog.Object{
-		ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: must(json.Marshal(spec)), Deleted: spec == nil,
+		ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: must.Get(json.Marshal(spec)), Deleted: spec == nil,
 		Version: catalog.ObjectVersion{Generation: s.writes + 1, Region: Region},
 	}})
 }
@@ -164,12 +165,12 @@ func (s *Server) Publish(region string, records ...catalog.Record) {
 	}
 	s.writes++
 	all := catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: s.writes}, Records: slices.Collect(maps.Values(s.records[region]))}
-	must(0, s.Catalog.Reset(all, time.Now()))
+	must.Get(0, s.Catalog.Reset(all, time.Now()))
 }
 
 // Metric adds up a counter or gauge over its labels.
 func (s *Server) Metric(name string) (sum float64) {
-	for _, family := range must(s.Registry.Gather()) {
+	for _, family := range must.Get(s.Registry.Gather()) {
 		for _, m := range family.GetMetric() {
 			if family.GetName() == name {
 				sum += m.GetCounter().GetValue() + m.GetGauge().GetValue()

@@ -31,6 +31,7 @@ import (
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/internal/test/must"
 )
 
 const (
@@ -99,7 +100,7 @@ func scenario(t *testing.T, initially conditions, test func(*harness)) {
 			services: map[catalog.ServiceName]bool{serviceName("shop/v1"): true, serviceName("shop/v2"): true, serviceName("other/api"): true},
 		}
 		h.PrependReactor("update", "*", h.updateStatus)
-		h.must(h.catalog.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: cluster}}}}, time.Now()))
+		must.OK(h, h.catalog.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: cluster}}}}, time.Now()))
 		h.export("shop/checkout", true)
 		config := Config{
 			API: h, Services: h, Federation: h, Rollouts: h, Cluster: cluster, Region: region, TrustDomain: "example.org", Catalog: h.catalog,
@@ -113,26 +114,19 @@ func scenario(t *testing.T, initially conditions, test func(*harness)) {
 		}
 		config.Statuses = NewStatusWriter(h, config.Log)
 		s, err := New(config)
-		h.must(err)
+		must.OK(h, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer cancel()
 		running.Go(func() { s.Run(ctx) })
-		running.Go(func() { h.must(config.Statuses.Run(ctx)) })
+		running.Go(func() { must.OK(h, config.Statuses.Run(ctx)) })
 		if h.local != nil {
 			running.Go(func() { h.local.Run(ctx) })
 		}
 		h.settle()
 		test(h)
 	})
-}
-
-func (h *harness) must(err error) {
-	h.Helper()
-	if err != nil {
-		h.Fatal(err)
-	}
 }
 
 // settle lets enough simulated time pass for everything that is not rate-limited.
@@ -161,18 +155,18 @@ func (h *harness) apply(kind, name, spec string) {
 	resource, o := resourceOf(kind), &unstructured.Unstructured{}
 	namespace, name, _ := strings.Cut(name, "/")
 	data, err := yaml.YAMLToJSON(fmt.Appendf(nil, "{apiVersion: %s, kind: %s, metadata: {namespace: %q, name: %q}, spec: %s}", resource.GroupVersion(), kind, namespace, name, spec))
-	h.must(errors.Join(err, o.UnmarshalJSON(data)))
+	must.OK(h, errors.Join(err, o.UnmarshalJSON(data)))
 	if old, err := h.Tracker().Get(resource, namespace, name); err == nil {
 		next := old.(*unstructured.Unstructured)
 		next.Object["spec"] = o.Object["spec"]
 		next.SetGeneration(next.GetGeneration() + 1)
-		h.must(h.Tracker().Update(resource, h.stamp(next), namespace))
+		must.OK(h, h.Tracker().Update(resource, h.stamp(next), namespace))
 		return
 	}
 	o.SetGeneration(1)
 	o.SetCreationTimestamp(metav1.Now())
 	o.SetUID(types.UID(h.stamp(o).GetResourceVersion()))
-	h.must(h.Tracker().Create(resource, o, namespace))
+	must.OK(h, h.Tracker().Create(resource, o, namespace))
 }
 
 func (h *harness) stamp(o *unstructured.Unstructured) *unstructured.Unstructured {
@@ -186,14 +180,14 @@ func (h *harness) stamp(o *unstructured.Unstructured) *unstructured.Unstructured
 func (h *harness) remove(kind, name string) {
 	h.Helper()
 	namespace, name, _ := strings.Cut(name, "/")
-	h.must(h.Tracker().Delete(resourceOf(kind), namespace, name))
+	must.OK(h, h.Tracker().Delete(resourceOf(kind), namespace, name))
 }
 
 func (h *harness) get(kind, name string) *unstructured.Unstructured {
 	h.Helper()
 	namespace, name, _ := strings.Cut(name, "/")
 	o, err := h.Tracker().Get(resourceOf(kind), namespace, name)
-	h.must(err)
+	must.OK(h, err)
 	return o.(*unstructured.Unstructured)
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestIstiosAnnotationMakesAnAccessPolicyADryRun(t *testing.T) {
@@ -13,7 +14,7 @@ func TestIstiosAnnotationMakesAnAccessPolicyADryRun(t *testing.T) {
 		for _, value := range []string{"true", "false"} {
 			policy := h.get("AccessPolicy", "shop/p")
 			policy.SetAnnotations(map[string]string{access.IstioDryRunAnnotation: value})
-			h.must(h.Tracker().Update(resourceOf("AccessPolicy"), h.stamp(policy), "shop"))
+			must.OK(h, h.Tracker().Update(resourceOf("AccessPolicy"), h.stamp(policy), "shop"))
 			h.settle()
 			h.expectAllowed("/admin", value == "true")
 		}

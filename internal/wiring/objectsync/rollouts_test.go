@@ -13,6 +13,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/federator/federator/internal/policy/canary"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/v1alpha1"
 )
 
@@ -25,7 +26,7 @@ func (h *harness) kubernetesEvents() (lines string) {
 	for _, action := range h.Actions() {
 		if create, ok := action.(clienttesting.CreateAction); ok && action.Matches("create", "events") {
 			var event corev1.Event
-			h.must(runtime.DefaultUnstructuredConverter.FromUnstructured(create.GetObject().(*unstructured.Unstructured).Object, &event))
+			must.OK(h, runtime.DefaultUnstructuredConverter.FromUnstructured(create.GetObject().(*unstructured.Unstructured).Object, &event))
 			if on := event.InvolvedObject; on.Kind == "Rollout" && on.Name == "r" && on.UID != "" {
 				lines += fmt.Sprintf("%s %s: %s\n", event.Type, event.Reason, event.Message)
 			}

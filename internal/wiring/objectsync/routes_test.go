@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/internal/test/must"
 )
 
 const (
@@ -93,8 +94,8 @@ func TestEachParentHasItsOwnStatusAndOtherControllersKeepTheirs(t *testing.T) {
 		istio := map[string]any{"controllerName": "istio.io/mesh-controller", "parentRef": refs[3], "conditions": []any{}}
 		entries = append(entries, istio)
 		slices.Reverse(entries)
-		h.must(unstructured.SetNestedSlice(route.Object, entries, "status", "parents"))
-		h.must(h.Tracker().Update(resourceOf("HTTPRoute"), h.stamp(route), "shop"))
+		must.OK(h, unstructured.SetNestedSlice(route.Object, entries, "status", "parents"))
+		must.OK(h, h.Tracker().Update(resourceOf("HTTPRoute"), h.stamp(route), "shop"))
 		h.pass(time.Minute)
 		if h.statusWrites != 1 {
 			h.Fatalf("got %d status updates, want one", h.statusWrites)

@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/bootstrap"
 	"github.com/federator/federator/internal/eastwest/eastwestxds"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/ir"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
@@ -66,7 +67,7 @@ func (c *goldenCase) play(t *testing.T, kind string) result {
 	r.bootstrap, r.printed = c.print(replica, kind)
 	tls := credentials.NewTLS(xdsserver.Showing(r.bootstrap.SVID))
 	conn, err := grpc.NewClient(replica.Address, grpc.WithTransportCredentials(tls), grpc.WithNoProxy())
-	check(t, err)
+	must.OK(t, err)
 	defer conn.Close()
 	s := &session{t: t, conn: conn, node: c.node(t, kind, r.printed)}
 
@@ -123,9 +124,9 @@ func (c *goldenCase) print(replica *xdsserver.Server, kind string) (*bootstrap.C
 
 func (c *goldenCase) node(t *testing.T, kind string, printed bootstrap.Document) *corev3.Node {
 	text, err := json.Marshal(printed["node"])
-	check(t, err)
+	must.OK(t, err)
 	node := &corev3.Node{}
-	check(t, protojson.Unmarshal(text, node))
+	must.OK(t, protojson.Unmarshal(text, node))
 	node.UserAgentName = "envoy"
 	if kind == proxyless {
 		node.UserAgentName = c.UserAgent
@@ -181,19 +182,19 @@ func fetchWith[M proto.Message](s *session, request *discoveryv3.DeltaDiscoveryR
 	ctx, cancel := context.WithTimeout(s.t.Context(), xdsserver.Patience)
 	defer cancel()
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(s.conn).DeltaAggregatedResources(ctx)
-	check(s.t, err)
+	must.OK(s.t, err)
 	var zero M
 	request.Node, request.TypeUrl = s.node, typeURL(zero)
-	check(s.t, stream.Send(request))
+	must.OK(s.t, stream.Send(request))
 	for {
 		response, err := stream.Recv()
-		check(s.t, err)
+		must.OK(s.t, err)
 		if response.GetTypeUrl() != request.GetTypeUrl() { // Envoy gets its clusters without asking
 			continue
 		}
 		for _, r := range response.GetResources() {
 			m, err := r.GetResource().UnmarshalNew()
-			check(s.t, err)
+			must.OK(s.t, err)
 			out = append(out, m.(M))
 		}
 		return out

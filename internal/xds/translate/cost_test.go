@@ -12,6 +12,8 @@ import (
 	earlyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // requestCost is the work that Envoy does for every request of a route without policies.
@@ -140,7 +142,7 @@ func costOf(t *testing.T, m *hcmv3.HttpConnectionManager, routes *routev3.RouteC
 	}
 	for _, extension := range m.GetEarlyHeaderMutationExtensions() {
 		early := &earlyv3.HeaderMutation{}
-		check(t, extension.GetTypedConfig().UnmarshalTo(early))
+		must.OK(t, extension.GetTypedConfig().UnmarshalTo(early))
 		cost.HeaderOperations += len(early.GetMutations())
 	}
 	for _, level := range []headerChanger{routes, host, route} {

@@ -13,6 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -23,10 +25,10 @@ func TestGolden(t *testing.T) {
 	eachResult(t, func(t *testing.T, file string, r result) {
 		got := r.render(t)
 		if *update {
-			check(t, os.WriteFile(file, got, 0o644))
+			must.OK(t, os.WriteFile(file, got, 0o644))
 		}
 		want, err := os.ReadFile(file)
-		check(t, err)
+		must.OK(t, err)
 		if diff := cmp.Diff(string(want), string(got)); diff != "" {
 			t.Errorf("%s differs (-want +got); if that is intended, run go test ./internal/xds/translate -update:\n%s", file, diff)
 		}
@@ -42,7 +44,7 @@ func TestEveryGoldenFileHasAnInput(t *testing.T) {
 		}
 	}
 	files, err := filepath.Glob("testdata/*.yaml")
-	check(t, err)
+	must.OK(t, err)
 	for _, file := range files {
 		if !expected[file] {
 			t.Errorf("no input produces %s; delete it", file)
@@ -59,13 +61,6 @@ func eachResult(t *testing.T, test func(t *testing.T, file string, r result)) {
 				test(t, c.file(kind), c.play(t, kind))
 			})
 		}
-	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }
 
@@ -90,7 +85,7 @@ func (r result) render(t *testing.T) []byte {
 	var text bytes.Buffer
 	encoder := yaml.NewEncoder(&text)
 	encoder.SetIndent(2)
-	check(t, encoder.Encode(document))
+	must.OK(t, encoder.Encode(document))
 	return text.Bytes()
 }
 
@@ -103,15 +98,15 @@ func messages[M proto.Message](list []M) (out []proto.Message) {
 
 func asJSON(t *testing.T, m proto.Message) json.RawMessage {
 	text, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m)
-	check(t, err)
+	must.OK(t, err)
 	var compact bytes.Buffer
-	check(t, json.Compact(&compact, text))
+	must.OK(t, json.Compact(&compact, text))
 	return compact.Bytes()
 }
 
 func asNode(t *testing.T, m proto.Message) *yaml.Node {
 	var document yaml.Node
-	check(t, yaml.Unmarshal(asJSON(t, m), &document))
+	must.OK(t, yaml.Unmarshal(asJSON(t, m), &document))
 	layOut(document.Content[0])
 	return document.Content[0]
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/dataplane/sidecar"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wiring/builtin"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
@@ -62,16 +63,16 @@ func (c *goldenCase) file(kind string) string { return "testdata/" + c.name + ".
 
 func readCases(t *testing.T) (cases []*goldenCase) {
 	defaults, err := os.ReadFile(federationFile)
-	check(t, err)
+	must.OK(t, err)
 	inputs, err := filepath.Glob("testdata/*.in.yaml")
-	check(t, err)
+	must.OK(t, err)
 	for _, input := range inputs {
 		text, err := os.ReadFile(input)
-		check(t, err)
+		must.OK(t, err)
 		header, objects, _ := strings.Cut(string(text), "\n---\n")
 		c := &goldenCase{name: strings.TrimSuffix(filepath.Base(input), ".in.yaml"), objects: objects}
-		check(t, yaml.UnmarshalStrict(defaults, c))
-		check(t, yaml.UnmarshalStrict([]byte(header), c))
+		must.OK(t, yaml.UnmarshalStrict(defaults, c))
+		must.OK(t, yaml.UnmarshalStrict([]byte(header), c))
 		cases = append(cases, c)
 	}
 	return cases
@@ -100,7 +101,7 @@ func (c *goldenCase) catalog(t *testing.T) *catalog.Catalog {
 	if len(lanes) > 0 {
 		page := catalog.LanePageKey(west, lanes[0].Page())
 		spec, err := json.Marshal(catalog.LanePage{Lanes: lanes})
-		check(t, err)
+		must.OK(t, err)
 		objects = append(objects, storedObject{Kind: page.Kind, Name: page.Name, Spec: spec})
 	}
 	for _, o := range objects {
@@ -113,7 +114,7 @@ func (c *goldenCase) catalog(t *testing.T) *catalog.Catalog {
 	}
 	known := catalog.New(west, west)
 	for _, region := range append([]string{west}, slices.Sorted(maps.Keys(records))...) {
-		check(t, known.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records[region]}, time.Now()))
+		must.OK(t, known.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records[region]}, time.Now()))
 	}
 	known.SetGatewayHealth(map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayReady, Reaches: map[string]bool{"east": true}}})
 	return known
@@ -121,7 +122,7 @@ func (c *goldenCase) catalog(t *testing.T) *catalog.Catalog {
 
 func (c *goldenCase) sets(t *testing.T, region string) (sets []*catalog.EndpointSet) {
 	services, err := file.Parse(c.Regions[region], region+"-1")
-	check(t, err)
+	must.OK(t, err)
 	for _, set := range services.Sets {
 		for i := range set.Endpoints {
 			e := &set.Endpoints[i]

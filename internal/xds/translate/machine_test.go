@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/sidecar/machinecatalog"
 	"github.com/federator/federator/internal/sidecar/sidecarxds"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/ir"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
@@ -26,12 +27,12 @@ func (c *goldenCase) translateForMachine(t *testing.T) result {
 	view.Take(catalog.Changes{All: true}, time.Now())
 
 	own, err := catalog.ParseServiceName(c.Identity)
-	check(t, err)
+	must.OK(t, err)
 	node := sidecar.Node{
 		Pod: "host", Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.11")}, Secrets: xdsenvoy.DefaultSVID,
 		Machine: &sidecar.Machine{Service: own.Name, Ports: federated.Service(own).Ports, OutboundPort: 27482, InboundPort: 27450, Key: 1},
 	}
-	check(t, node.Validate())
+	must.OK(t, node.Validate())
 	machines, dials := machinecatalog.New(federated), slices.Clone(c.Dials)
 	for _, s := range federated.Services() {
 		address, _ := machines.Resolve(s.Name, node.Machine.Key)

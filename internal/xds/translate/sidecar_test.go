@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/internal/sidecar/sidecarxds"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -80,7 +81,7 @@ func (c *goldenCase) buildSidecar(t *testing.T, view *ir.View, translator *sidec
 func decoded[M proto.Message](t *testing.T, resources []*translate.Resource) (out []M) {
 	for _, r := range resources {
 		m, err := r.Body.UnmarshalNew()
-		check(t, err)
+		must.OK(t, err)
 		out = append(out, m.(M))
 	}
 	return out

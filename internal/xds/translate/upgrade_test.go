@@ -13,6 +13,8 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 var release = flag.Bool("release", false, "add the Envoys of this release to "+releasedFile)
@@ -31,14 +33,14 @@ func TestAnUpgradeOfTheReplicasClosesNoTCPConnection(t *testing.T) {
 		found = append(found, lastingPartsOfAllCases(t, bootstrap)...)
 	}
 	released, err := os.ReadFile(releasedFile)
-	check(t, err)
+	must.OK(t, err)
 	for line := range strings.Lines(string(released)) {
 		if line = strings.TrimSpace(line); !slices.Contains(found, line) {
 			t.Errorf("this has changed: %s; keep it as it was for the bootstraps of that release", line)
 		}
 	}
 	if *release && !t.Failed() {
-		check(t, os.WriteFile(releasedFile, []byte(strings.Join(found, "\n")+"\n"), 0o644))
+		must.OK(t, os.WriteFile(releasedFile, []byte(strings.Join(found, "\n")+"\n"), 0o644))
 	}
 }
 
@@ -77,8 +79,8 @@ func lastingParts(t *testing.T, l *listenerv3.Listener) (parts []string) {
 
 func digest(t *testing.T, m proto.Message) string {
 	var value any
-	check(t, json.Unmarshal(asJSON(t, m), &value))
+	must.OK(t, json.Unmarshal(asJSON(t, m), &value))
 	sorted, err := json.Marshal(value)
-	check(t, err)
+	must.OK(t, err)
 	return fmt.Sprintf("%.6x", sha256.Sum256(sorted))
 }

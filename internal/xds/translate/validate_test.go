@@ -18,6 +18,7 @@ import (
 
 	"github.com/federator/federator/internal/bootstrap"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/internal/test/must"
 	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
 )
 
@@ -43,14 +44,14 @@ func TestEnvoyAcceptsEveryResult(t *testing.T) {
 
 		dir := r.bootstrap.SVID
 		for name, text := range r.bootstrap.EnvoySecrets() {
-			check(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
+			must.OK(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
 		}
 		text, err := json.Marshal(r.printed)
-		check(t, err)
+		must.OK(t, err)
 		// Envoy 1.40 crashes after a successful validation if access logs share their statistics. It does not when it serves.
 		text = regexp.MustCompile(`,"sharing_name":"[-a-z]+"`).ReplaceAll(text, nil)
 		config := filepath.Join(dir, "envoy.json")
-		check(t, os.WriteFile(config, bytes.ReplaceAll(text, []byte(xdsenvoy.DefaultSVID), []byte(dir)), 0o600))
+		must.OK(t, os.WriteFile(config, bytes.ReplaceAll(text, []byte(xdsenvoy.DefaultSVID), []byte(dir)), 0o600))
 		if err := testenvoy.Validate(t, config); err != nil {
 			t.Error(err)
 		}
@@ -67,7 +68,7 @@ func (r result) inlineRoutes(t *testing.T, l *listenerv3.Listener) {
 			i := slices.IndexFunc(r.routes, func(c *routev3.RouteConfiguration) bool { return c.GetName() == manager.GetRds().GetRouteConfigName() })
 			r.routes[i].ValidateClusters = wrapperspb.Bool(false) // the default of RDS
 			manager.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: r.routes[i]}
-			check(t, filter.GetTypedConfig().MarshalFrom(manager))
+			must.OK(t, filter.GetTypedConfig().MarshalFrom(manager))
 		}
 	}
 }

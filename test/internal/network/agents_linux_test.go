@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/internal/host/cpuwait"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
 )
@@ -46,7 +47,7 @@ func federate(t *testing.T, n *network.Network, replicas int) *federation {
 // from each replica of its own.
 func (f *federation) answers(within time.Duration) {
 	f.Helper()
-	ok(f, f.answered(within))
+	must.OK(f, f.answered(within))
 }
 
 func (f *federation) answered(within time.Duration) error {
@@ -76,7 +77,7 @@ func (f *federation) answered(within time.Duration) error {
 // another region.
 func (f *federation) sees(within time.Duration, from, of string, words ...string) {
 	f.Helper()
-	ok(f, f.seen(within, from, of, words...))
+	must.OK(f, f.seen(within, from, of, words...))
 }
 
 func (f *federation) seen(within time.Duration, from, of string, words ...string) error {
@@ -121,18 +122,18 @@ func TestRealAgentsFederateOverTheWANAndACutRegionGoesSilentAndComesBack(t *test
 	for _, replicas := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d replicas", replicas), func(t *testing.T) {
 			n := network.Need(t, 1, "west", "east", "south")
-			ok(t, n.Base(wan.Link{Delay: 50 * time.Millisecond, Jitter: 5 * time.Millisecond}))
+			must.OK(t, n.Base(wan.Link{Delay: 50 * time.Millisecond, Jitter: 5 * time.Millisecond}))
 			f := federate(t, n, replicas)
 			f.answers(90 * time.Second)
 			f.isFar("west", "east", "south")
 
-			ok(t, n.Isolate("south"))
+			must.OK(t, n.Isolate("south"))
 			for _, other := range []string{"west", "east"} {
 				f.sees(90*time.Second, other, "south", "silent", "out")
 				f.sees(90*time.Second, "south", other, "silent", "out")
 			}
 			f.already(func(within time.Duration) error { return f.seen(within, "west", "east", "reachable") })
-			ok(t, n.Heal())
+			must.OK(t, n.Heal())
 			for _, other := range []string{"west", "east"} {
 				f.sees(90*time.Second, other, "south", "reachable")
 				f.sees(90*time.Second, "south", other, "reachable")
@@ -161,19 +162,19 @@ func (f *federation) isFar(from string, to ...string) {
 
 func TestARegionWhoseReplicasAloneAreCutKeepsItsEndpointsInTheAnswers(t *testing.T) {
 	n := network.Need(t, 1, "west", "east", "south")
-	ok(t, n.Base(wan.RTT(100*time.Millisecond)))
+	must.OK(t, n.Base(wan.RTT(100*time.Millisecond)))
 	f := federate(t, n, 1)
 	f.answers(90 * time.Second)
 	hosts := map[string]*network.Host{}
 	for _, r := range f.Replicas("") {
 		hosts[r.Region] = host(t, n, r.Region, r.Name)
 	}
-	ok(t, hosts["south"].CutFrom(hosts["west"], hosts["east"]))
+	must.OK(t, hosts["south"].CutFrom(hosts["west"], hosts["east"]))
 	for _, other := range []string{"west", "east"} {
 		f.sees(90*time.Second, other, "south", "control-plane-lost")
 	}
 	f.already(f.answered)
-	ok(t, n.Heal())
+	must.OK(t, n.Heal())
 	for _, other := range []string{"west", "east"} {
 		f.sees(90*time.Second, other, "south", "reachable")
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/priority"
 	"github.com/federator/federator/test/internal/network"
 )
@@ -23,10 +24,10 @@ func TestTheWANGoesBeforeItsHostsAndTheyAsEverybodyElse(t *testing.T) {
 	}
 	n := network.Need(t, 1, "west")
 	threads, err := os.ReadDir("/proc/self/task")
-	ok(t, err)
+	must.OK(t, err)
 	for _, thread := range threads {
 		id, err := strconv.Atoi(thread.Name())
-		ok(t, err)
+		must.OK(t, err)
 		if found, err := unix.Getpriority(unix.PRIO_PROCESS, id); err == nil && 20-found != priority.Favoured {
 			t.Errorf("expected every thread of the WAN's process to have niceness %d, found %d", priority.Favoured, 20-found)
 		}
@@ -43,8 +44,8 @@ func TestTheWANGoesBeforeItsHostsAndTheyAsEverybodyElse(t *testing.T) {
 		said := &strings.Builder{}
 		cmd := exec.Command("nice")
 		cmd.Stdout = said
-		ok(t, tc.start(cmd))
-		ok(t, cmd.Wait())
+		must.OK(t, tc.start(cmd))
+		must.OK(t, cmd.Wait())
 		if found := strings.TrimSpace(said.String()); found != strconv.Itoa(tc.want) {
 			t.Errorf("expected %s to have niceness %d, found %s", tc.who, tc.want, found)
 		}
@@ -62,7 +63,7 @@ func TestAWANWhoseProcessStandsStillIsLate(t *testing.T) {
 	found := time.Duration(0)
 	for range 5 { // the one packet that tells may be lost
 		n.Late()
-		ok(t, exec.Command("sh", "-c", "kill -STOP "+self+"; sleep 0.6; kill -CONT "+self).Run())
+		must.OK(t, exec.Command("sh", "-c", "kill -STOP "+self+"; sleep 0.6; kill -CONT "+self).Run())
 		for deadline := time.Now().Add(4 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 			if found = max(found, n.Late()); found >= seen {
 				return

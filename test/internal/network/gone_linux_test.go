@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/network"
 )
 
@@ -76,13 +77,13 @@ func TestAfterCloseNoNamespaceThreadOrProcessIsLeft(t *testing.T) {
 		t.Errorf("expected the namespaces of two regions and a host, found %d", found)
 	}
 	cmd := exec.Command("sleep", "600")
-	ok(t, h.Start(cmd))
+	must.OK(t, h.Start(cmd))
 	inside, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", cmd.Process.Pid))
-	ok(t, err)
+	must.OK(t, err)
 	if !own()[inside] {
 		t.Error("a process of a host is not in the host's namespace")
 	}
-	ok(t, n.Close())
+	must.OK(t, n.Close())
 	_ = cmd.Wait()
 	if status := cmd.ProcessState.Sys().(syscall.WaitStatus); !status.Signaled() || status.Signal() != syscall.SIGKILL {
 		t.Errorf("expected the process to be killed, found %v", cmd.ProcessState)
@@ -95,7 +96,7 @@ func TestAfterCloseNoNamespaceThreadOrProcessIsLeft(t *testing.T) {
 		_ = c.Close()
 		t.Error("a socket was opened in a closed network")
 	}
-	ok(t, n.Close())
+	must.OK(t, n.Close())
 }
 
 func TestAfterACrashNoNamespaceOrProcessIsLeft(t *testing.T) {
@@ -104,8 +105,8 @@ func TestAfterACrashNoNamespaceOrProcessIsLeft(t *testing.T) {
 			_ = network.Need(t, 1, "west") // skips where there can be none
 			lab := exec.Command(os.Args[0], crashArgument)
 			out, err := lab.StdoutPipe()
-			ok(t, err)
-			ok(t, lab.Start())
+			must.OK(t, err)
+			must.OK(t, lab.Start())
 			defer func() { _ = lab.Process.Kill() }() // if the test ends before
 			line, _ := bufio.NewReader(out).ReadString('\n')
 			words := strings.Fields(line)
@@ -116,7 +117,7 @@ func TestAfterACrashNoNamespaceOrProcessIsLeft(t *testing.T) {
 			if inside, err := os.Readlink(child); err != nil || !slices.Contains(words[1:], inside) {
 				t.Fatalf("expected process %s in one of the namespaces %v, found %q, %v", words[0], words[1:], inside, err)
 			}
-			ok(t, lab.Process.Signal(signal))
+			must.OK(t, lab.Process.Signal(signal))
 			_ = lab.Wait() // it was killed
 			await.True(t, 10*time.Second, "the lab's process and namespaces to go", func() bool {
 				found := namespaces()

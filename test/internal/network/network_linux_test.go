@@ -20,6 +20,7 @@ import (
 
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/world"
@@ -36,15 +37,8 @@ func TestMain(m *testing.M) {
 func host(t *testing.T, n *network.Network, region, name string) *network.Host {
 	t.Helper()
 	h, err := n.Host(region, name)
-	ok(t, err)
+	must.OK(t, err)
 	return h
-}
-
-func ok(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestARoundTripOverTheWANTakesWhatIsSet(t *testing.T) {
@@ -53,8 +47,8 @@ func TestARoundTripOverTheWANTakesWhatIsSet(t *testing.T) {
 	for _, h := range []*network.Host{east, south, near} {
 		echo(t, h)
 	}
-	ok(t, n.Base(wan.RTT(80*time.Millisecond)))
-	ok(t, n.SetBoth("west", "south", wan.RTT(150*time.Millisecond)))
+	must.OK(t, n.Base(wan.RTT(80*time.Millisecond)))
+	must.OK(t, n.SetBoth("west", "south", wan.RTT(150*time.Millisecond)))
 	for _, test := range []struct {
 		to       *network.Host
 		low, top time.Duration
@@ -71,11 +65,11 @@ func TestACutIsOneWayAndHealed(t *testing.T) {
 	west, east := host(t, n, "west", "a"), host(t, n, "east", "a")
 	echo(t, west)
 	echo(t, east)
-	ok(t, n.Cut("west", "east"))
+	must.OK(t, n.Cut("west", "east"))
 	stats := func(from, to string) wan.Stats {
 		t.Helper()
 		s, err := n.Stats(from, to)
-		ok(t, err)
+		must.OK(t, err)
 		return s
 	}
 	cut := func() uint64 { return uint64(stats("west", "east").Cut) }
@@ -87,7 +81,7 @@ func TestACutIsOneWayAndHealed(t *testing.T) {
 	if there.Sent != 6 || there.Cut != 6 || there.Delivered != 0 || back.Sent != 3 || back.Delivered != 3 {
 		t.Errorf("expected 6 packets cut there and 3 delivered back, found %+v and %+v", there, back)
 	}
-	ok(t, n.Heal())
+	must.OK(t, n.Heal())
 	reaches(t, "healed", west, east)
 }
 
@@ -101,7 +95,7 @@ func TestAHostIsCutFromOthersOfItsRegionOnly(t *testing.T) {
 	}
 	dropped := func() uint64 {
 		found, err := network.Dropped(n)
-		ok(t, err)
+		must.OK(t, err)
 		return found
 	}
 	look := func(when string, lost ...[2]*network.Host) {
@@ -120,16 +114,16 @@ func TestAHostIsCutFromOthersOfItsRegionOnly(t *testing.T) {
 		}
 	}
 	look("before")
-	ok(t, leader.CutFrom(follower, third))
+	must.OK(t, leader.CutFrom(follower, third))
 	look("the leader cut from its followers", [2]*network.Host{leader, follower}, [2]*network.Host{leader, third})
-	ok(t, leader.MendWith(third))
-	ok(t, leader.MendWith(follower))
-	ok(t, follower.CutFrom(far))
+	must.OK(t, leader.MendWith(third))
+	must.OK(t, leader.MendWith(follower))
+	must.OK(t, follower.CutFrom(far))
 	look("a follower cut from another region", [2]*network.Host{follower, far})
-	ok(t, n.Heal())
-	ok(t, third.Freeze())
+	must.OK(t, n.Heal())
+	must.OK(t, third.Freeze())
 	look("frozen", [2]*network.Host{third, leader}, [2]*network.Host{third, follower}, [2]*network.Host{third, far})
-	ok(t, third.Thaw())
+	must.OK(t, third.Thaw())
 	look("after")
 }
 
@@ -142,7 +136,7 @@ func TestAShareOfPacketsIsLostWithinARegionInOneDirection(t *testing.T) {
 	reaches(t, "before", a, b)
 	const count = 600
 	for _, share := range []float64{0.2, 0} {
-		ok(t, a.Drop(share, b))
+		must.OK(t, a.Drop(share, b))
 		for _, from := range []*network.Host{a, b} { // one way suffices to lose an echo
 			to := map[*network.Host]*network.Host{a: b, b: a}[from]
 			lost := float64(lostOf(t, n, from, to, count)) / count
@@ -157,7 +151,7 @@ func TestAShareOfPacketsIsLostWithinARegionInOneDirection(t *testing.T) {
 func transfer(t *testing.T, from, to *network.Host, data []byte) []byte {
 	t.Helper()
 	l, err := to.Listen("tcp", to.Address()+":9000")
-	ok(t, err)
+	must.OK(t, err)
 	defer l.Close()
 	arrived := make(chan []byte, 1)
 	go func() {
@@ -174,11 +168,11 @@ func transfer(t *testing.T, from, to *network.Host, data []byte) []byte {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	c, err := from.DialContext(ctx, "tcp", l.Addr().String())
-	ok(t, err)
-	ok(t, c.SetDeadline(time.Now().Add(time.Minute)))
+	must.OK(t, err)
+	must.OK(t, c.SetDeadline(time.Now().Add(time.Minute)))
 	_, err = c.Write(data)
-	ok(t, err)
-	ok(t, c.Close())
+	must.OK(t, err)
+	must.OK(t, c.Close())
 	return <-arrived
 }
 
@@ -189,12 +183,12 @@ func TestAMegabyteArrivesIntactOverALossyWAN(t *testing.T) {
 	data := make([]byte, 1<<20)
 	r := rand.NewChaCha8([32]byte{1})
 	_, _ = r.Read(data) // never fails
-	ok(t, n.Base(wan.Link{Delay: 5 * time.Millisecond, Jitter: 5 * time.Millisecond, Overtake: true, Loss: 0.02, Duplicate: 0.02, Reorder: 0.02, HoldBack: 5 * time.Millisecond}))
+	must.OK(t, n.Base(wan.Link{Delay: 5 * time.Millisecond, Jitter: 5 * time.Millisecond, Overtake: true, Loss: 0.02, Duplicate: 0.02, Reorder: 0.02, HoldBack: 5 * time.Millisecond}))
 	if found := transfer(t, west, east, data); !bytes.Equal(found, data) {
 		t.Errorf("expected %d bytes, found %d, or others", len(data), len(found))
 	}
 	s, err := n.Stats("west", "east")
-	ok(t, err)
+	must.OK(t, err)
 	if s.Lost == 0 || s.Duplicated == 0 || s.HeldBack == 0 {
 		t.Errorf("the WAN lost, doubled or held back nothing: %+v", s)
 	}
@@ -205,7 +199,7 @@ func TestWithinARegionPacketsAreLostOneByOneAndTCPSurvives(t *testing.T) {
 	n := network.Need(t, 1, "west")
 	a, b := host(t, n, "west", "a"), host(t, n, "west", "b")
 	data := bytes.Repeat([]byte("federator"), 100_000)
-	ok(t, a.Drop(0.02, b))
+	must.OK(t, a.Drop(0.02, b))
 	if found := transfer(t, a, b, data); !bytes.Equal(found, data) {
 		t.Errorf("expected %d bytes, found %d, or others", len(data), len(found))
 	}
@@ -220,15 +214,15 @@ func received(t *testing.T, h *network.Host) int {
 	cmd := exec.Command("cat", "/proc/net/dev")
 	var out strings.Builder
 	cmd.Stdout = &out
-	ok(t, h.Start(cmd))
-	ok(t, cmd.Wait())
+	must.OK(t, h.Start(cmd))
+	must.OK(t, cmd.Wait())
 	_, counts, _ := strings.Cut(out.String(), "eth0:")
 	fields := strings.Fields(counts)
 	if len(fields) < 2 {
 		t.Fatalf("expected the counts of eth0, found %q", out.String())
 	}
 	packets, err := strconv.Atoi(fields[1])
-	ok(t, err)
+	must.OK(t, err)
 	return packets
 }
 
@@ -236,7 +230,7 @@ func TestBandwidthBoundsATransfer(t *testing.T) {
 	t.Parallel()
 	n := network.Need(t, 1, "west", "east")
 	west, east := host(t, n, "west", "a"), host(t, n, "east", "a")
-	ok(t, n.Base(wan.Link{Delay: 5 * time.Millisecond, Rate: 500_000}))
+	must.OK(t, n.Base(wan.Link{Delay: 5 * time.Millisecond, Rate: 500_000}))
 	start := time.Now()
 	transfer(t, west, east, make([]byte, 500_000))
 	if took := time.Since(start); took < time.Second || took > 10*time.Second {
@@ -260,7 +254,7 @@ func TestAPortWhereNobodyListensRefusesAndAFrozenHostDoesNotAnswer(t *testing.T)
 	if err := dial(10 * time.Second); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("expected a refusal, found %v", err)
 	}
-	ok(t, east.Freeze())
+	must.OK(t, east.Freeze())
 	var timeout net.Error
 	if err := dial(500 * time.Millisecond); !errors.As(err, &timeout) || !timeout.Timeout() {
 		t.Errorf("expected a timeout, found %v", err)
@@ -272,7 +266,7 @@ func TestTheWorldOutsideCannotBeReached(t *testing.T) {
 	n := network.Need(t, 1, "west")
 	a := host(t, n, "west", "a")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	ok(t, err)
+	must.OK(t, err)
 	defer l.Close()
 	c, err := a.DialContext(context.Background(), "tcp", l.Addr().String())
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/network"
 )
 
@@ -18,7 +19,7 @@ import (
 func echo(t *testing.T, h *network.Host) {
 	t.Helper()
 	c, err := h.ListenPacket("udp", h.Address()+":7")
-	ok(t, err)
+	must.OK(t, err)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -42,7 +43,7 @@ func echo(t *testing.T, h *network.Host) {
 func pings(t *testing.T, from, to *network.Host, count int, every, patience time.Duration) []time.Duration {
 	t.Helper()
 	c, err := from.DialContext(context.Background(), "udp", to.Address()+":7")
-	ok(t, err)
+	must.OK(t, err)
 	defer c.Close()
 	start := time.Now()
 	sent := make([]atomic.Int64, count) // since start, in nanoseconds
@@ -127,7 +128,7 @@ func takes(t *testing.T, n *network.Network, from, to *network.Host, low, top ti
 func lostOf(t *testing.T, n *network.Network, from, to *network.Host, count int) uint64 {
 	t.Helper()
 	c, err := from.DialContext(context.Background(), "udp", to.Address()+":7")
-	ok(t, err)
+	must.OK(t, err)
 	var answers atomic.Int64
 	done := make(chan struct{})
 	go func() {
@@ -144,14 +145,14 @@ func lostOf(t *testing.T, n *network.Network, from, to *network.Host, count int)
 	}()
 	dropped := func() uint64 {
 		found, err := network.Dropped(n)
-		ok(t, err)
+		must.OK(t, err)
 		return found
 	}
 	before := dropped()
 	for sent := 0; sent < count; {
 		for range min(100, count-sent) {
 			_, err := c.Write(make([]byte, 100))
-			ok(t, err)
+			must.OK(t, err)
 			sent++
 		}
 		await.True(t, 10*time.Second, fmt.Sprintf("%d pings of %s to be answered or dropped", sent, to), func() bool {

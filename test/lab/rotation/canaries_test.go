@@ -27,6 +27,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -97,13 +98,13 @@ func (c *canaries) unseal(what string, sealed []byte, keyFile string) error {
 // overhear takes the gossip that is sent to a replica that was killed.
 func (c *canaries) overhear(r *fleet.Replica) {
 	conn, err := c.host(r).ListenPacket("udp", r.Gossip)
-	ok(c, err)
+	must.OK(c, err)
 	defer conn.Close()
-	ok(c, conn.SetDeadline(time.Now().Add(patience)))
+	must.OK(c, conn.SetDeadline(time.Now().Add(patience)))
 	for len(c.gossip) < 40 {
 		packet := make([]byte, 2048)
 		n, _, err := conn.ReadFrom(packet)
-		ok(c, err)
+		must.OK(c, err)
 		c.gossip = append(c.gossip, packet[:n])
 	}
 }
@@ -115,9 +116,9 @@ func (c *canaries) opened() (plain []byte) {
 			continue
 		}
 		block, err := aes.NewCipher(key)
-		ok(c, err)
+		must.OK(c, err)
 		aead, err := cipher.NewGCM(block)
-		ok(c, err)
+		must.OK(c, err)
 		for _, p := range c.gossip {
 			one, _ := aead.Open(nil, p[2:14], p[14:], append([]byte{p[0]}, fleet.TrustDomain...)) // of another key, else
 			plain = append(plain, one...)
@@ -131,23 +132,23 @@ func (c *canaries) places() map[string][]byte {
 	all := map[string][]byte{"gossip": c.opened()}
 	for _, r := range c.Replicas("") {
 		recipient, err := identity.NewSealKey()
-		ok(c, err)
-		ok(c, c.says(r, "", "backup", r.Dir+".backup", "--recipient", recipient.Recipient()))
+		must.OK(c, err)
+		must.OK(c, c.says(r, "", "backup", r.Dir+".backup", "--recipient", recipient.Recipient()))
 		web := http.Client{Transport: &http.Transport{DialContext: c.host(r).DialContext, DisableKeepAlives: true}}
 		answer, err := web.Get("http://" + r.HTTP + "/metrics")
-		ok(c, err)
+		must.OK(c, err)
 		all["metrics of "+r.Name], err = io.ReadAll(answer.Body)
-		ok(c, errors.Join(err, answer.Body.Close()))
+		must.OK(c, errors.Join(err, answer.Body.Close()))
 		all["audit of "+r.Name] = []byte(r.CLI("audit", "-o", "json").Out)
 		for _, name := range []string{"cmdline", "environ", "comm", "limits"} { // core files are named by comm
 			all[name+" of "+r.Name], err = os.ReadFile(fmt.Sprintf("/proc/%d/%s", r.PID(), name))
-			ok(c, err)
+			must.OK(c, err)
 		}
 		if !regexp.MustCompile(`core file size +0 +0 `).Match(all["limits of "+r.Name]) {
 			c.Errorf("%s may write a core file", r)
 		}
 	}
-	ok(c, filepath.WalkDir(c.Dir, func(path string, e fs.DirEntry, err error) error {
+	must.OK(c, filepath.WalkDir(c.Dir, func(path string, e fs.DirEntry, err error) error {
 		all["names"] = append(all["names"], path...)
 		if err == nil && e.Type().IsRegular() {
 			all[path], _ = os.ReadFile(path) // it may be gone by now
@@ -173,7 +174,7 @@ func spellings(secret []byte) [][]byte {
 }
 
 func (c *canaries) search() {
-	ok(c, c.Replicas("west")[0].Call(func(ctx context.Context, agent pb.OperatorClient) error {
+	must.OK(c, c.Replicas("west")[0].Call(func(ctx context.Context, agent pb.OperatorClient) error {
 		plan, err := agent.ChangeCA(ctx, &pb.ChangeCARequest{Action: "taint", Level: "root", DryRun: true})
 		return errors.Join(err, c.unseal("spare", plan.GetSealedSpare(), filepath.Join(c.Dir, "recovery.key")))
 	}))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/rpc"
@@ -28,20 +29,20 @@ import (
 // same request with crypto/x509 alone, as many at a time.
 func BenchmarkIssuing(b *testing.B) {
 	binary, err := fleet.Binary(root, b.TempDir())
-	ok(b, err)
+	must.OK(b, err)
 	f := fleet.New(b, binary)
 	voter := f.Init("west")
 	signer := siblingOf(f, voter)
 	key, err := identity.NewKey()
-	ok(b, err)
+	must.OK(b, err)
 	id := identity.WorkloadID(fleet.TrustDomain, "shop", "checkout")
 	csr, err := identity.NewRequest(key, id, nil, nil)
-	ok(b, err)
+	must.OK(b, err)
 	request := &pb.SignWorkloadRequest{Csr: csr, Namespace: id.Namespace, ServiceAccount: id.Name, Pod: "checkout-0"}
 	answer, err := signer.SignWorkload(b.Context(), request)
-	ok(b, err)
+	must.OK(b, err)
 	chain, err := identity.ParseCertificates(answer.GetSvidChain())
-	ok(b, err)
+	must.OK(b, err)
 	template, ca := chain[0], chain[1]
 	template.SerialNumber, template.RawSubject, ca.PublicKey = nil, nil, key.Public()
 
@@ -70,14 +71,14 @@ func BenchmarkIssuing(b *testing.B) {
 func siblingOf(f *fleet.Fleet, voter *fleet.Replica) pb.SiblingsClient {
 	sibling := f.Place("west", "standby")
 	sibling.Cluster = "west-2"
-	ok(f, sibling.JoinBy(voter.Token()))
+	must.OK(f, sibling.JoinBy(voter.Token()))
 	source, err := identity.OpenSource(filepath.Join(sibling.Dir, "identity"))
-	ok(f, err)
+	must.OK(f, err)
 	verifier, err := identity.LoadVerifier(fleet.TrustDomain, filepath.Join(sibling.Dir, "identity", "trust.list"))
-	ok(f, err)
+	must.OK(f, err)
 	config := identity.TLS{Source: source, Verifier: verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(fleet.TrustDomain))
 	conn, err := rpc.Client(func(ctx context.Context) (net.Conn, error) { return port.DialTLS(ctx, voter.Peer, config, patience) }, patient)
-	ok(f, err)
+	must.OK(f, err)
 	f.Cleanup(func() { _ = conn.Close() })
 	return pb.NewSiblingsClient(conn)
 }

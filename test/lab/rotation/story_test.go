@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/internal/network"
@@ -33,13 +34,6 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func ok(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // story is three regions, of which west has three replicas and is the authority.
 type story struct {
 	*fleet.Fleet
@@ -53,7 +47,7 @@ type story struct {
 func newStory(t *testing.T, build func(dir string) (string, error)) *story {
 	s := &story{net: network.Need(t, 1, "west", "east", "south"), prober: &prober{}}
 	binary, err := build(t.TempDir())
-	ok(t, err)
+	must.OK(t, err)
 	s.Fleet = fleet.New(t, binary)
 	s.Machines = func(region, name string) (fleet.Machine, error) { return s.net.Host(region, name) }
 	s.Config = s.Write("agent.yaml", "{log: {level: debug}, raft: {snapshotThreshold: 32}}")
@@ -64,7 +58,7 @@ func newStory(t *testing.T, build func(dir string) (string, error)) *story {
 	s.Voters("west")
 	s.ca("set", "--workload", life.String(), "--yes")
 	for _, r := range s.Replicas("") {
-		ok(t, s.says(r, "workload "+life.String(), "ca", "status"))
+		must.OK(t, s.says(r, "workload "+life.String(), "ca", "status"))
 	}
 	s.workloads, s.replicas, s.canaries = newWorkloads(s), newReplicas(s), &canaries{story: s, keys: map[string][]byte{}, read: map[string]bool{}}
 	s.prober.start(t, s.workloads.probe, s.replicas.probe, s.canaries.collect)
@@ -168,13 +162,13 @@ func (s *story) loseLeader() error {
 func (s *story) activateRoot() error {
 	west := s.Replicas("west")[0]
 	for s.says(west, `waiting for:\n  root: rotations are paused\n$`, "ca", "status") == nil {
-		ok(s, s.net.Isolate("south"))
+		must.OK(s, s.net.Isolate("south"))
 		s.ca("resume")
 		if s.says(west, `root: region south has not|waiting for: nobody|\nroot +\w+ +old`, "ca", "status") != nil || !strings.Contains(west.CLI("ca", "status").Out, "published") {
 			break
 		}
 		s.ca("pause")
-		ok(s, s.net.Heal())
+		must.OK(s, s.net.Heal())
 	}
 	return s.probed()
 }
@@ -183,7 +177,7 @@ func (s *story) activateRoot() error {
 func (s *story) rotateRegions() error {
 	s.ca("rotate", "intermediate", "--region", "east", "--yes")
 	err := errors.Join(s.says(s.Replicas("east")[0], "CA of east: region south has not acknowledged", "check"), s.phases("east", "active published"))
-	ok(s, s.net.Heal())
+	must.OK(s, s.net.Heal())
 	err = cmp.Or(err, s.phases("east", "old active"), s.probed())
 	s.ca("rotate", "intermediate", "--yes")
 	return err
@@ -214,16 +208,16 @@ func TestEveryKeyRotatesAndNoConnectionFails(t *testing.T) {
 	t.Parallel()
 	s := newStory(t, func(dir string) (string, error) { return fleet.Binary(root, dir) })
 	west, operator := s.Replicas("west")[0], filepath.Join(s.Dir, "operator")
-	ok(t, s.says(west, "", "operator", "create", "viewer", "--role", "viewer", "--ttl", "1m", "--out", operator))
+	must.OK(t, s.says(west, "", "operator", "create", "viewer", "--role", "viewer", "--ttl", "1m", "--out", operator))
 	oldList, err := os.ReadFile(filepath.Join(operator, "trust-list.json"))
-	ok(t, errors.Join(err, s.play()))
+	must.OK(t, errors.Join(err, s.play()))
 	s.stop()
-	ok(t, s.failure())
+	must.OK(t, s.failure())
 	s.judge(t)
 	s.canaries.search()
 
 	// An operator's trust list from before all that leads to today's.
-	ok(t, s.says(west, "", "operator", "create", "viewer", "--role", "viewer", "--out", operator+"2"))
+	must.OK(t, s.says(west, "", "operator", "create", "viewer", "--role", "viewer", "--out", operator+"2"))
 	s.Write("operator2/trust-list.json", string(oldList))
 	t.Log(west.Near("ca", "status", "--identity", operator+"2", "--address", west.Peer).OK(t).Out)
 }

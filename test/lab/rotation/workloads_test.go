@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/svid"
 )
 
@@ -73,10 +74,10 @@ func (ws *workloads) restartKeepers() {
 		}
 		issue := []string{"svid", "issue", "shop/" + w.name, "--out", w.dir, "--socket", ws.Replicas(w.name)[0].Sock}
 		if w.keeper == nil { // a first failure would end the one that stays
-			ok(ws, ws.says(ws.Replicas(w.name)[0], "until", issue...))
+			must.OK(ws, ws.says(ws.Replicas(w.name)[0], "until", issue...))
 		}
 		keeper, err := child.Launch(ws.Start, w.dir+".log", ws.Command(append(issue, "--renew")...))
-		ok(ws, err)
+		must.OK(ws, err)
 		w.keeper = keeper
 		ws.Cleanup(keeper.Kill)
 	}
@@ -154,7 +155,7 @@ func (ws *workloads) serve(w *workload) {
 	}})))
 	healthpb.RegisterHealthServer(server, health.NewServer())
 	l, err := net.Listen("tcp", w.address())
-	ok(ws, err)
+	must.OK(ws, err)
 	go server.Serve(l)
 	ws.Cleanup(server.Stop)
 }
