@@ -107,7 +107,13 @@ func BenchmarkPrepare(b *testing.B) {
 func TestHotPathDoesNotAllocate(t *testing.T) {
 	s := newFixture(t).server()
 	w, out := s.newWorker(&stats{}), make([]byte, 0, maxUDP)
-	for _, name := range []string{svc, "db.shop.svc.clusterset.local.", "x." + svc, "example.com.", "checkout.shop.svc.us-west.region.clusterset.local."} {
+	for _, name := range []string{
+		svc,
+		"db.shop.svc.clusterset.local.",
+		"x." + svc,
+		"example.com.",
+		"checkout.shop.svc.us-west.region.clusterset.local.",
+	} {
 		m := new(mdns.Msg).SetQuestion(name, mdns.TypeA)
 		edns(1232, subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: 10, Cookie: "0011223344556677"})(m)
 		p, _ := m.Pack()

@@ -252,7 +252,16 @@ func TestSweepDropsUnusedTables(t *testing.T) {
 func TestECSScopeCoversOnlyOneLocality(t *testing.T) {
 	ids := &localities{}
 	prefixes := map[netip.Prefix]catalog.Locality{}
-	for i, p := range []string{"10.0.0.0/8", "10.1.0.0/16", "10.1.128.0/20", "192.168.0.0/24", "0.0.0.0/1", "255.255.255.255/32", "2001:db8::/32", "2001:db8:1::/48"} {
+	for i, p := range []string{
+		"10.0.0.0/8",
+		"10.1.0.0/16",
+		"10.1.128.0/20",
+		"192.168.0.0/24",
+		"0.0.0.0/1",
+		"255.255.255.255/32",
+		"2001:db8::/32",
+		"2001:db8:1::/48",
+	} {
 		prefixes[netip.MustParsePrefix(p)] = catalog.Locality{Region: fmt.Sprint("r", i)}
 	}
 	inside := catalog.ClientPrefix{Prefix: netip.MustParsePrefix("10.1.128.0/20")}
@@ -286,7 +295,8 @@ func TestServersWithEqualCatalogsGiveEqualAnswers(t *testing.T) {
 			health = catalog.Unhealthy
 		}
 		f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{Service: shop,
-			Endpoint: fmt.Sprintf("10.1.0.%d", 1+i%3), Health: health, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)}}}}, epoch)
+			Endpoint: fmt.Sprintf("10.1.0.%d", 1+i%3), Health: health,
+			Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)}}}}, epoch)
 		apply(time.Duration(i) * time.Hour)
 		s.stepRamps(epoch.Add(time.Duration(i)*time.Hour + 30*time.Minute))
 		m := new(mdns.Msg).SetQuestion("_http._tcp."+svc, mdns.TypeSRV)

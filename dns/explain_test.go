@@ -58,7 +58,13 @@ func exportOf(region, name string, addresses ...string) catalog.Backend {
 		SetKey: catalog.SetKey{Cluster: region + "-0", Service: catalog.ServiceName{Namespace: "shop", Name: name}},
 	}}
 	for _, a := range addresses {
-		b.Set.Endpoints = append(b.Set.Endpoints, catalog.Endpoint{ID: a, Address: netip.MustParseAddr(a), Zone: "a", Weight: 1, Health: catalog.Healthy})
+		b.Set.Endpoints = append(b.Set.Endpoints, catalog.Endpoint{
+			ID:      a,
+			Address: netip.MustParseAddr(a),
+			Zone:    "a",
+			Weight:  1,
+			Health:  catalog.Healthy,
+		})
 		b.Health = append(b.Health, catalog.Healthy)
 	}
 	return b

@@ -1,13 +1,13 @@
 package dns
 
 import (
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	mdns "github.com/miekg/dns"
 
 	"github.com/federator/federator/federation/catalog"
@@ -20,8 +20,8 @@ func TestLocalityWithoutAnAddressFamilyPassesItsShareOn(t *testing.T) {
 		inZoneA, withoutZone, resolver = "10.1.0.9", "10.4.0.9", "10.2.9.1"
 		inZoneB                        = "fd01::9"
 	)
-	sick := ep("10.1.0.2", "b")
-	sick.Health = catalog.Unhealthy
+	unhealthy := ep("10.1.0.2", "b")
+	unhealthy.Health = catalog.Unhealthy
 	for name, test := range map[string]struct {
 		west, europe []catalog.Endpoint
 		clients      []string
@@ -34,12 +34,15 @@ func TestLocalityWithoutAnAddressFamilyPassesItsShareOn(t *testing.T) {
 			a:       "10.1.0.1", aaaa: "fd01::1",
 		},
 		"the only IPv4 endpoint of a zone has failed": {
-			west:    []catalog.Endpoint{ep("10.1.0.1", "a"), sick, ep("fd01::1", "b"), ep("fd01::2", "b"), ep("fd01::3", "b")},
+			west:    []catalog.Endpoint{ep("10.1.0.1", "a"), unhealthy, ep("fd01::1", "b"), ep("fd01::2", "b"), ep("fd01::3", "b")},
 			clients: []string{inZoneB, withoutZone},
 			a:       "10.1.0.1", aaaa: "fd01::1 fd01::2 fd01::3",
 		},
 		"a shared resolver, and a small IPv4 zone": {
-			europe:  []catalog.Endpoint{ep("10.2.0.1", "a"), {ID: "big", Address: netip.MustParseAddr("fd02::1"), Zone: "b", Weight: 99, Health: catalog.Healthy}},
+			europe: []catalog.Endpoint{
+				ep("10.2.0.1", "a"),
+				{ID: "big", Address: netip.MustParseAddr("fd02::1"), Zone: "b", Weight: 99, Health: catalog.Healthy},
+			},
 			clients: []string{resolver},
 			a:       "10.2.0.1", aaaa: "fd02::1",
 		},
@@ -109,13 +112,27 @@ func TestAddressFamilyKeepsTheSharesOfVersions(t *testing.T) {
 	for _, test := range []struct {
 		localities []locality.Locality
 		qtype      uint16
-		want       string
+		want       []uint32 // the percentage of each locality
 	}{
-		{[]locality.Locality{at(stable, "10.0.0.1", 99), at(canary, "fd00::1", 1)}, typeAAAA, "[99 1]"},
-		{[]locality.Locality{at(stable, "10.0.0.1", 99), at(canary, "fd00::1", 1)}, typeA, "[100 0]"},
 		{
-			[]locality.Locality{at(stable, "fd00::1", 60), at(stable, "10.0.0.1", 20), at(stable, "10.0.0.2", 10), at(canary, "10.0.0.3", 10)},
-			typeA, "[0 60 30 10]",
+			localities: []locality.Locality{at(stable, "10.0.0.1", 99), at(canary, "fd00::1", 1)},
+			qtype:      typeAAAA,
+			want:       []uint32{99, 1},
+		},
+		{
+			localities: []locality.Locality{at(stable, "10.0.0.1", 99), at(canary, "fd00::1", 1)},
+			qtype:      typeA,
+			want:       []uint32{100, 0},
+		},
+		{
+			localities: []locality.Locality{
+				at(stable, "fd00::1", 60),
+				at(stable, "10.0.0.1", 20),
+				at(stable, "10.0.0.2", 10),
+				at(canary, "10.0.0.3", 10),
+			},
+			qtype: typeA,
+			want:  []uint32{0, 60, 30, 10},
 		},
 	} {
 		res := locality.Resolution{Priorities: []locality.Priority{{Localities: test.localities}}}
@@ -124,8 +141,8 @@ func TestAddressFamilyKeepsTheSharesOfVersions(t *testing.T) {
 		for _, l := range moved.Priorities[0].Localities {
 			percents = append(percents, l.Weight*100/locality.Unit)
 		}
-		if got := fmt.Sprint(percents); got != test.want {
-			t.Errorf("expected the shares %s, found %s", test.want, got)
+		if diff := cmp.Diff(test.want, percents); diff != "" {
+			t.Errorf("shares (-want +got):\n%s", diff)
 		}
 	}
 }

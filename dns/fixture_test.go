@@ -24,7 +24,11 @@ var (
 	peers    = catalog.ServiceName{Namespace: "shop", Name: "db"}
 	far      = catalog.ServiceName{Namespace: "shop", Name: "catalog"}
 	ownPlace = catalog.Locality{Region: "us-west", Zone: "a"}
-	ports    = []catalog.Port{{Name: "http", Protocol: catalog.TCP, Number: 80}, {Name: "dns", Protocol: catalog.UDP, Number: 53}, {Protocol: catalog.TCP, Number: 9}}
+	ports    = []catalog.Port{
+		{Name: "http", Protocol: catalog.TCP, Number: 80},
+		{Name: "dns", Protocol: catalog.UDP, Number: 53},
+		{Protocol: catalog.TCP, Number: 9},
+	}
 )
 
 // fixture is a federation of three regions, as one replica of us-west knows it.
@@ -67,7 +71,10 @@ func set(cluster string, name catalog.ServiceName, headless bool, eps ...catalog
 }
 
 func (f *fixture) cluster(name, prefix, zone string) catalog.Record {
-	return catalog.Record{Cluster: &catalog.Cluster{Name: name, Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix(prefix), Zone: zone}}}}
+	return catalog.Record{Cluster: &catalog.Cluster{
+		Name:     name,
+		Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix(prefix), Zone: zone}},
+	}}
 }
 
 func (f *fixture) region(name string, records ...catalog.Record) {

@@ -18,12 +18,17 @@ func withHealth(e catalog.Endpoint, h catalog.Health) catalog.Endpoint {
 func (f *fixture) unready() {
 	name := func(s string) catalog.ServiceName { return catalog.ServiceName{Namespace: "shop", Name: s} }
 	down, leaving := catalog.Unhealthy, catalog.Draining
-	sick := set("us-west-1", name("sick"), true, withHealth(host("a", "10.1.5.1", "a"), catalog.Unknown), withHealth(host("b", "10.1.5.2", "a"), catalog.Unknown), withHealth(host("c", "10.1.5.3", "b"), leaving))
+	sick := set("us-west-1", name("sick"), true, withHealth(host("a", "10.1.5.1", "a"), catalog.Unknown),
+		withHealth(host("b", "10.1.5.2", "a"), catalog.Unknown), withHealth(host("c", "10.1.5.3", "b"), leaving))
 	sick.Set.Check = &catalog.Check{Kind: catalog.CheckTCP}
 	f.upsert("us-west",
 		set("us-west-1", name("mute"), true, withHealth(host("a", "10.1.3.1", "a"), down), withHealth(host("b", "10.1.3.2", "b"), leaving)),
-		set("us-west-1", name("part"), true, host("a", "10.1.4.1", "a"), withHealth(host("b", "10.1.4.2", "a"), down), withHealth(host("c", "10.1.4.3", "a"), down)),
-		sick, catalog.Record{Health: &catalog.HealthTable{SetKey: sick.Set.SetKey, Health: map[string]catalog.Health{"10.1.5.1": down, "10.1.5.2": down}}},
+		set("us-west-1", name("part"), true, host("a", "10.1.4.1", "a"), withHealth(host("b", "10.1.4.2", "a"), down),
+			withHealth(host("c", "10.1.4.3", "a"), down)),
+		sick, catalog.Record{Health: &catalog.HealthTable{
+			SetKey: sick.Set.SetKey,
+			Health: map[string]catalog.Health{"10.1.5.1": down, "10.1.5.2": down},
+		}},
 	)
 	f.upsert("eu-central", set("eu-central-1", name("part"), true, withHealth(host("a", "10.2.4.1", "a"), down)))
 }
@@ -48,7 +53,12 @@ func TestHeadlessAnswersContainOnlyReadyEndpoints(t *testing.T) {
 			Answer: []string{"_dns._udp." + part + " SRV 0 10000 53 a.us-west-1." + part}, Extra: []string{"a.us-west-1." + part + " A 10.1.4.1"}},
 		none("and a name", "b.us-west-1."+part, mdns.TypeA),
 		none("a cluster without a ready one has none", "a.eu-central-1."+part, mdns.TypeA),
-		{Name: "only our checks find all dead: they are answered, but not what is being shut down", Qname: sick, Qtype: mdns.TypeA, Answer: []string{sick + " A 10.1.5.1", sick + " A 10.1.5.2"}},
+		{
+			Name:   "only our checks find all dead: they are answered, but not what is being shut down",
+			Qname:  sick,
+			Qtype:  mdns.TypeA,
+			Answer: []string{sick + " A 10.1.5.1", sick + " A 10.1.5.2"},
+		},
 		{Name: "and have names", Qname: "b.us-west-1." + sick, Qtype: mdns.TypeA, Answer: []string{"b.us-west-1." + sick + " A 10.1.5.2"}},
 	} {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })

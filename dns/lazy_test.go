@@ -29,16 +29,21 @@ func (f *fixture) changeAtRandom(r *rand.Rand, step uint64) {
 	switch r.IntN(8) {
 	case 0, 1:
 		f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{
-			Service: shop, Endpoint: pick("10.1.0.1", "10.1.0.2", "10.1.0.3"), Health: []catalog.Health{catalog.Healthy, catalog.Unhealthy}[r.IntN(2)],
+			Service: shop, Endpoint: pick("10.1.0.1", "10.1.0.2", "10.1.0.3"),
+			Health:  []catalog.Health{catalog.Healthy, catalog.Unhealthy}[r.IntN(2)],
 			Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: step + 1},
 		}}}, epoch)
 	case 2:
-		f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{region: catalog.Reach(r.IntN(4))}, Isolated: r.IntN(4) == 0}, epoch)
+		f.cat.SetReachability(catalog.Reachability{
+			Regions:  map[string]catalog.Reach{region: catalog.Reach(r.IntN(4))},
+			Isolated: r.IntN(4) == 0,
+		}, epoch)
 	case 3:
 		write(catalog.KindEvacuation, region, fmt.Sprintf(`{"region":%q,"started":%q,"duration":"1h"}`, region, epoch.Format(time.RFC3339)))
 	case 4, 5:
 		write(catalog.KindPolicy, pick(catalog.DefaultPolicy, shop.String(), far.String(), peers.String()),
-			pick(`{"failoverRegions":["us-west"]}`, `{"weights":{"us-west/a":0,"eu-central":1}}`, `{"ramp":"0s"}`, `{"regionOrder":["asia-east"],"ramp":"5s"}`))
+			pick(`{"failoverRegions":["us-west"]}`, `{"weights":{"us-west/a":0,"eu-central":1}}`, `{"ramp":"0s"}`,
+				`{"regionOrder":["asia-east"],"ramp":"5s"}`))
 	case 6:
 		f.upsert(region, set(region+"-1", far, false, ep("10.9.0.1", pick("a", "b"))))
 	case 7:
@@ -71,9 +76,11 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 					t.Fatalf("seed %d, step %d: %s ramps with %v, want %v", seed, step, name, got, factors)
 				}
 				if r.IntN(2) == 0 { // so that some names are first queried in the middle of a ramp
-					m, client := new(mdns.Msg).SetQuestion(name.Name+".shop.svc.clusterset.local.", mdns.TypeSRV), fmt.Sprintf("10.%d.0.9", 1+r.IntN(3))
+					m, client := new(mdns.Msg).SetQuestion(name.Name+".shop.svc.clusterset.local.",
+						mdns.TypeSRV), fmt.Sprintf("10.%d.0.9", 1+r.IntN(3))
 					m.SetEdns0(1232, false)
-					same(t, fmt.Sprintf("seed %d, step %d, %s: answer", seed, step, name), ask(t, s, m, client).Answer, formatRecords(ask(t, reference, m, client).Answer))
+					same(t, fmt.Sprintf("seed %d, step %d, %s: answer", seed, step, name), ask(t, s, m, client).Answer,
+						formatRecords(ask(t, reference, m, client).Answer))
 				}
 			}
 			f.changeAtRandom(r, step)

@@ -80,7 +80,7 @@ func TestListenFallsBackToSeparateAddresses(t *testing.T) {
 		select {
 		case <-s.Ready():
 		case <-time.After(30 * time.Second):
-			t.Fatal("it does not serve")
+			t.Fatal("the server is not ready")
 		}
 		if want := []netip.AddrPort{at("127.0.0.2"), at("127.0.0.3")}; !slices.Equal(s.Addr(), want) {
 			t.Errorf("%s: expected to serve %v, found %v", wildcard, want, s.Addr())
@@ -120,7 +120,7 @@ func TestListenRetriesAddressInUse(t *testing.T) {
 		t.Error("the address that is free is not served meanwhile")
 	}
 	if s.Addr() != nil {
-		t.Errorf("it is ready without %v", held)
+		t.Errorf("the server is ready without %v", held)
 	}
 	release()
 	await.True(t, 30*time.Second, "it says that nothing is in the way", func() bool { return len(*last.Load()) == 0 })
@@ -158,7 +158,12 @@ func TestSetResolversWhileServing(t *testing.T) {
 	query := func() int {
 		m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
 		m.SetEdns0(1232, false)
-		m.IsEdns0().Option = append(m.IsEdns0().Option, &mdns.EDNS0_SUBNET{Code: mdns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.IPv4(10, 2, 0, 0)})
+		m.IsEdns0().Option = append(m.IsEdns0().Option, &mdns.EDNS0_SUBNET{
+			Code:          mdns.EDNS0SUBNET,
+			Family:        1,
+			SourceNetmask: 24,
+			Address:       net.IPv4(10, 2, 0, 0),
+		})
 		r := ask(t, s, m, "198.51.100.7")
 		for _, o := range r.IsEdns0().Option {
 			if subnet, ok := o.(*mdns.EDNS0_SUBNET); ok {

@@ -89,24 +89,47 @@ func TestListingIsCompleteIfItFits(t *testing.T) {
 		want      int
 		truncated bool
 	}{
-		{12, false, portPrefix + webName, mdns.TypeSRV, plainTCP, 12, false},
-		{12, false, portPrefix + webName, mdns.TypeSRV, ednsUDP, 12, false},
-		{12, false, portPrefix + webName, mdns.TypeSRV, plainUDP, 7, true},
-		{12, false, webName, mdns.TypeSRV, plainTCP, 12 * len(ports), false},
-		{12, false, portPrefix + "web.shop.svc.us-west.region.clusterset.local.", mdns.TypeSRV, plainTCP, 12, false},
-		{12, false, webActive, mdns.TypeA, plainUDP, 12, false},
-		{600, false, portPrefix + webName, mdns.TypeSRV, plainTCP, 600, false},
-		{600, false, portPrefix + webActive, mdns.TypeSRV, plainTCP, 600, false},
-		{600, false, webActive, mdns.TypeA, plainTCP, 600, false},
-		{600, true, portPrefix + webName, mdns.TypeSRV, plainTCP, 600, false},
-		{600, true, webName, mdns.TypeA, plainTCP, 600, false},
+		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 12, truncated: false},
+		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: ednsUDP, want: 12, truncated: false},
+		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainUDP, want: 7, truncated: true},
+		{endpoints: 12, name: webName, qtype: mdns.TypeSRV, via: plainTCP, want: 12 * len(ports), truncated: false},
+		{
+			endpoints: 12,
+			name:      portPrefix + "web.shop.svc.us-west.region.clusterset.local.",
+			qtype:     mdns.TypeSRV,
+			via:       plainTCP,
+			want:      12,
+			truncated: false,
+		},
+		{endpoints: 12, name: webActive, qtype: mdns.TypeA, via: plainUDP, want: 12, truncated: false},
+		{endpoints: 600, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 600, truncated: false},
+		{endpoints: 600, name: portPrefix + webActive, qtype: mdns.TypeSRV, via: plainTCP, want: 600, truncated: false},
+		{endpoints: 600, name: webActive, qtype: mdns.TypeA, via: plainTCP, want: 600, truncated: false},
+		{
+			endpoints: 600,
+			headless:  true,
+			name:      portPrefix + webName,
+			qtype:     mdns.TypeSRV,
+			via:       plainTCP,
+			want:      600,
+			truncated: false,
+		},
+		{endpoints: 600, headless: true, name: webName, qtype: mdns.TypeA, via: plainTCP, want: 600, truncated: false},
 		// Recursive resolvers set the DO bit, and BIND refuses more than 100 records.
-		{600, false, portPrefix + webName, mdns.TypeSRV, resolverTCP, 100, false},
-		{600, false, webActive, mdns.TypeA, resolverTCP, 100, false},
-		{600, true, webName, mdns.TypeA, resolverTCP, 100, false},
+		{endpoints: 600, name: portPrefix + webName, qtype: mdns.TypeSRV, via: resolverTCP, want: 100, truncated: false},
+		{endpoints: 600, name: webActive, qtype: mdns.TypeA, via: resolverTCP, want: 100, truncated: false},
+		{endpoints: 600, headless: true, name: webName, qtype: mdns.TypeA, via: resolverTCP, want: 100, truncated: false},
 		// There is no larger transport than TCP, so a full message is not marked truncated.
-		{1500, false, portPrefix + webName, mdns.TypeSRV, plainTCP, 1000, false},
-		{1500, true, portPrefix + webName, mdns.TypeSRV, plainTCP, 909, false},
+		{endpoints: 1500, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 1000, truncated: false},
+		{
+			endpoints: 1500,
+			headless:  true,
+			name:      portPrefix + webName,
+			qtype:     mdns.TypeSRV,
+			via:       plainTCP,
+			want:      909,
+			truncated: false,
+		},
 	} {
 		r := c.via.ask(t, webServer(t, c.headless, 1, endpointsIn(1, c.endpoints, "a")), c.name, c.qtype)
 		if len(r.Answer) != c.want || r.Truncated != c.truncated {
@@ -154,7 +177,8 @@ func TestSubsetChangesByAtMostOneEndpoint(t *testing.T) {
 			fewer := members(ask(webServer(t, false, 1, slices.Delete(slices.Clone(endpoints), i, i+1))))
 			gone, added := without(all, fewer), without(fewer, all)
 			address := endpoints[i].Address
-			if len(added) != len(gone) || len(gone) > 1 || len(gone) == 1 && gone[0] != address.String() && gone[0] != addressLabel(address)+"."+webName {
+			if len(added) != len(gone) || len(gone) > 1 ||
+				len(gone) == 1 && gone[0] != address.String() && gone[0] != addressLabel(address)+"."+webName {
 				t.Fatalf("without %s the answer lost %v and gained %v", address, gone, added)
 			}
 		}
@@ -177,7 +201,13 @@ func TestActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
 		{Name: "a port has no address", Qname: q, Qtype: mdns.TypeA, Ns: []string{soa}},
 		{Name: "the label alone exists", Qname: "active.clusterset.local.", Qtype: mdns.TypeA, Ns: []string{soa}},
 		{Name: "endpoints have no second name", Qname: "10-1-0-1." + name, Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}},
-		{Name: "fixed names have no second name", Qname: "dns-version.active.clusterset.local.", Qtype: mdns.TypeTXT, Rcode: mdns.RcodeNameError, Ns: []string{soa}},
+		{
+			Name:  "fixed names have no second name",
+			Qname: "dns-version.active.clusterset.local.",
+			Qtype: mdns.TypeTXT,
+			Rcode: mdns.RcodeNameError,
+			Ns:    []string{soa},
+		},
 	} {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	mathrand "math/rand/v2"
 	"net"
 	"net/netip"
@@ -118,22 +117,47 @@ func TestUnusualMessagesGetTheSameResponseOverUDPAndTCP(t *testing.T) {
 		rcode  int
 		opt    bool
 	}{
-		{"empty ZONEVERSION option", query(edns(1232, rawOption(mdns.EDNS0ZONEVERSION))), rcodeOK, true},
-		{"long padding", query(edns(1232, rawOption(mdns.EDNS0PADDING, make([]byte, 2000)...))), rcodeOK, true},
-		{"another record after OPT", query(edns(1232), addText("x")), rcodeOK, true},
-		{"long additional record", query(addText(long, long)), rcodeFormat, false},
-		{"unknown subnet family", query(edns(1232, rawOption(optECS, 0, 9, 8, 0, 10))), rcodeFormat, true},
-		{"short subnet", query(edns(1232, rawOption(optECS, 0, 1, 24, 0, 10))), rcodeFormat, true},
-		{"long subnet", query(edns(1232, rawOption(optECS, 0, 1, 8, 0, 10, 0))), rcodeFormat, true},
-		{"short cookie", query(edns(1232, rawOption(optCookie, 1))), rcodeFormat, true},
-		{"EDNS version 1", query(edns(1232), version1), rcodeBadVers, true},
-		{"EDNS version 1 with an unreadable option", query(edns(1232, rawOption(optECS)), version1), rcodeBadVers, true},
-		{"UPDATE", query(edns(1232), func(m *mdns.Msg) { m.Opcode = mdns.OpcodeUpdate }), rcodeNotImp, true},
-		{"header only", plain[:headerLen], rcodeFormat, false},
-		{"no class", plain[:len(plain)-2], rcodeFormat, false},
-		{"missing record", withOPT[:len(plain)], rcodeFormat, false},
-		{"trailing byte", append(slices.Clone(withOPT), 0), rcodeFormat, true},
-		{"compression loop", append(slices.Clone(plain[:headerLen]), 0xc0, headerLen, 0, 1, 0, 1), rcodeFormat, false},
+		{name: "empty ZONEVERSION option", packet: query(edns(1232, rawOption(mdns.EDNS0ZONEVERSION))), rcode: rcodeOK, opt: true},
+		{
+			name:   "long padding",
+			packet: query(edns(1232, rawOption(mdns.EDNS0PADDING, make([]byte, 2000)...))),
+			rcode:  rcodeOK,
+			opt:    true,
+		},
+		{name: "another record after OPT", packet: query(edns(1232), addText("x")), rcode: rcodeOK, opt: true},
+		{name: "long additional record", packet: query(addText(long, long)), rcode: rcodeFormat, opt: false},
+		{
+			name:   "unknown subnet family",
+			packet: query(edns(1232, rawOption(optECS, 0, 9, 8, 0, 10))),
+			rcode:  rcodeFormat,
+			opt:    true,
+		},
+		{name: "short subnet", packet: query(edns(1232, rawOption(optECS, 0, 1, 24, 0, 10))), rcode: rcodeFormat, opt: true},
+		{name: "long subnet", packet: query(edns(1232, rawOption(optECS, 0, 1, 8, 0, 10, 0))), rcode: rcodeFormat, opt: true},
+		{name: "short cookie", packet: query(edns(1232, rawOption(optCookie, 1))), rcode: rcodeFormat, opt: true},
+		{name: "EDNS version 1", packet: query(edns(1232), version1), rcode: rcodeBadVers, opt: true},
+		{
+			name:   "EDNS version 1 with an unreadable option",
+			packet: query(edns(1232, rawOption(optECS)), version1),
+			rcode:  rcodeBadVers,
+			opt:    true,
+		},
+		{
+			name:   "UPDATE",
+			packet: query(edns(1232), func(m *mdns.Msg) { m.Opcode = mdns.OpcodeUpdate }),
+			rcode:  rcodeNotImp,
+			opt:    true,
+		},
+		{name: "header only", packet: plain[:headerLen], rcode: rcodeFormat, opt: false},
+		{name: "no class", packet: plain[:len(plain)-2], rcode: rcodeFormat, opt: false},
+		{name: "missing record", packet: withOPT[:len(plain)], rcode: rcodeFormat, opt: false},
+		{name: "trailing byte", packet: append(slices.Clone(withOPT), 0), rcode: rcodeFormat, opt: true},
+		{
+			name:   "compression loop",
+			packet: append(slices.Clone(plain[:headerLen]), 0xc0, headerLen, 0, 1, 0, 1),
+			rcode:  rcodeFormat,
+			opt:    false,
+		},
 	}
 	for _, network := range []string{"udp", "tcp"} {
 		conn := dialDNS(t, network, s)
@@ -179,9 +203,11 @@ func TestFloodOfUnusualMessagesIsDroppedAndOrdinaryQueriesAreNot(t *testing.T) {
 		return n
 	}
 	for range 2 {
-		got := fmt.Sprint(answered(ordinary[:headerLen]), answered(ordinary))
-		if want := fmt.Sprint(maxUnusualPerSecond, maxUnusualPerSecond+5); got != want {
-			t.Errorf("unusual and ordinary messages answered in one second: %s, want %s", got, want)
+		if got := answered(ordinary[:headerLen]); got != maxUnusualPerSecond {
+			t.Errorf("answered %d unusual messages in one second, want %d", got, maxUnusualPerSecond)
+		}
+		if got, want := answered(ordinary), maxUnusualPerSecond+5; got != want {
+			t.Errorf("answered %d ordinary queries in one second, want %d", got, want)
 		}
 		s.turn()
 	}

@@ -15,7 +15,11 @@ const svc = "checkout.shop.svc.clusterset.local."
 
 func TestNamesOfServices(t *testing.T) {
 	s := newFixture(t).server()
-	dbAll := []string{"db.shop.svc.clusterset.local. A 10.1.1.1", "db.shop.svc.clusterset.local. A 10.1.1.2", "db.shop.svc.clusterset.local. A 10.1.2.1"}
+	dbAll := []string{
+		"db.shop.svc.clusterset.local. A 10.1.1.1",
+		"db.shop.svc.clusterset.local. A 10.1.1.2",
+		"db.shop.svc.clusterset.local. A 10.1.2.1",
+	}
 	for _, c := range []Case{
 		{Name: "a client gets the endpoints of its own zone", Qname: svc, Qtype: mdns.TypeA,
 			Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}},
@@ -28,7 +32,8 @@ func TestNamesOfServices(t *testing.T) {
 			Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}},
 		{Name: "a pinned name asks for one region", Qname: "checkout.shop.svc.asia-east.region.clusterset.local.", Qtype: mdns.TypeA,
 			Answer: []string{"checkout.shop.svc.asia-east.region.clusterset.local. A 10.3.0.1"}},
-		{Name: "a pinned name has no data where the region lacks the service", Qname: "catalog.shop.svc.asia-east.region.clusterset.local.", Qtype: mdns.TypeA,
+		{Name: "a pinned name has no data where the region lacks the service",
+			Qname: "catalog.shop.svc.asia-east.region.clusterset.local.", Qtype: mdns.TypeA,
 			Ns: []string{soa}},
 		{Name: "a pinned name of an unknown region does not exist", Qname: "checkout.shop.svc.mars.region.clusterset.local.", Qtype: mdns.TypeA,
 			Rcode: mdns.RcodeNameError, Ns: []string{soa}},
@@ -39,11 +44,18 @@ func TestNamesOfServices(t *testing.T) {
 			Answer: []string{"db-0.us-west-1.db.shop.svc.clusterset.local. AAAA fd01::11"}},
 		{Name: "a cluster id may be two labels", Qname: "db-0.us-west.two.db.shop.svc.clusterset.local.", Qtype: mdns.TypeA,
 			Answer: []string{"db-0.us-west.two.db.shop.svc.clusterset.local. A 10.1.2.1"}},
-		{Name: "a headless endpoint without a hostname is named by its address", Qname: "10-1-1-2.us-west-1.db.shop.svc.clusterset.local.", Qtype: mdns.TypeA,
+		{Name: "a headless endpoint without a hostname is named by its address",
+			Qname: "10-1-1-2.us-west-1.db.shop.svc.clusterset.local.", Qtype: mdns.TypeA,
 			Answer: []string{"10-1-1-2.us-west-1.db.shop.svc.clusterset.local. A 10.1.1.2"}},
 		{Name: "an endpoint that is not headless is named by its address", Qname: "10-3-0-1." + svc, Qtype: mdns.TypeA,
 			Answer: []string{"10-3-0-1." + svc + " A 10.3.0.1"}},
-		{Name: "an address that is no endpoint does not exist", Qname: "10-9-9-9." + svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}},
+		{
+			Name:  "an address that is no endpoint does not exist",
+			Qname: "10-9-9-9." + svc,
+			Qtype: mdns.TypeA,
+			Rcode: mdns.RcodeNameError,
+			Ns:    []string{soa},
+		},
 		{Name: "names are matched without case and echoed with it", Qname: "ChEckout.sHop.SVC.clusterset.LOCAL.", Qtype: mdns.TypeA,
 			Answer: []string{"ChEckout.sHop.SVC.clusterset.LOCAL. A 10.1.0.1", "ChEckout.sHop.SVC.clusterset.LOCAL. A 10.1.0.2"}},
 		{Name: "MCS 2.2 the schema version is a TXT record", Qname: "dns-version.clusterset.local.", Qtype: mdns.TypeTXT,
@@ -119,7 +131,11 @@ func TestMCSHeadlessSRVNamesEveryEndpoint(t *testing.T) {
 	m := new(mdns.Msg).SetQuestion("_dns._udp.db.shop.svc.clusterset.local.", mdns.TypeSRV)
 	m.SetEdns0(1232, false)
 	r := ask(t, s, m, "10.1.0.9")
-	want := map[string]bool{"db-0.us-west-1.db.shop.svc.clusterset.local.": true, "10-1-1-2.us-west-1.db.shop.svc.clusterset.local.": true, "db-0.us-west.two.db.shop.svc.clusterset.local.": true}
+	want := map[string]bool{
+		"db-0.us-west-1.db.shop.svc.clusterset.local.":     true,
+		"10-1-1-2.us-west-1.db.shop.svc.clusterset.local.": true,
+		"db-0.us-west.two.db.shop.svc.clusterset.local.":   true,
+	}
 	for _, rr := range r.Answer {
 		srv := rr.(*mdns.SRV)
 		if !want[srv.Target] || srv.Port != 53 {
@@ -172,7 +188,11 @@ func TestSRVAtAServicesOwnNameListsEveryPort(t *testing.T) {
 	for i := range 2 {
 		two := set([]string{"us-west-1", "us-west.two"}[i], both, true, host("a", fmt.Sprint("10.1.8.", i+1), "a"))
 		two.Set.Service.Name = "hosts"
-		two.Set.Ports = []catalog.Port{{Name: "tcp", Protocol: catalog.TCP, Number: 42}, {Name: "udp", Protocol: catalog.UDP, Number: 42}, {Protocol: catalog.TCP, Number: 9}}
+		two.Set.Ports = []catalog.Port{
+			{Name: "tcp", Protocol: catalog.TCP, Number: 42},
+			{Name: "udp", Protocol: catalog.UDP, Number: 42},
+			{Protocol: catalog.TCP, Number: 9},
+		}
 		f.upsert("us-west", two)
 	}
 	const one, pinned, hosts = "both.shop.svc.clusterset.local.", "both.shop.svc.us-west.region.clusterset.local.", "hosts.shop.svc.clusterset.local."
@@ -183,11 +203,36 @@ func TestSRVAtAServicesOwnNameListsEveryPort(t *testing.T) {
 		Case
 		inside bool
 	}{
-		{Case{Name: "a ClusterIP service in the cluster: one for a number", Qname: one, Answer: []string{one + " SRV 0 3333 80 " + one, one + " SRV 0 3333 53 " + one, one + " SRV 0 3333 9 " + one}, Extra: []string{one + " A 10.96.0.7"}}, true},
-		{Case{Name: "elsewhere: one for an endpoint and number", Qname: one, Answer: []string{one + " SRV 0 3333 80 " + at, one + " SRV 0 3333 53 " + at, one + " SRV 0 3333 9 " + at}, Extra: []string{at + " A 10.1.8.1"}}, false},
-		{Case{Name: "of one region", Qname: pinned, Answer: []string{pinned + " SRV 0 3333 80 " + at, pinned + " SRV 0 3333 53 " + at, pinned + " SRV 0 3333 9 " + at}, Extra: []string{at + " A 10.1.8.1"}}, true},
+		{
+			Case{
+				Name:   "a ClusterIP service in the cluster: one for a number",
+				Qname:  one,
+				Answer: []string{one + " SRV 0 3333 80 " + one, one + " SRV 0 3333 53 " + one, one + " SRV 0 3333 9 " + one},
+				Extra:  []string{one + " A 10.96.0.7"},
+			},
+			true,
+		},
+		{
+			Case{
+				Name:   "elsewhere: one for an endpoint and number",
+				Qname:  one,
+				Answer: []string{one + " SRV 0 3333 80 " + at, one + " SRV 0 3333 53 " + at, one + " SRV 0 3333 9 " + at},
+				Extra:  []string{at + " A 10.1.8.1"},
+			},
+			false,
+		},
+		{
+			Case{
+				Name:   "of one region",
+				Qname:  pinned,
+				Answer: []string{pinned + " SRV 0 3333 80 " + at, pinned + " SRV 0 3333 53 " + at, pinned + " SRV 0 3333 9 " + at},
+				Extra:  []string{at + " A 10.1.8.1"},
+			},
+			true,
+		},
 		{Case{Name: "headless: one for an endpoint and number; tcp/42 and udp/42 are one", Qname: hosts, Answer: []string{
-			hosts + " SRV 0 2500 42 " + target1, hosts + " SRV 0 2500 9 " + target1, hosts + " SRV 0 2500 42 " + target2, hosts + " SRV 0 2500 9 " + target2,
+			hosts + " SRV 0 2500 42 " + target1, hosts + " SRV 0 2500 9 " + target1, hosts + " SRV 0 2500 42 " + target2,
+			hosts + " SRV 0 2500 9 " + target2,
 		}, Extra: []string{target1 + " A 10.1.8.1", target2 + " A 10.1.8.2"}}, true},
 		{Case{Name: "without ports there is none", Qname: "quiet.shop.svc.clusterset.local.", Ns: []string{soa}}, true},
 	} {

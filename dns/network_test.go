@@ -18,7 +18,8 @@ func (f *fixture) setNetwork(region, network string) { f.upsert(region, replicaI
 func TestAnswersOmitOtherNetworks(t *testing.T) {
 	f := newFixture(t)
 	queue := catalog.ServiceName{Namespace: "shop", Name: "queue"}
-	f.upsert("eu-central", set("eu-central-1", peers, true, host("db-9", "10.2.2.1", "a")), set("eu-central-1", queue, true, host("q", "10.2.3.1", "a")))
+	f.upsert("eu-central", set("eu-central-1", peers, true, host("db-9", "10.2.2.1", "a")),
+		set("eu-central-1", queue, true, host("q", "10.2.3.1", "a")))
 	s := f.server(func(c *Config) {
 		c.Cluster, c.VIPs = "us-west-1", newVIPs(map[catalog.ServiceName]string{far: "10.96.0.7"})
 	})
@@ -38,7 +39,13 @@ func TestAnswersOmitOtherNetworks(t *testing.T) {
 		{Name: "cluster", Qname: "eu-central-1.db.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: none},
 		{Name: "headless", Qname: "queue.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: none},
 		{Name: "clusterset IP", Qname: farName, Qtype: mdns.TypeA, Answer: []string{farName + " A 10.96.0.7"}},
-		{Name: "a client in the other network's prefix", Qname: svc, Qtype: mdns.TypeA, Client: "10.2.0.9", Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}},
+		{
+			Name:   "a client in the other network's prefix",
+			Qname:  svc,
+			Qtype:  mdns.TypeA,
+			Client: "10.2.0.9",
+			Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"},
+		},
 	} {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
@@ -49,7 +56,8 @@ func TestServiceThatIsNewerThanTheConditionsHasNoRemoteAddress(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	name := catalog.ServiceName{Namespace: "shop", Name: "new"}
-	f.region("af-south", replicaIn("af-south", "gcp"), f.cluster("af-south-1", "10.1.0.0/16", ""), set("af-south-1", name, false, ep("10.1.0.7", "a")))
+	f.region("af-south", replicaIn("af-south", "gcp"), f.cluster("af-south-1", "10.1.0.0/16", ""),
+		set("af-south-1", name, false, ep("10.1.0.7", "a")))
 	s.apply(catalog.Changes{Services: []catalog.ServiceName{name}}, epoch)
 	Case{Qname: "new.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Ns: []string{soa}}.run(t, s)
 }

@@ -23,7 +23,13 @@ func TestProtocolRules(t *testing.T) {
 		{Name: "RFC 8914 a refusal says why", Qname: "local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeRefused, NotAuthoritative: true,
 			Change: edns(1232), EDE: int(mdns.ExtendedErrorCodeNotAuthoritative)},
 		{Name: "the root is refused", Qname: ".", Qtype: mdns.TypeNS, Rcode: mdns.RcodeRefused, NotAuthoritative: true},
-		{Name: "a zone that only ends alike is refused", Qname: "xclusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeRefused, NotAuthoritative: true},
+		{
+			Name:             "a zone that only ends alike is refused",
+			Qname:            "xclusterset.local.",
+			Qtype:            mdns.TypeA,
+			Rcode:            mdns.RcodeRefused,
+			NotAuthoritative: true,
+		},
 		{Name: "AXFR is refused", Qname: "clusterset.local.", Qtype: mdns.TypeAXFR, Rcode: mdns.RcodeRefused, NotAuthoritative: true},
 		{Name: "IXFR is refused", Qname: "clusterset.local.", Qtype: mdns.TypeIXFR, Rcode: mdns.RcodeRefused, NotAuthoritative: true,
 			Change: func(m *mdns.Msg) {
@@ -51,14 +57,16 @@ func TestProtocolRules(t *testing.T) {
 			Change: func(m *mdns.Msg) {
 				m.Extra = []mdns.RR{&mdns.TXT{Hdr: mdns.RR_Header{Name: "x.", Rrtype: mdns.TypeTXT, Class: 1}, Txt: []string{"y"}}}
 			}},
-		{Name: "RFC 7871 an address with bits past the prefix is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
+		{Name: "RFC 7871 an address with bits past the prefix is malformed", Qname: svc, Qtype: mdns.TypeA,
+			Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
 			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: 8, Data: []byte{0, 1, 20, 0, 10, 1, 0xff}})},
 		{Name: "RFC 7871 a scope in a question is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
 			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: 8, Data: []byte{0, 1, 8, 8, 10}})},
 		{Name: "RFC 7871 an unknown family is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
 			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: 8, Data: []byte{0, 9, 8, 0, 10}})},
-		{Name: "RFC 7873 a cookie of a wrong length is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
-			Change: edns(1232, &mdns.EDNS0_COOKIE{Code: 10, Cookie: "0011223344556677aa"})},
+		{Name: "RFC 7873 a cookie of a wrong length is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError,
+			NotAuthoritative: true,
+			Change:           edns(1232, &mdns.EDNS0_COOKIE{Code: 10, Cookie: "0011223344556677aa"})},
 	} {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
@@ -109,12 +117,30 @@ func TestRFC7871SubnetCountsFromTrustedSendersOnly(t *testing.T) {
 		name, client, subnet, answer string
 		scope                        uint8
 	}{
-		{"a trusted sender's subnet places the client", "192.0.2.1", "10.3.7.0/24", asia, 16},
-		{"another sender's does not", "198.51.100.1", "10.3.7.0/24", west, 0},
-		{"a placed sender that is not trusted stays where it is", "10.3.0.1", "10.1.0.0/24", asia, 0},
-		{"an unplaced subnet counts as here, as far as no prefix begins", "192.0.2.1", "10.200.0.0/24", west, 9},
-		{"a subnet of no bits asks not to be placed by it", "192.0.2.1", "0.0.0.0/0", west, 0},
-		{"a subnet may be of IPv6", "192.0.2.1", "fd01:0:1::/48", svc + " A 10.1.0.3", 32},
+		{name: "a trusted sender's subnet places the client", client: "192.0.2.1", subnet: "10.3.7.0/24", answer: asia, scope: 16},
+		{name: "another sender's does not", client: "198.51.100.1", subnet: "10.3.7.0/24", answer: west, scope: 0},
+		{
+			name:   "a placed sender that is not trusted stays where it is",
+			client: "10.3.0.1",
+			subnet: "10.1.0.0/24",
+			answer: asia,
+			scope:  0,
+		},
+		{
+			name:   "an unplaced subnet counts as here, as far as no prefix begins",
+			client: "192.0.2.1",
+			subnet: "10.200.0.0/24",
+			answer: west,
+			scope:  9,
+		},
+		{
+			name:   "a subnet of no bits asks not to be placed by it",
+			client: "192.0.2.1",
+			subnet: "0.0.0.0/0",
+			answer: west,
+			scope:  0,
+		},
+		{name: "a subnet may be of IPv6", client: "192.0.2.1", subnet: "fd01:0:1::/48", answer: svc + " A 10.1.0.3", scope: 32},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
@@ -234,14 +260,14 @@ func TestTruncatedAnswerKeepsRecordsThatFit(t *testing.T) {
 		atLeast, atMost   int
 		truncated, differ bool
 	}{
-		{name, mdns.TypeA, 0, false, 28, 29, true, true},
-		{name, mdns.TypeAAAA, 0, false, 15, 16, true, true},
-		{name, mdns.TypeA, 1232, false, 70, 75, true, true},
-		{name, mdns.TypeA, 0, true, 250, 250, false, true},
-		{name, mdns.TypeAAAA, 0, true, 250, 250, false, true},
-		{"_http._tcp." + name, mdns.TypeSRV, 0, false, 5, 20, true, false},
-		{"_http._tcp." + name, mdns.TypeSRV, 0, true, 500, 500, false, false},
-		{name, mdns.TypeSRV, 0, true, 800, 1000, false, false},
+		{qname: name, qtype: mdns.TypeA, size: 0, atLeast: 28, atMost: 29, truncated: true, differ: true},
+		{qname: name, qtype: mdns.TypeAAAA, size: 0, atLeast: 15, atMost: 16, truncated: true, differ: true},
+		{qname: name, qtype: mdns.TypeA, size: 1232, atLeast: 70, atMost: 75, truncated: true, differ: true},
+		{qname: name, qtype: mdns.TypeA, size: 0, tcp: true, atLeast: 250, atMost: 250, differ: true},
+		{qname: name, qtype: mdns.TypeAAAA, size: 0, tcp: true, atLeast: 250, atMost: 250, differ: true},
+		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, size: 0, atLeast: 5, atMost: 20, truncated: true, differ: false},
+		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, size: 0, tcp: true, atLeast: 500, atMost: 500, differ: false},
+		{qname: name, qtype: mdns.TypeSRV, size: 0, tcp: true, atLeast: 800, atMost: 1000, differ: false},
 	} {
 		seen := map[string]bool{}
 		for i := 0; i == 0 || !c.tcp && i < 400; i++ {
@@ -256,7 +282,8 @@ func TestTruncatedAnswerKeepsRecordsThatFit(t *testing.T) {
 			raw := askRaw(s, packet, "10.1.0.9", c.tcp)
 			r := unpack(t, raw)
 			if n := len(r.Answer); n < c.atLeast || n > c.atMost || r.Truncated != c.truncated || !c.tcp && len(raw) > max(512, int(c.size)) {
-				t.Fatalf("%s %d, %d bytes over TCP %v: expected %d to %d records and truncated %v, found %d, %v, in %d bytes", c.qname, c.qtype, c.size, c.tcp, c.atLeast, c.atMost, c.truncated, n, r.Truncated, len(raw))
+				t.Fatalf("%s %d, %d bytes over TCP %v: expected %d to %d records and truncated %v, found %d, %v, in %d bytes",
+					c.qname, c.qtype, c.size, c.tcp, c.atLeast, c.atMost, c.truncated, n, r.Truncated, len(raw))
 			}
 			for _, rr := range formatRecords(r.Answer) {
 				seen[rr] = true
@@ -291,7 +318,8 @@ func TestAdditionalSectionHasNoDuplicates(t *testing.T) {
 	f.upsert("us-west", set("us-west-1", one, false, ep("10.1.6.1", "a")), set("us-west.two", one, false, moved))
 	const name, target = "_http._tcp.one.shop.svc.clusterset.local.", "10-1-6-1.one.shop.svc.clusterset.local."
 	Case{Qname: name, Qtype: mdns.TypeSRV, Change: edns(1232),
-		Answer: []string{name + " SRV 0 5000 80 " + target, name + " SRV 0 5000 8080 " + target}, Extra: []string{target + " A 10.1.6.1"}}.run(t, f.server())
+		Answer: []string{name + " SRV 0 5000 80 " + target, name + " SRV 0 5000 8080 " + target},
+		Extra:  []string{target + " A 10.1.6.1"}}.run(t, f.server())
 }
 
 func TestNameServerUsesAnnouncedAddresses(t *testing.T) {
@@ -329,10 +357,26 @@ func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 	f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.ControlPlaneLost}}, epoch)
 	s := f.server()
 	Case{Qname: svc, Qtype: mdns.TypeA, Client: "10.3.0.9", Change: edns(1232), Answer: []string{svc + " A 10.3.0.1"}, EDE: 3}.run(t, s)
-	f.cat.SetReachability(catalog.Reachability{Isolated: true, Regions: map[string]catalog.Reach{"asia-east": catalog.Silent, "eu-central": catalog.Silent}}, epoch)
+	f.cat.SetReachability(catalog.Reachability{
+		Isolated: true,
+		Regions:  map[string]catalog.Reach{"asia-east": catalog.Silent, "eu-central": catalog.Silent},
+	}, epoch)
 	s = f.server()
-	Case{Qname: "catalog.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Change: edns(1232), Answer: []string{"catalog.shop.svc.clusterset.local. A 10.2.1.1"}, EDE: 3}.run(t, s)
-	Case{Qname: "new.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Change: edns(1232), Rcode: mdns.RcodeNameError, Ns: []string{soa}, EDE: 19}.run(t, s)
+	Case{
+		Qname:  "catalog.shop.svc.clusterset.local.",
+		Qtype:  mdns.TypeA,
+		Change: edns(1232),
+		Answer: []string{"catalog.shop.svc.clusterset.local. A 10.2.1.1"},
+		EDE:    3,
+	}.run(t, s)
+	Case{
+		Qname:  "new.shop.svc.clusterset.local.",
+		Qtype:  mdns.TypeA,
+		Change: edns(1232),
+		Rcode:  mdns.RcodeNameError,
+		Ns:     []string{soa},
+		EDE:    19,
+	}.run(t, s)
 }
 
 func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
@@ -348,18 +392,72 @@ func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
 		qtype uint16
 		ede   int
 	}{
-		{"nothing is confirmed while isolated", isolated, "catalog.shop.svc.clusterset.local.", mdns.TypeAAAA, 3},
-		{"nor for headless services", isolated, "db.shop.svc.eu-central.region.clusterset.local.", mdns.TypeA, 3},
-		{"nor for pinned names", isolated, "catalog.shop.svc.us-west.region.clusterset.local.", mdns.TypeA, 3},
-		{"nor for pinned ports", isolated, "_http._tcp.catalog.shop.svc.us-west.region.clusterset.local.", mdns.TypeSRV, 3},
-		{"nor for another type", isolated, svc, mdns.TypeTXT, 3},
-		{"a pinned region that is out", lost(catalog.Out), pinned, mdns.TypeAAAA, 3},
-		{"its ports", lost(catalog.Out), "_http._tcp.catalog.shop.svc.asia-east.region.clusterset.local.", mdns.TypeSRV, 3},
-		{"a pinned region without its control plane", lost(catalog.ControlPlaneLost), pinned, mdns.TypeAAAA, 3},
-		{"and without the service", lost(catalog.ControlPlaneLost), "catalog.shop.svc.asia-east.region.clusterset.local.", mdns.TypeA, 3},
-		{"another pinned region", lost(catalog.Out), "catalog.shop.svc.us-west.region.clusterset.local.", mdns.TypeA, 0},
-		{"a service that is elsewhere", lost(catalog.Out), "catalog.shop.svc.clusterset.local.", mdns.TypeAAAA, 0},
-		{"what all confirm", lost(catalog.Reachable), pinned, mdns.TypeAAAA, 0},
+		{
+			name:  "nothing is confirmed while isolated",
+			reach: isolated,
+			asked: "catalog.shop.svc.clusterset.local.",
+			qtype: mdns.TypeAAAA,
+			ede:   3,
+		},
+		{
+			name:  "nor for headless services",
+			reach: isolated,
+			asked: "db.shop.svc.eu-central.region.clusterset.local.",
+			qtype: mdns.TypeA,
+			ede:   3,
+		},
+		{
+			name:  "nor for pinned names",
+			reach: isolated,
+			asked: "catalog.shop.svc.us-west.region.clusterset.local.",
+			qtype: mdns.TypeA,
+			ede:   3,
+		},
+		{
+			name:  "nor for pinned ports",
+			reach: isolated,
+			asked: "_http._tcp.catalog.shop.svc.us-west.region.clusterset.local.",
+			qtype: mdns.TypeSRV,
+			ede:   3,
+		},
+		{name: "nor for another type", reach: isolated, asked: svc, qtype: mdns.TypeTXT, ede: 3},
+		{name: "a pinned region that is out", reach: lost(catalog.Out), asked: pinned, qtype: mdns.TypeAAAA, ede: 3},
+		{
+			name:  "its ports",
+			reach: lost(catalog.Out),
+			asked: "_http._tcp.catalog.shop.svc.asia-east.region.clusterset.local.",
+			qtype: mdns.TypeSRV,
+			ede:   3,
+		},
+		{
+			name:  "a pinned region without its control plane",
+			reach: lost(catalog.ControlPlaneLost),
+			asked: pinned,
+			qtype: mdns.TypeAAAA,
+			ede:   3,
+		},
+		{
+			name:  "and without the service",
+			reach: lost(catalog.ControlPlaneLost),
+			asked: "catalog.shop.svc.asia-east.region.clusterset.local.",
+			qtype: mdns.TypeA,
+			ede:   3,
+		},
+		{
+			name:  "another pinned region",
+			reach: lost(catalog.Out),
+			asked: "catalog.shop.svc.us-west.region.clusterset.local.",
+			qtype: mdns.TypeA,
+			ede:   0,
+		},
+		{
+			name:  "a service that is elsewhere",
+			reach: lost(catalog.Out),
+			asked: "catalog.shop.svc.clusterset.local.",
+			qtype: mdns.TypeAAAA,
+			ede:   0,
+		},
+		{name: "confirmed by all regions", reach: lost(catalog.Reachable), asked: pinned, qtype: mdns.TypeAAAA, ede: 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := newFixture(t)

@@ -314,7 +314,8 @@ func (r *reference) endpoint(s *catalog.Service, rest, name string, qtype uint16
 	e := expected{rcode: mdns.RcodeNameError, must: true}
 	for _, b := range s.Backends {
 		for _, x := range open(s, b) {
-			full := strings.TrimSuffix(r.target(s, locality.Endpoint{Endpoint: &x, Cluster: b.Set.Cluster}), "."+s.Name.Name+"."+s.Name.Namespace+".svc.clusterset.local.")
+			full := strings.TrimSuffix(r.target(s, locality.Endpoint{Endpoint: &x, Cluster: b.Set.Cluster}),
+				"."+s.Name.Name+"."+s.Name.Namespace+".svc.clusterset.local.")
 			switch {
 			case full == rest:
 				e.rcode = mdns.RcodeSuccess
@@ -369,8 +370,10 @@ func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 	for _, n := range []string{svc, "_http._tcp." + svc, "db.shop.svc.clusterset.local.", "db-0.us-west-1.db.shop.svc.clusterset.local.",
 		"two.db.shop.svc.clusterset.local.", "checkout.shop.svc.asia-east.region.clusterset.local.", "10-1-0-1." + svc, "region.clusterset.local.",
 		"_dns._udp.db.shop.svc.us-west.region.clusterset.local.", "clusterset.local.", "fd01--1." + svc,
-		"active.clusterset.local.", "active.active.clusterset.local.", "checkout.shop.svc.active.clusterset.local.", "_http._tcp.checkout.shop.svc.active.clusterset.local.",
-		"db.shop.svc.active.clusterset.local.", "us-west-1.db.shop.svc.active.clusterset.local.", "_dns._udp.db.shop.svc.us-west.region.active.clusterset.local.",
+		"active.clusterset.local.", "active.active.clusterset.local.", "checkout.shop.svc.active.clusterset.local.",
+		"_http._tcp.checkout.shop.svc.active.clusterset.local.",
+		"db.shop.svc.active.clusterset.local.", "us-west-1.db.shop.svc.active.clusterset.local.",
+		"_dns._udp.db.shop.svc.us-west.region.active.clusterset.local.",
 		"10-2-0-1." + svc, "catalog.shop.svc.clusterset.local.", "checkout.shop.svc.eu-central.region.clusterset.local.",
 		"mute.shop.svc.clusterset.local.", "_dns._udp.mute.shop.svc.clusterset.local.", "a.us-west-1.mute.shop.svc.clusterset.local.",
 		"part.shop.svc.clusterset.local.", "b.us-west-1.part.shop.svc.clusterset.local.", "eu-central-1.part.shop.svc.clusterset.local.",
@@ -393,7 +396,8 @@ func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 	refSeparate := &reference{cat: split.cat, cond: split.cat.Conditions()}
 	clients := []string{"10.1.0.9", "10.2.0.9", "10.3.0.9", "fd01::9", "203.0.113.7"}
 	f.Fuzz(func(t *testing.T, name string, qtype uint16, client byte, big bool) {
-		if _, ok := mdns.IsDomainName(name); !ok || !mdns.IsFqdn(name) || strings.ContainsAny(name, "\\") || qtype == typeOPT || qtype == typeAXFR || qtype == typeIXFR {
+		if _, ok := mdns.IsDomainName(name); !ok || !mdns.IsFqdn(name) || strings.ContainsAny(name, "\\") || qtype == typeOPT ||
+			qtype == typeAXFR || qtype == typeIXFR {
 			return
 		}
 		m := new(mdns.Msg).SetQuestion(name, qtype)
@@ -428,7 +432,7 @@ func FuzzPacket(f *testing.F) {
 		out := askRaw(s, p, "192.0.2.1", tcp)
 		if len(p) < headerLen || p[2]&0x80 != 0 {
 			if len(out) != 0 {
-				t.Fatalf("answered %x to what is no question", out)
+				t.Fatalf("answered %x to a packet that is not a query", out)
 			}
 			return
 		}

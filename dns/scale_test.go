@@ -89,7 +89,12 @@ func (z *scaleFixture) changeHealth() {
 	service, health := z.changes/2*7919%len(z.queries), []catalog.Health{catalog.Unhealthy, catalog.Healthy}[z.changes%2]
 	z.changes++
 	key := catalog.SetKey{Cluster: "cluster0", Service: scaledName(service)}
-	change := catalog.HealthChange{Service: key.Service, Endpoint: "0", Health: health, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(z.changes)}}
+	change := catalog.HealthChange{
+		Service:  key.Service,
+		Endpoint: "0",
+		Health:   health,
+		Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(z.changes)},
+	}
 	z.cat.ApplyHealth(catalog.HealthDelta{Cluster: key.Cluster, Changes: []catalog.HealthChange{change}}, epoch)
 	z.update()
 	z.query(service)

@@ -36,7 +36,8 @@ func TestAnswersOverRealSockets(t *testing.T) {
 	s := f.run(func(c *Config) { c.Listen = []string{"127.0.0.1:0", "[::]:0", "0.0.0.0:0"} })
 	addrs := s.Addr()
 	for _, to := range []netip.AddrPort{addrs[0], netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), addrs[1].Port()),
-		netip.AddrPortFrom(netip.MustParseAddr("127.0.0.7"), addrs[1].Port()), netip.AddrPortFrom(netip.MustParseAddr("127.0.0.9"), addrs[2].Port())} {
+		netip.AddrPortFrom(netip.MustParseAddr("127.0.0.7"), addrs[1].Port()),
+		netip.AddrPortFrom(netip.MustParseAddr("127.0.0.9"), addrs[2].Port())} {
 		for _, network := range []string{"udp", "tcp"} {
 			r := exchange(t, network, svc, mdns.TypeA, to)
 			if len(r.Answer) != 2 {
@@ -196,7 +197,8 @@ func TestAnswersStayCompleteDuringConcurrentChanges(t *testing.T) {
 			state := []catalog.Reach{catalog.Reachable, catalog.Out}[i%2]
 			f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": state}}, epoch)
 			f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{Service: shop, Endpoint: "10.1.0.1",
-				Health: []catalog.Health{catalog.Healthy, catalog.Unhealthy}[i%2], Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)}}}}, epoch)
+				Health:  []catalog.Health{catalog.Healthy, catalog.Unhealthy}[i%2],
+				Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)}}}}, epoch)
 			f.upsert("us-west", set("us-west-1", catalog.ServiceName{Namespace: "new", Name: fmt.Sprint("s", i%150)}, false, ep("10.1.5.1", "a")))
 			time.Sleep(time.Millisecond)
 		}

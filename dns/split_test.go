@@ -37,13 +37,17 @@ func jsonObject(kind catalog.ObjectKind, name string, spec any) catalog.Record {
 }
 
 func webPolicy(settings traffic.Settings) catalog.Record {
-	return jsonObject("trafficpolicy", "shop/web", traffic.Policy{TargetRefs: []traffic.TargetRef{{Kind: "Service", Name: "web"}}, Settings: settings})
+	return jsonObject("trafficpolicy", "shop/web", traffic.Policy{
+		TargetRefs: []traffic.TargetRef{{Kind: "Service", Name: "web"}},
+		Settings:   settings,
+	})
 }
 
 // splitFixture sends 20 % of the traffic of shop/web to a canary, which has most of the endpoints.
 func splitFixture(t *testing.T, canaryPort uint16) *fixture {
 	f := newFixture(t)
-	f.upsert("us-west", webSet("us-west-1", web, 8080, "10.1.5.1", "10.1.5.2"), webSet("us-west-1", webV2, canaryPort, "10.1.6.1", "10.1.6.2", "10.1.6.3"),
+	f.upsert("us-west", webSet("us-west-1", web, 8080, "10.1.5.1", "10.1.5.2"),
+		webSet("us-west-1", webV2, canaryPort, "10.1.6.1", "10.1.6.2", "10.1.6.3"),
 		jsonObject("httproute", "shop/web", traffic.Route{
 			Parents: []traffic.Parent{{Service: traffic.Name(web), Port: 80}},
 			Rules: []traffic.RouteRule{{Action: traffic.Action{Backends: []traffic.Backend{
@@ -113,10 +117,16 @@ func TestSplitToAnotherPortAppliesOnlyToSRV(t *testing.T) {
 
 func TestAnswersPreferTheClusterOfTheClient(t *testing.T) {
 	f := newFixture(t)
-	f.upsert("us-west", f.cluster("us-west-3", "10.4.0.0/16", "a"), webSet("us-west-1", web, 80, "10.1.5.1"), webSet("us-west-3", web, 80, "10.4.5.1"),
+	f.upsert("us-west", f.cluster("us-west-3", "10.4.0.0/16", "a"), webSet("us-west-1", web, 80, "10.1.5.1"),
+		webSet("us-west-3", web, 80, "10.4.5.1"),
 		webPolicy(traffic.Settings{LoadBalancer: &traffic.LoadBalancer{PreferLocalCluster: true}}))
 	s := f.server(func(c *Config) { c.LocalCluster = "us-west-3" })
-	for client, want := range map[string]string{"10.1.0.9": "10.1.5.1", "10.4.0.9": "10.4.5.1", "172.16.0.9": "10.4.5.1", "10.2.0.9": "10.1.5.1 10.4.5.1"} {
+	for client, want := range map[string]string{
+		"10.1.0.9":   "10.1.5.1",
+		"10.4.0.9":   "10.4.5.1",
+		"172.16.0.9": "10.4.5.1",
+		"10.2.0.9":   "10.1.5.1 10.4.5.1",
+	} {
 		if got := strings.Join(addressesIn(ask(t, s, new(mdns.Msg).SetQuestion(webName, mdns.TypeA), client)), " "); got != want {
 			t.Errorf("client %s got %s, want %s", client, got, want)
 		}

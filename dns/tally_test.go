@@ -57,24 +57,108 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 		qtype              uint16
 		want               Tally
 	}{
-		{"a known client", svc, west, mdns.TypeA, Tally{Lookups: 1, Named: named("us-west")}},
-		{"one elsewhere", svc, "10.2.0.9", mdns.TypeA, Tally{Lookups: 1, Named: named("eu-central")}},
-		{"AAAA", svc, west, mdns.TypeAAAA, Tally{Lookups: 1, Named: named("us-west")}},
-		{"no AAAA where there is none is no failure", "catalog.shop.svc.clusterset.local.", west, mdns.TypeAAAA, Tally{Lookups: 1}},
-		{"nobody to answer for a service that exists is one", "dead.shop.svc.clusterset.local.", west, mdns.TypeA, Tally{Lookups: 1, Failed: 1}},
-		{"but not for a family that it has not", "dead.shop.svc.clusterset.local.", west, mdns.TypeAAAA, Tally{Lookups: 1}},
-		{"a service without any endpoint fails", "none.shop.svc.clusterset.local.", west, mdns.TypeAAAA, Tally{Lookups: 1, Failed: 1}},
-		{"SRV names all tiers", "_http._tcp." + svc, west, mdns.TypeSRV, Tally{Lookups: 1, Named: all}},
-		{"as does SRV at the service's own name", svc, west, mdns.TypeSRV, Tally{Lookups: 1, Named: all}},
-		{"SRV for nobody", "_http._tcp.dead.shop.svc.clusterset.local.", west, mdns.TypeSRV, Tally{Lookups: 1, Failed: 1}},
-		{"a headless service names all", db, west, mdns.TypeA, Tally{Lookups: 1, Named: named("us-west")}},
-		{"a pinned name counts apart", "checkout.shop.svc.asia-east.region.clusterset.local.", west, mdns.TypeA, Tally{Explicit: 1}},
-		{"as does a pinned port", "_http._tcp.checkout.shop.svc.asia-east.region.clusterset.local.", west, mdns.TypeSRV, Tally{Explicit: 1}},
-		{"as does an endpoint's own name", "10-1-0-1." + svc, west, mdns.TypeA, Tally{Explicit: 1}},
-		{"as does a headless one's", "db-0.us-west-1." + db, west, mdns.TypeA, Tally{Explicit: 1}},
-		{"another type is no question for a service", svc, west, mdns.TypeTXT, Tally{}},
-		{"nor is one for what does not exist", "x.shop.svc.clusterset.local.", west, mdns.TypeA, Tally{}},
-		{"nor one for the zone", "clusterset.local.", west, mdns.TypeSOA, Tally{}},
+		{what: "a known client", name: svc, client: west, qtype: mdns.TypeA, want: Tally{Lookups: 1, Named: named("us-west")}},
+		{
+			what:   "one elsewhere",
+			name:   svc,
+			client: "10.2.0.9",
+			qtype:  mdns.TypeA,
+			want:   Tally{Lookups: 1, Named: named("eu-central")},
+		},
+		{what: "AAAA", name: svc, client: west, qtype: mdns.TypeAAAA, want: Tally{Lookups: 1, Named: named("us-west")}},
+		{
+			what:   "no AAAA where there is none is no failure",
+			name:   "catalog.shop.svc.clusterset.local.",
+			client: west,
+			qtype:  mdns.TypeAAAA,
+			want:   Tally{Lookups: 1},
+		},
+		{
+			what:   "nobody to answer for a service that exists is one",
+			name:   "dead.shop.svc.clusterset.local.",
+			client: west,
+			qtype:  mdns.TypeA,
+			want:   Tally{Lookups: 1, Failed: 1},
+		},
+		{
+			what:   "but not for a family that it has not",
+			name:   "dead.shop.svc.clusterset.local.",
+			client: west,
+			qtype:  mdns.TypeAAAA,
+			want:   Tally{Lookups: 1},
+		},
+		{
+			what:   "a service without any endpoint fails",
+			name:   "none.shop.svc.clusterset.local.",
+			client: west,
+			qtype:  mdns.TypeAAAA,
+			want:   Tally{Lookups: 1, Failed: 1},
+		},
+		{
+			what:   "SRV names all tiers",
+			name:   "_http._tcp." + svc,
+			client: west,
+			qtype:  mdns.TypeSRV,
+			want:   Tally{Lookups: 1, Named: all},
+		},
+		{
+			what:   "as does SRV at the service's own name",
+			name:   svc,
+			client: west,
+			qtype:  mdns.TypeSRV,
+			want:   Tally{Lookups: 1, Named: all},
+		},
+		{
+			what:   "SRV for nobody",
+			name:   "_http._tcp.dead.shop.svc.clusterset.local.",
+			client: west,
+			qtype:  mdns.TypeSRV,
+			want:   Tally{Lookups: 1, Failed: 1},
+		},
+		{
+			what:   "a headless service names all",
+			name:   db,
+			client: west,
+			qtype:  mdns.TypeA,
+			want:   Tally{Lookups: 1, Named: named("us-west")},
+		},
+		{
+			what:   "a pinned name counts apart",
+			name:   "checkout.shop.svc.asia-east.region.clusterset.local.",
+			client: west,
+			qtype:  mdns.TypeA,
+			want:   Tally{Explicit: 1},
+		},
+		{
+			what:   "as does a pinned port",
+			name:   "_http._tcp.checkout.shop.svc.asia-east.region.clusterset.local.",
+			client: west,
+			qtype:  mdns.TypeSRV,
+			want:   Tally{Explicit: 1},
+		},
+		{
+			what:   "as does an endpoint's own name",
+			name:   "10-1-0-1." + svc,
+			client: west,
+			qtype:  mdns.TypeA,
+			want:   Tally{Explicit: 1},
+		},
+		{
+			what:   "as does a headless one's",
+			name:   "db-0.us-west-1." + db,
+			client: west,
+			qtype:  mdns.TypeA,
+			want:   Tally{Explicit: 1},
+		},
+		{what: "another type is no question for a service", name: svc, client: west, qtype: mdns.TypeTXT, want: Tally{}},
+		{
+			what:   "nor is one for what does not exist",
+			name:   "x.shop.svc.clusterset.local.",
+			client: west,
+			qtype:  mdns.TypeA,
+			want:   Tally{},
+		},
+		{what: "nor one for the zone", name: "clusterset.local.", client: west, qtype: mdns.TypeSOA, want: Tally{}},
 	} {
 		t.Run(tt.what, func(t *testing.T) {
 			c := f.counted(func(c *Config) { c.Rate = -1 })
@@ -84,7 +168,8 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 			if n := got.Latency.total(); n != 1 {
 				t.Errorf("%d answers were timed", n)
 			}
-			if got.Lookups != tt.want.Lookups || got.Failed != tt.want.Failed || got.Explicit != tt.want.Explicit || !maps.Equal(got.Named, tt.want.Named) {
+			if got.Lookups != tt.want.Lookups || got.Failed != tt.want.Failed || got.Explicit != tt.want.Explicit ||
+				!maps.Equal(got.Named, tt.want.Named) {
 				t.Errorf("got %+v, want %+v", got, tt.want)
 			}
 		})
@@ -107,7 +192,8 @@ func dead(addr, zone string) catalog.Endpoint {
 func TestTallyCountsByScope(t *testing.T) {
 	f := newFixture(t)
 	shared := catalog.ServiceName{Namespace: "shop", Name: "shared"}
-	f.upsert("us-west", set("us-west-1", shared, false, ep("10.1.6.1", "a"), ep("10.1.6.2", "b")), set("us-west.two", shared, false, ep("10.1.6.3", "a")))
+	f.upsert("us-west", set("us-west-1", shared, false, ep("10.1.6.1", "a"), ep("10.1.6.2", "b")),
+		set("us-west.two", shared, false, ep("10.1.6.3", "a")))
 	c := f.counted()
 	for range 3 {
 		c.ask(t, svc, mdns.TypeA, "10.1.0.9") // us-west/a, cluster us-west-1
@@ -309,7 +395,8 @@ func TestAnswersFollowADrill(t *testing.T) {
 		}
 	}
 	ask(100)
-	if got := addresses(t, s, "checkout.shop.svc.us-west.region.clusterset.local.", "10.1.0.9"); len(got) == 0 || !strings.HasPrefix(got[0], "10.1.") {
+	if got := addresses(t, s, "checkout.shop.svc.us-west.region.clusterset.local.", "10.1.0.9"); len(got) == 0 ||
+		!strings.HasPrefix(got[0], "10.1.") {
 		t.Errorf("a name that asks for the region gets %v", got)
 	}
 }

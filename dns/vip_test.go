@@ -67,9 +67,13 @@ func inCluster(v *vips) func(*Config) {
 func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 	f := newFixture(t)
 	f.upsert("us-west", catalog.Record{Cluster: &catalog.Cluster{Name: "us-west-1", Prefixes: []catalog.ClientPrefix{
-		{Prefix: netip.MustParsePrefix("10.1.0.0/16"), Zone: "a"}, {Prefix: netip.MustParsePrefix("10.2.0.0/16"), Zone: "b"}, {Prefix: netip.MustParsePrefix("172.18.0.5/32")}, {Prefix: netip.MustParsePrefix("10.0.0.0/8")},
+		{Prefix: netip.MustParsePrefix("10.1.0.0/16"), Zone: "a"}, {Prefix: netip.MustParsePrefix("10.2.0.0/16"), Zone: "b"},
+		{Prefix: netip.MustParsePrefix("172.18.0.5/32")}, {Prefix: netip.MustParsePrefix("10.0.0.0/8")},
 	}}})
-	f.upsert("asia-east", catalog.Record{Cluster: &catalog.Cluster{Name: "asia-east-1", Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.3.0.0/16")}, {Prefix: netip.MustParsePrefix("10.1.0.0/16")}}}})
+	f.upsert("asia-east", catalog.Record{Cluster: &catalog.Cluster{
+		Name:     "asia-east-1",
+		Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.3.0.0/16")}, {Prefix: netip.MustParsePrefix("10.1.0.0/16")}},
+	}})
 	v := newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7", peers: "10.96.0.8"})
 	s := f.server(inCluster(v))
 	vip := []string{svc + " A 10.96.0.7"}
@@ -78,21 +82,69 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 	for _, c := range []Case{
 		{Name: "MCS 2.3.1 a pod gets the clusterset IP", Qname: svc, Qtype: mdns.TypeA, Answer: vip},
 		{Name: "a node gets it", Qname: svc, Qtype: mdns.TypeA, Client: "172.18.0.5", Answer: vip},
-		{Name: "so does a resolver in the cluster", Qname: svc, Qtype: mdns.TypeA, Client: "10.2.9.1", Answer: vip},
-		{Name: "a network that another cluster announces, too, is the own one for those who ask here", Qname: svc, Qtype: mdns.TypeA, Client: "10.1.3.3", Answer: vip},
-		{Name: "a narrower network of another cluster is not inside", Qname: svc, Qtype: mdns.TypeA, Client: "10.3.0.9", Answer: []string{svc + " A 10.3.0.1"}},
-		{Name: "a client whose subnet a trusted resolver tells", Qname: svc, Qtype: mdns.TypeA, Client: "192.0.2.1", Change: edns(1232, subnetOf("10.1.4.0/24")), Answer: vip},
-		{Name: "a client outside behind a trusted resolver", Qname: svc, Qtype: mdns.TypeA, Client: "192.0.2.1", Change: edns(1232, subnetOf("10.3.4.0/24")), Answer: []string{svc + " A 10.3.0.1"}},
-		{Name: "whoever is not placed gets endpoints", Qname: svc, Qtype: mdns.TypeA, Client: "203.0.113.9", Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}},
-		{Name: "another cluster of the region gets endpoints", Qname: svc, Qtype: mdns.TypeAAAA, Client: "fd01::9", Answer: []string{svc + " AAAA fd01::2"}},
+		{Name: "a resolver in the cluster gets the IP too", Qname: svc, Qtype: mdns.TypeA, Client: "10.2.9.1", Answer: vip},
+		{
+			Name:   "a network that another cluster announces, too, is the own one for those who ask here",
+			Qname:  svc,
+			Qtype:  mdns.TypeA,
+			Client: "10.1.3.3",
+			Answer: vip,
+		},
+		{
+			Name:   "a narrower network of another cluster is not inside",
+			Qname:  svc,
+			Qtype:  mdns.TypeA,
+			Client: "10.3.0.9",
+			Answer: []string{svc + " A 10.3.0.1"},
+		},
+		{
+			Name:   "a client subnet from a trusted resolver",
+			Qname:  svc,
+			Qtype:  mdns.TypeA,
+			Client: "192.0.2.1",
+			Change: edns(1232, subnetOf("10.1.4.0/24")),
+			Answer: vip,
+		},
+		{
+			Name:   "a client outside behind a trusted resolver",
+			Qname:  svc,
+			Qtype:  mdns.TypeA,
+			Client: "192.0.2.1",
+			Change: edns(1232, subnetOf("10.3.4.0/24")),
+			Answer: []string{svc + " A 10.3.0.1"},
+		},
+		{
+			Name:   "an unknown client gets endpoints",
+			Qname:  svc,
+			Qtype:  mdns.TypeA,
+			Client: "203.0.113.9",
+			Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"},
+		},
+		{
+			Name:   "another cluster of the region gets endpoints",
+			Qname:  svc,
+			Qtype:  mdns.TypeAAAA,
+			Client: "fd01::9",
+			Answer: []string{svc + " AAAA fd01::2"},
+		},
 		{Name: "there is no AAAA record where the IP is of IPv4", Qname: svc, Qtype: mdns.TypeAAAA, Ns: []string{soa}},
 		{Name: "MCS 2.3.2 SRV names the service", Qname: srv, Qtype: mdns.TypeSRV, Change: edns(1232), Answer: one, Extra: vip},
 		{Name: "SRV of a port that is not exported", Qname: "_nope._tcp." + svc, Qtype: mdns.TypeSRV, Rcode: mdns.RcodeNameError, Ns: []string{soa}},
 		{Name: "SRV without a port is empty", Qname: "_tcp." + svc, Qtype: mdns.TypeSRV, Ns: []string{soa}},
 		{Name: "a region that is named is what is answered", Qname: pinned, Qtype: mdns.TypeA, Answer: []string{pinned + " A 10.3.0.1"}},
 		{Name: "so is an endpoint", Qname: "10-3-0-1." + svc, Qtype: mdns.TypeA, Answer: []string{"10-3-0-1." + svc + " A 10.3.0.1"}},
-		{Name: "a headless service has no IP, whatever an import says", Qname: "db.shop.svc.clusterset.local.", Qtype: mdns.TypeAAAA, Answer: []string{"db.shop.svc.clusterset.local. AAAA fd01::11"}},
-		{Name: "a service that is not imported here", Qname: "catalog.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Answer: []string{"catalog.shop.svc.clusterset.local. A 10.2.1.1"}},
+		{
+			Name:   "a headless service has no IP, whatever an import says",
+			Qname:  "db.shop.svc.clusterset.local.",
+			Qtype:  mdns.TypeAAAA,
+			Answer: []string{"db.shop.svc.clusterset.local. AAAA fd01::11"},
+		},
+		{
+			Name:   "a service that is not imported here",
+			Qname:  "catalog.shop.svc.clusterset.local.",
+			Qtype:  mdns.TypeA,
+			Answer: []string{"catalog.shop.svc.clusterset.local. A 10.2.1.1"},
+		},
 		{Name: "ANY", Qname: svc, Qtype: mdns.TypeANY, Answer: []string{svc + ` HINFO "RFC8482" ""`}},
 		{Name: "another type", Qname: svc, Qtype: mdns.TypeTXT, Ns: []string{soa}},
 	} {

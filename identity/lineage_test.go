@@ -32,9 +32,9 @@ func TestOldPinLeadsToTheNewestRoot(t *testing.T) {
 		leads bool
 	}{
 		"by each root's word":       {Lineage{Successions: chain}, true},
-		"not across a gap":          {Lineage{Successions: []Succession{chain[0], chain[2]}}, false},
-		"not by a forged word":      {Lineage{Successions: forged}, false},
-		"not through a tainted one": {Lineage{Successions: chain, Withdrawn: []KeyID{roots[1].KeyID()}}, false},
+		"a missing succession":      {Lineage{Successions: []Succession{chain[0], chain[2]}}, false},
+		"a forged succession":       {Lineage{Successions: forged}, false},
+		"a tainted root in between": {Lineage{Successions: chain, Withdrawn: []KeyID{roots[1].KeyID()}}, false},
 	} {
 		if c.Leads([]KeyID{roots[0].KeyID()}, roots[3].KeyID()) != c.leads || c.Leads([]KeyID{roots[3].KeyID()}, roots[0].KeyID()) {
 			t.Errorf("expected it to lead %s, and never back", name)
@@ -65,7 +65,11 @@ func TestLeavesStayValidUnderARecertifiedCA(t *testing.T) {
 	w := newWorld(t, start)
 	leaf, next := w.replica(w.west, "a", time.Hour).Chain()[0], must(NewRootFor(td, time.Hour, start))(t)
 	ca := must(next.Recertify(w.west.Certificate, 2*time.Hour, start))(t)
-	must(Pins{TrustDomain: td, Roots: []KeyID{next.KeyID()}}.VerifyChain([][]byte{leaf, ca.Raw, must(next.Prolong(RootTTL, start))(t).Certificate.Raw}))(t)
+	must(Pins{TrustDomain: td, Roots: []KeyID{next.KeyID()}}.VerifyChain([][]byte{
+		leaf,
+		ca.Raw,
+		must(next.Prolong(RootTTL, start))(t).Certificate.Raw,
+	}))(t)
 	if ca.NotAfter.After(next.Certificate.NotAfter) || !bytes.Equal(ca.SubjectKeyId, w.west.Certificate.SubjectKeyId) {
 		t.Error("the CA outlives its root, or has another key identifier")
 	}
@@ -95,7 +99,11 @@ func TestConnectionOutlivesItsCAUntilARevocation(t *testing.T) {
 
 func TestHandshakeNamesTheMeasuredSkew(t *testing.T) {
 	w := newWorld(t, start)
-	behind := TLS{Verifier: w.trust, Now: func() time.Time { return start.Add(-time.Hour) }, Skew: func(id ID) (time.Duration, bool) { return time.Hour, id.Name == "a" }}
+	behind := TLS{
+		Verifier: w.trust,
+		Now:      func() time.Time { return start.Add(-time.Hour) },
+		Skew:     func(id ID) (time.Duration, bool) { return time.Hour, id.Name == "a" },
+	}
 	if err := behind.verify(peerOf(t, w.replica(w.west, "a", time.Hour)), AllowReplica(td)); !strings.Contains(fmt.Sprint(err), "the peer's clock was measured to be 1h0m0s ahead") {
 		t.Errorf("found %v", err)
 	}

@@ -77,12 +77,15 @@ func TestAlteredListIsRefused(t *testing.T) {
 		change func(*envelope)
 		want   string
 	}{
-		"another sequence":  {func(e *envelope) { e.List = bytes.Replace(e.List, []byte(`"sequence":1`), []byte(`"sequence":2`), 1) }, "altered or damaged"},
-		"another signature": {func(e *envelope) { e.Signature[10] ^= 1 }, "altered or damaged"},
-		"another signer":    {func(e *envelope) { e.Signer = other.root.KeyID() }, "does not contain"},
-		"a later format":    {func(e *envelope) { e.Format = 2 }, "upgrade it"},
-		"an unknown field":  {func(e *envelope) { e.List = []byte(`{"new":1}`) }, "unknown field"},
-		"bytes after it":    {func(e *envelope) { e.List = append(e.List, '1') }, "after the JSON value"},
+		"another sequence": {
+			change: func(e *envelope) { e.List = bytes.Replace(e.List, []byte(`"sequence":1`), []byte(`"sequence":2`), 1) },
+			want:   "altered or damaged",
+		},
+		"another signature": {change: func(e *envelope) { e.Signature[10] ^= 1 }, want: "altered or damaged"},
+		"another signer":    {change: func(e *envelope) { e.Signer = other.root.KeyID() }, want: "does not contain"},
+		"a later format":    {change: func(e *envelope) { e.Format = 2 }, want: "upgrade it"},
+		"an unknown field":  {change: func(e *envelope) { e.List = []byte(`{"new":1}`) }, want: "unknown field"},
+		"bytes after it":    {change: func(e *envelope) { e.List = append(e.List, '1') }, want: "after the JSON value"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -21,7 +21,8 @@ func TestUpstreamChainIsOnlyForWorkloadsAndMustOutlastTheLeaf(t *testing.T) {
 	ca, err := root.TestCA(now) // this CA and its leaves expire in a minute
 	check(err)
 	list, err := root.SignList(identity.List{
-		TrustDomain: "acme.example", Sequence: 1, Roots: [][]byte{root.Certificate.Raw}, Intermediates: []identity.ListedIntermediate{{Region: "test", Epoch: 1, KeyID: ca.KeyID()}},
+		TrustDomain: "acme.example", Sequence: 1, Roots: [][]byte{root.Certificate.Raw},
+		Intermediates: []identity.ListedIntermediate{{Region: "test", Epoch: 1, KeyID: ca.KeyID()}},
 	})
 	check(err)
 	workload, err := ca.SignWorkload(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: ca.Signer().Public()}, now)
@@ -47,7 +48,10 @@ func TestUpstreamChainIsOnlyForWorkloadsAndMustOutlastTheLeaf(t *testing.T) {
 	}
 	_, err = v.VerifyChain(slices.Concat(workload[:2], above), now)
 	check(err)
-	for name, chain := range map[string][][]byte{"a replica's": slices.Concat(replica[:2], above), "too long a": slices.Concat(workload[:2], above, above, above)} {
+	for name, chain := range map[string][][]byte{
+		"a replica's": slices.Concat(replica[:2], above),
+		"too long a":  slices.Concat(workload[:2], above, above, above),
+	} {
 		if _, err := v.VerifyChain(chain, now); err == nil {
 			t.Errorf("expected %s chain to be refused", name)
 		}

@@ -44,29 +44,54 @@ func TestVerifierRefusesEachBadLeaf(t *testing.T) {
 		change func(*x509.Certificate)
 		want   string
 	}{
-		"no URI SAN": {func(c *x509.Certificate) { c.URIs = nil }, "exactly one URI SAN, found 0"},
-		"two URI SANs": {func(c *x509.Certificate) { c.URIs = append(c.URIs, OperatorID(td, "jo").URL()) },
-			"exactly one URI SAN, found 2"},
-		"not SPIFFE":     {func(c *x509.Certificate) { c.URIs[0] = &url.URL{Scheme: "https", Host: td, Path: "/operator/jo"} }, "SPIFFE ID"},
-		"root path":      {withID(""), "needs a path"},
-		"unknown path":   {withID("/elsewhere"), "expected the path"},
-		"foreign domain": {func(c *x509.Certificate) { c.URIs[0].Host = "evil.example" }, "signed by trust domain"},
-		"other region":   {withID("/federator/asia-east/a"), "which may sign its own replicas only"},
-		"a CA":           {func(c *x509.Certificate) { c.IsCA = true }, "must not be a CA"},
-		"no KeyUsage":    {func(c *x509.Certificate) { c.KeyUsage = 0 }, "no critical KeyUsage"},
-		"KeyUsage not critical": {func(c *x509.Certificate) {
-			c.KeyUsage = 0
-			c.ExtraExtensions = []pkix.Extension{{Id: oidKeyUsage, Value: []byte{3, 2, 7, 0x80}}}
-		}, "no critical KeyUsage"},
-		"KeyUsage signs certificates": {func(c *x509.Certificate) { c.KeyUsage |= x509.KeyUsageCertSign }, "without keyCertSign"},
-		"KeyUsage signs CRLs":         {func(c *x509.Certificate) { c.KeyUsage |= x509.KeyUsageCRLSign }, "without keyCertSign"},
-		"KeyUsage without signature":  {func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageKeyAgreement }, "expected digitalSignature"},
-		"EKU without client":          {func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] }, "serverAuth and clientAuth"},
-		"EKU for e-mail only": {func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageEmailProtection} },
-			"serverAuth and clientAuth"},
-		"unknown critical extension": {func(c *x509.Certificate) {
-			c.ExtraExtensions = []pkix.Extension{{Id: []int{1, 2, 3, 4}, Critical: true, Value: []byte{5, 0}}}
-		}, "unhandled critical extension"},
+		"no URI SAN": {change: func(c *x509.Certificate) { c.URIs = nil }, want: "exactly one URI SAN, found 0"},
+		"two URI SANs": {
+			change: func(c *x509.Certificate) { c.URIs = append(c.URIs, OperatorID(td, "jo").URL()) },
+			want:   "exactly one URI SAN, found 2",
+		},
+		"not SPIFFE": {
+			change: func(c *x509.Certificate) { c.URIs[0] = &url.URL{Scheme: "https", Host: td, Path: "/operator/jo"} },
+			want:   "SPIFFE ID",
+		},
+		"root path":      {change: withID(""), want: "needs a path"},
+		"unknown path":   {change: withID("/elsewhere"), want: "expected the path"},
+		"foreign domain": {change: func(c *x509.Certificate) { c.URIs[0].Host = "evil.example" }, want: "signed by trust domain"},
+		"other region":   {change: withID("/federator/asia-east/a"), want: "which may sign its own replicas only"},
+		"a CA":           {change: func(c *x509.Certificate) { c.IsCA = true }, want: "must not be a CA"},
+		"no KeyUsage":    {change: func(c *x509.Certificate) { c.KeyUsage = 0 }, want: "no critical KeyUsage"},
+		"KeyUsage not critical": {
+			change: func(c *x509.Certificate) {
+				c.KeyUsage = 0
+				c.ExtraExtensions = []pkix.Extension{{Id: oidKeyUsage, Value: []byte{3, 2, 7, 0x80}}}
+			},
+			want: "no critical KeyUsage",
+		},
+		"KeyUsage signs certificates": {
+			change: func(c *x509.Certificate) { c.KeyUsage |= x509.KeyUsageCertSign },
+			want:   "without keyCertSign",
+		},
+		"KeyUsage signs CRLs": {
+			change: func(c *x509.Certificate) { c.KeyUsage |= x509.KeyUsageCRLSign },
+			want:   "without keyCertSign",
+		},
+		"KeyUsage without signature": {
+			change: func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageKeyAgreement },
+			want:   "expected digitalSignature",
+		},
+		"EKU without client": {
+			change: func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] },
+			want:   "serverAuth and clientAuth",
+		},
+		"EKU for e-mail only": {
+			change: func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageEmailProtection} },
+			want:   "serverAuth and clientAuth",
+		},
+		"unknown critical extension": {
+			change: func(c *x509.Certificate) {
+				c.ExtraExtensions = []pkix.Extension{{Id: []int{1, 2, 3, 4}, Critical: true, Value: []byte{5, 0}}}
+			},
+			want: "unhandled critical extension",
+		},
 	}
 	w := newWorld(t, start)
 	for name, c := range cases {
@@ -135,30 +160,30 @@ func TestRevocationMatching(t *testing.T) {
 	a, b, c := base.replica(base.west, "a", 0), base.replica(base.west, "b", 0), base.replica(base.east, "a", 0)
 	aID := ReplicaID(td, "us-west", "a").String()
 	cases := map[string]struct {
-		r       Revocation
-		a, b, c bool // whether each certificate is rejected
+		revocation                   Revocation
+		rejectsA, rejectsB, rejectsC bool // whether each certificate is rejected
 	}{
-		"a leaf's key":            {Revocation{KeyID: CertKeyID(a.Leaf())}, true, false, false},
-		"an intermediate's key":   {Revocation{KeyID: base.west.KeyID()}, true, true, false},
-		"a leaf's serial":         {Revocation{Serial: Serial(b.Leaf())}, false, true, false},
-		"an intermediate serial":  {Revocation{Serial: Serial(base.east.Certificate)}, false, false, true},
-		"an ID":                   {Revocation{ID: aID}, true, false, false},
-		"an ID and its serial":    {Revocation{ID: aID, Serial: Serial(a.Leaf())}, true, false, false},
-		"an ID and other serial":  {Revocation{ID: aID, Serial: Serial(b.Leaf())}, false, false, false},
-		"a region and its epoch":  {Revocation{Region: "us-west", Epoch: 1}, true, true, false},
-		"a region, another epoch": {Revocation{Region: "us-west", Epoch: 5}, false, false, false},
-		"a region for good":       {Revocation{Region: "asia-east"}, false, false, true},
+		"a leaf's key":            {revocation: Revocation{KeyID: CertKeyID(a.Leaf())}, rejectsA: true},
+		"an intermediate's key":   {revocation: Revocation{KeyID: base.west.KeyID()}, rejectsA: true, rejectsB: true},
+		"a leaf's serial":         {revocation: Revocation{Serial: Serial(b.Leaf())}, rejectsB: true},
+		"an intermediate serial":  {revocation: Revocation{Serial: Serial(base.east.Certificate)}, rejectsC: true},
+		"an ID":                   {revocation: Revocation{ID: aID}, rejectsA: true},
+		"an ID and its serial":    {revocation: Revocation{ID: aID, Serial: Serial(a.Leaf())}, rejectsA: true},
+		"an ID and other serial":  {revocation: Revocation{ID: aID, Serial: Serial(b.Leaf())}},
+		"a region and its epoch":  {revocation: Revocation{Region: "us-west", Epoch: 1}, rejectsA: true, rejectsB: true},
+		"a region, another epoch": {revocation: Revocation{Region: "us-west", Epoch: 5}},
+		"a region in every epoch": {revocation: Revocation{Region: "asia-east"}, rejectsC: true},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			v := NewVerifier(td, base.root.Certificate)
 			l := base.list
-			tc.r.Reason, tc.r.At = "stolen laptop", start
-			l.Revoked = []Revocation{tc.r}
+			tc.revocation.Reason, tc.revocation.At = "stolen laptop", start
+			l.Revoked = []Revocation{tc.revocation}
 			must(v.Update(must(base.root.SignList(l))(t)))(t)
 			for i, s := range []*Source{a, b, c} {
 				_, err := v.VerifyChain(s.Chain(), start)
-				if want := []bool{tc.a, tc.b, tc.c}[i]; want != errors.Is(err, ErrRevoked) || !want && err != nil {
+				if want := []bool{tc.rejectsA, tc.rejectsB, tc.rejectsC}[i]; want != errors.Is(err, ErrRevoked) || !want && err != nil {
 					t.Errorf("replica %d: expected refused=%v, found %v", i, want, err)
 				}
 			}
@@ -174,10 +199,17 @@ func TestTimeErrorNamesBothClocks(t *testing.T) {
 		apart time.Duration
 		want  string
 	}{
-		"our clock is behind": {start.Add(-time.Hour), 55 * time.Minute,
-			"certificate of spiffe://acme.example/federator/us-west/a is valid from 2030-01-02T02:59:05Z to 2030-01-02T04:04:05Z, " +
-				"but this clock reads 2030-01-02T02:04:05Z: the two clocks are at least 55m0s apart; check NTP on both machines"},
-		"it has expired": {start.Add(110 * time.Minute), 50 * time.Minute, "it expired 50m0s ago: either it was not renewed, or the two clocks are at least 50m0s apart"},
+		"our clock is behind": {
+			now:   start.Add(-time.Hour),
+			apart: 55 * time.Minute,
+			want: "certificate of spiffe://acme.example/federator/us-west/a is valid from 2030-01-02T02:59:05Z to 2030-01-02T04:04:05Z, " +
+				"but this clock reads 2030-01-02T02:04:05Z: the two clocks are at least 55m0s apart; check NTP on both machines",
+		},
+		"it has expired": {
+			now:   start.Add(110 * time.Minute),
+			apart: 50 * time.Minute,
+			want:  "it expired 50m0s ago: either it was not renewed, or the two clocks are at least 50m0s apart",
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -223,7 +255,7 @@ func TestListIsReplacedOnlyByANewerOneFromAKnownRoot(t *testing.T) {
 	cancel()
 	w.revise(func(*List) {})
 	if changes != 1 {
-		t.Fatalf("expected one change to be told, found %d", changes)
+		t.Fatalf("expected one change notification, found %d", changes)
 	}
 }
 

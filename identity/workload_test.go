@@ -31,7 +31,7 @@ func TestWorkloadCertificateNamesOnlyItsServiceAccount(t *testing.T) {
 		t.Errorf("usage %v %v", leaf.KeyUsage, leaf.ExtKeyUsage)
 	}
 	if life := leaf.NotAfter.Sub(start); life != time.Hour {
-		t.Errorf("it lives %s", life)
+		t.Errorf("the lifetime is %s", life)
 	}
 }
 
@@ -69,21 +69,26 @@ func TestIssuerRefusesBadWorkloads(t *testing.T) {
 		key                crypto.PublicKey
 		ttl                time.Duration
 	}{
-		"no namespace":       {"", "web", p256, 0},
-		"no account":         {"shop", "", p256, 0},
-		"a path":             {"shop", "web/../../operator", p256, 0},
-		"another namespace":  {"shop/sa/web/ns/x", "web", p256, 0},
-		"dots in the place":  {"shop.x", "web", p256, 0},
-		"upper case":         {"shop", "Web", p256, 0},
-		"an empty part":      {"shop", "web..x", p256, 0},
-		"a hyphen in front":  {"shop", "-web", p256, 0},
-		"a colon":            {"shop", "web:x", p256, 0},
-		"a long account":     {"shop", strings.Repeat("a", 254), p256, 0},
-		"a long namespace":   {strings.Repeat("a", 64), "web", p256, 0},
-		"no key":             {"shop", "web", nil, 0},
-		"another curve":      {"shop", "web", must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t).Public(), 0},
-		"a life too short":   {"shop", "web", p256, time.Minute},
-		"a life of too long": {"shop", "web", p256, 25 * time.Hour},
+		"no namespace":      {account: "web", key: p256, ttl: 0},
+		"no account":        {namespace: "shop", key: p256, ttl: 0},
+		"a path":            {namespace: "shop", account: "web/../../operator", key: p256, ttl: 0},
+		"another namespace": {namespace: "shop/sa/web/ns/x", account: "web", key: p256, ttl: 0},
+		"dots in the place": {namespace: "shop.x", account: "web", key: p256, ttl: 0},
+		"upper case":        {namespace: "shop", account: "Web", key: p256, ttl: 0},
+		"an empty part":     {namespace: "shop", account: "web..x", key: p256, ttl: 0},
+		"a hyphen in front": {namespace: "shop", account: "-web", key: p256, ttl: 0},
+		"a colon":           {namespace: "shop", account: "web:x", key: p256, ttl: 0},
+		"a long account":    {namespace: "shop", account: strings.Repeat("a", 254), key: p256, ttl: 0},
+		"a long namespace":  {namespace: strings.Repeat("a", 64), account: "web", key: p256, ttl: 0},
+		"no key":            {namespace: "shop", account: "web", ttl: 0},
+		"another curve": {
+			namespace: "shop",
+			account:   "web",
+			key:       must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t).Public(),
+			ttl:       0,
+		},
+		"a life too short":   {namespace: "shop", account: "web", key: p256, ttl: time.Minute},
+		"a life of too long": {namespace: "shop", account: "web", key: p256, ttl: 25 * time.Hour},
 	} {
 		if _, err := w.west.SignWorkload(WorkloadRequest{tt.namespace, tt.account, tt.key, tt.ttl}, start); err == nil {
 			t.Errorf("%s: signed", name)

@@ -33,7 +33,8 @@ func TestConnectFindsTheServerOfAContext(t *testing.T) {
 			t.Fatal(err)
 		}
 		if config.Host != want || config.UserAgent != "federator/v1.2.3" || config.Timeout <= 0 || config.QPS <= 0 {
-			t.Errorf("context %q: host %s, agent %s, timeout %s, qps %v; want host %s and bounds", context, config.Host, config.UserAgent, config.Timeout, config.QPS, want)
+			t.Errorf("context %q: host %s, agent %s, timeout %s, qps %v; want host %s and bounds",
+				context, config.Host, config.UserAgent, config.Timeout, config.QPS, want)
 		}
 	}
 }

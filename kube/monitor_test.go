@@ -72,7 +72,7 @@ func (l *monitorFixture) until(want ...string) {
 		}
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
-			return fmt.Errorf("it holds %q, expected %q", got, want)
+			return fmt.Errorf("the informer holds %q, expected %q", got, want)
 		}
 		return nil
 	})
@@ -199,7 +199,7 @@ func TestInformersPickUpKindInstalledLater(t *testing.T) {
 			break
 		}
 		if time.Since(start) > 30*time.Second {
-			t.Fatal("expected the remedy to be said")
+			t.Fatal("expected a remedy in the error")
 		}
 	}
 	l.awaitProcessed()
@@ -264,7 +264,8 @@ func TestMonitorToleratesMissingFederatorCRDs(t *testing.T) {
 		return err
 	}
 	await.True(t, 30*time.Second, "the report that the kind is missing", func() bool { return lacking() != nil })
-	if err := lacking(); !errors.Is(err, ErrNotInstalled) || !strings.Contains(err.Error(), "does not serve resolutionpolicies; install the CRDs of federator.dev/v1alpha1") {
+	if err := lacking(); !errors.Is(err, ErrNotInstalled) ||
+		!strings.Contains(err.Error(), "does not serve resolutionpolicies; install the CRDs of federator.dev/v1alpha1") {
 		t.Errorf("expected the remedy, found %v", err)
 	}
 	s.put("a", "10.0.0.1")
@@ -299,26 +300,33 @@ func TestOutageState(t *testing.T) {
 		message  string
 	}
 	for name, steps := range map[string][]step{
-		"all is well": {{at: 0, version: 5, relisted: true}, {at: 2, version: 6, relisted: true}},
-		"a restart is no news, and all is read anew": {
+		"healthy": {{at: 0, version: 5, relisted: true}, {at: 2, version: 6, relisted: true}},
+		"a restart causes a relist, but no report": {
 			{at: 0, version: 5, relisted: true}, {at: 1, fault: transport(1), relisted: true},
 			{at: 2, version: 6, relist: true}, {at: 3, version: 7, relisted: true}},
 		"an outage": {
 			{at: 0, version: 5, relisted: true}, {at: 2, check: away, relisted: true}, {at: 5, check: away, relisted: true, message: "1002 away"},
 			{at: 6, version: 9, relist: true, message: "1002 anew"}, {at: 7, version: 9, relisted: true}},
-		"checks succeed and the informers find nobody": {
-			{at: 0, version: 5, fault: transport(0), relisted: true}, {at: 4, version: 5, fault: transport(0), relisted: true, message: "1000 refused"}},
-		"a second outage while all is read anew": {
+		"probes succeed, but the informers cannot connect": {
+			{at: 0, version: 5, fault: transport(0), relisted: true},
+			{at: 4, version: 5, fault: transport(0), relisted: true, message: "1000 refused"}},
+		"a second outage during the relist": {
 			{at: 0, check: away}, {at: 4, check: away, message: "1000 away"}, {at: 5, version: 1, relist: true, message: "1000 anew"},
 			{at: 6, check: away, message: "1000 away"}, {at: 7, version: 1, relist: true, message: "1000 anew"}, {at: 8, version: 1, relisted: true}},
-		"one check that took too long": {{at: 0, version: 5, relisted: true}, {at: 2, check: away, relisted: true}, {at: 4, version: 6, relisted: true}},
+		"one check that took too long": {
+			{at: 0, version: 5, relisted: true},
+			{at: 2, check: away, relisted: true},
+			{at: 4, version: 6, relisted: true},
+		},
 		"a store that went back": {
-			{at: 0, version: 9, relisted: true}, {at: 2, version: 3, relist: true}, {at: 6, version: 4, message: "1002 anew"}, {at: 7, version: 4, relisted: true},
+			{at: 0, version: 9, relisted: true}, {at: 2, version: 3, relist: true}, {at: 6, version: 4, message: "1002 anew"},
+			{at: 7, version: 4, relisted: true},
 			{at: 8, version: 5, relisted: true}},
 		"a kind that is absent": {{at: 0, version: 5, fault: absent, relisted: true, message: "1000 absent"}, {at: 2, version: 5, relisted: true}},
 		"absent after an outage": {
 			{at: 0, check: away, fault: absent}, {at: 4, check: away, fault: absent, message: "1000 away"},
-			{at: 5, version: 3, fault: absent, relist: true, message: "1000 anew"}, {at: 6, version: 3, fault: absent, relisted: true, message: "1000 absent"}},
+			{at: 5, version: 3, fault: absent, relist: true, message: "1000 anew"},
+			{at: 6, version: 3, fault: absent, relisted: true, message: "1000 absent"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var o outage
@@ -335,7 +343,7 @@ func TestOutageState(t *testing.T) {
 					message = fmt.Sprint(since.Unix(), " ", text)
 				}
 				if relist != s.relist || message != s.message {
-					t.Fatalf("step %d: relist %v, says %q; expected %v, %q", i, relist, message, s.relist, s.message)
+					t.Fatalf("step %d: relist %v, error %q; expected %v, %q", i, relist, message, s.relist, s.message)
 				}
 			}
 		})

@@ -32,7 +32,8 @@ func (s *denyingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if !strings.HasSuffix(req.URL.Path, "/selfsubjectaccessreviews") {
 		w.WriteHeader(http.StatusForbidden)
 		_ = json.NewEncoder(w).Encode(metav1.Status{
-			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: "Failure", Reason: metav1.StatusReasonForbidden, Code: http.StatusForbidden, Message: *s.message.Load(),
+			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: "Failure", Reason: metav1.StatusReasonForbidden,
+			Code: http.StatusForbidden, Message: *s.message.Load(),
 		})
 		return
 	}
@@ -111,13 +112,14 @@ func TestRightsRememberDenialUntilGranted(t *testing.T) {
 		c.refuse(message)
 		want.Since = c.now
 		if got := c.reviewed(0); len(got) != 0 {
-			t.Errorf("an API server that starts refuses everything: expected nothing to be said yet, found %v", got)
+			t.Errorf("a starting API server denies everything: expected no report yet, found %v", got)
 		}
 		if got := c.reviewed(outageGrace); len(got) != 1 || got[0] != want {
 			t.Fatalf("expected %+v, found %+v", want, got)
 		}
 		asked := c.asked.Load()
-		if asked.Verb != want.Verb || strings.TrimSuffix(asked.Resource+"/"+asked.Subresource, "/") != want.Resource || asked.Group != want.Group || asked.Namespace != want.Namespace || asked.Name != want.Name {
+		if asked.Verb != want.Verb || strings.TrimSuffix(asked.Resource+"/"+asked.Subresource, "/") != want.Resource ||
+			asked.Group != want.Group || asked.Namespace != want.Namespace || asked.Name != want.Name {
 			t.Errorf("expected a review of %+v, found %+v", want, asked)
 		}
 		for _, word := range []string{"verb=" + want.Verb, "resource=" + want.Resource, "apiGroup=" + want.Group, "Role federator"} {
@@ -155,7 +157,7 @@ func TestRightsForgetOldUnreviewableDenial(t *testing.T) {
 	c.silent.Store(true)
 	c.refuse(`services is forbidden: User "u" cannot list resource "services" in API group "" at the cluster scope`)
 	if got := c.reviewed(outageGrace); len(got) != 1 {
-		t.Errorf("expected it to be said although it cannot be reviewed, found %v", got)
+		t.Errorf("expected a report although the review fails, found %v", got)
 	}
 	if got := c.reviewed(forgetAfter); len(got) != 0 {
 		t.Errorf("expected it to be forgotten, found %v", got)

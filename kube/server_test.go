@@ -88,7 +88,10 @@ func (s *server) put(name string, addresses ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.version++
-	slice := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, ResourceVersion: fmt.Sprint(s.version)}, AddressType: discoveryv1.AddressTypeIPv4}
+	slice := &discoveryv1.EndpointSlice{
+		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: name, ResourceVersion: fmt.Sprint(s.version)},
+		AddressType: discoveryv1.AddressTypeIPv4,
+	}
 	for _, a := range addresses {
 		slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{Addresses: []string{a}})
 	}
@@ -145,9 +148,16 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *server) list(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := &discoveryv1.EndpointSliceList{TypeMeta: metav1.TypeMeta{Kind: "EndpointSliceList", APIVersion: "discovery.k8s.io/v1"}, ListMeta: metav1.ListMeta{ResourceVersion: fmt.Sprint(s.version)}}
+	list := &discoveryv1.EndpointSliceList{
+		TypeMeta: metav1.TypeMeta{Kind: "EndpointSliceList", APIVersion: "discovery.k8s.io/v1"},
+		ListMeta: metav1.ListMeta{ResourceVersion: fmt.Sprint(s.version)},
+	}
 	if r.URL.Path != builtIn {
-		kinds := map[string]string{own: "ResolutionPolicyList", custom + "serviceexports": "ServiceExportList", custom + "serviceimports": "ServiceImportList"}
+		kinds := map[string]string{
+			own:                       "ResolutionPolicyList",
+			custom + "serviceexports": "ServiceExportList",
+			custom + "serviceimports": "ServiceImportList",
+		}
 		group := strings.TrimPrefix(r.URL.Path[:strings.LastIndex(r.URL.Path, "/")], "/apis/")
 		list.TypeMeta = metav1.TypeMeta{Kind: kinds[r.URL.Path], APIVersion: group}
 	} else {

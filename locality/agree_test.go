@@ -25,7 +25,7 @@ func checkAgainstReference(t *testing.T, draw func(*rapid.T) Input) {
 		res := Resolve(in)
 		checkInvariants(t, in, res)
 		if (res.Drill == nil) != (drill == nil) || drill != nil && res.Drill.ID != drill.ID {
-			t.Fatalf("drill %v acts on %s, want %v", res.Drill, ladder(res), drill)
+			t.Fatalf("drill %v acts on %s, want %v", res.Drill, formatPriorities(res), drill)
 		}
 		if !ok {
 			return
@@ -33,7 +33,7 @@ func checkAgainstReference(t *testing.T, draw func(*rapid.T) Input) {
 		if drill != nil {
 			want := want.scope
 			if got := scopeShare(res, drill.Scope) / Unit; math.Abs(got-want) > 5e-4 {
-				t.Errorf("the scope gets %f in %s, want %f", got, ladder(res), want)
+				t.Errorf("the scope gets %f in %s, want %f", got, formatPriorities(res), want)
 			}
 		}
 		agree(t, res, want, drill != nil && drill.Share < Unit)
@@ -45,26 +45,26 @@ func checkAgainstReference(t *testing.T, draw func(*rapid.T) Input) {
 func agree(t *rapid.T, res Resolution, ref refResult, blended bool) {
 	want := ref.levels
 	if len(res.Priorities) != len(want) {
-		t.Fatalf("got %s, want %d priorities", ladder(res), len(want))
+		t.Fatalf("got %s, want %d priorities", formatPriorities(res), len(want))
 	}
 	for i, p := range res.Priorities {
 		if w := want[i]; !blended && (int64(p.Load) != w.healthyLoad+w.degradedLoad || int64(p.DegradedLoad) != w.degradedLoad || p.Panic != w.panic) {
-			t.Errorf("priority %d of %s: want load %d and %d, panic %v", i, ladder(res), w.healthyLoad, w.degradedLoad, w.panic)
+			t.Errorf("priority %d of %s: want load %d and %d, panic %v", i, formatPriorities(res), w.healthyLoad, w.degradedLoad, w.panic)
 		}
 		sum := 0.0
 		for _, l := range p.Localities {
 			k := slices.IndexFunc(want[i].places, func(p *refPlace) bool { return p.at == l.Locality })
 			if k < 0 {
-				t.Fatalf("%s is in priority %d of %s", l, i, ladder(res))
+				t.Fatalf("%s is in priority %d of %s", l, i, formatPriorities(res))
 			}
 			share, _ := want[i].places[k].share.Float64()
 			sum += share
 			if got := float64(l.Weight) / Unit; got-share > 5e-4 || share-got > 5e-4 {
-				t.Errorf("%s gets %f in %s, want %f", l, got, ladder(res), share)
+				t.Errorf("%s gets %f in %s, want %f", l, got, formatPriorities(res), share)
 			}
 		}
 		if math.Abs(float64(p.Load)-100*sum) > 1.01 {
-			t.Errorf("priority %d of %s: want load %f", i, ladder(res), 100*sum)
+			t.Errorf("priority %d of %s: want load %f", i, formatPriorities(res), 100*sum)
 		}
 	}
 }
@@ -76,7 +76,7 @@ func checkInvariants(t *rapid.T, in Input, res Resolution) {
 	for _, p := range res.Priorities {
 		load += p.Load
 		if len(p.Localities) == 0 {
-			t.Errorf("a priority is empty: %s", ladder(res))
+			t.Errorf("a priority is empty: %s", formatPriorities(res))
 		}
 		for _, l := range p.Localities {
 			share += l.Weight
@@ -90,23 +90,23 @@ func checkInvariants(t *rapid.T, in Input, res Resolution) {
 			seen[l.Locality] = true
 			serving := slices.ContainsFunc(l.Endpoints, func(e Endpoint) bool { return e.Weight > 0 })
 			if l.Weight > 0 && !serving {
-				t.Errorf("%s has traffic and nobody to take it", l)
+				t.Errorf("%s has traffic but no serving endpoint", l)
 			}
 		}
 	}
 	if len(res.Priorities) > 0 && load != 100 {
-		t.Errorf("loads sum to %d: %s", load, ladder(res))
+		t.Errorf("loads sum to %d: %s", load, formatPriorities(res))
 	}
 	policy, _ := in.Conditions.Policy(in.Service.Name)
 	panicOff := policy.PanicThresholdPercent != nil && *policy.PanicThresholdPercent == 0
 	if share != Unit && (share != 0 || len(res.Priorities) > 0 && !panicOff) {
-		t.Errorf("shares sum to %d: %s", share, ladder(res))
+		t.Errorf("shares sum to %d: %s", share, formatPriorities(res))
 	}
 	if refReachesAny(in) && len(policy.FailoverRegions) == 0 && !panicOff && res.Empty() {
 		t.Error("empty by mistake")
 	}
 	if again := Resolve(in); !reflect.DeepEqual(res, again) || !reflect.DeepEqual(Explain(res), Explain(again)) {
-		t.Errorf("resolved again: %s, was %s", ladder(again), ladder(res))
+		t.Errorf("resolved again: %s, was %s", formatPriorities(again), formatPriorities(res))
 	}
 }
 
@@ -163,7 +163,8 @@ func drawInput(t *rapid.T) Input {
 	}
 	for _, from := range testRegions {
 		if rapid.Bool().Draw(t, "publishes") {
-			in.distances(from, fmt.Sprintf("%s %d, %s %d", testRegions[0], rapid.IntRange(1, 5).Draw(t, "first"), testRegions[2], rapid.IntRange(1, 5).Draw(t, "second")))
+			in.distances(from, fmt.Sprintf("%s %d, %s %d", testRegions[0], rapid.IntRange(1, 5).
+				Draw(t, "first"), testRegions[2], rapid.IntRange(1, 5).Draw(t, "second")))
 		}
 	}
 	in.Conditions.Isolated = rapid.IntRange(0, 5).Draw(t, "isolated") == 0
@@ -178,7 +179,15 @@ func drawInput(t *rapid.T) Input {
 
 func drawScope(t *rapid.T) string {
 	r := rapid.SampledFrom(testRegions).Draw(t, "drilled")
-	scope := r + rapid.SampledFrom([]string{"", "", "/a", "/b", "/a cluster " + r + "-1", " cluster " + r + "-1", " cluster " + r + "-2"}).Draw(t, "scope")
+	scope := r + rapid.SampledFrom([]string{
+		"",
+		"",
+		"/a",
+		"/b",
+		"/a cluster " + r + "-1",
+		" cluster " + r + "-1",
+		" cluster " + r + "-2",
+	}).Draw(t, "scope")
 	return scope + rapid.SampledFrom([]string{"", "", " service shop/checkout", " service shop/other"}).Draw(t, "service")
 }
 

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/federator/federator/federation/catalog"
 )
 
@@ -29,28 +31,97 @@ func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 	const open, probing, halfOpen = catalog.BreakerOpen, catalog.BreakerProbing, catalog.BreakerHalfOpen
 	three := func() Input { return world("asia-east/a h", "eu-central/a h", "us-west/a h /b h") }
 	checkDestinations(t, []destinationCase{
-		{"a region", three().breaker("us-west", open), "checkout eu-central-1/a 100"},
-		{"a zone", three().breaker("us-west/a", open), "checkout us-west-1/b 100"},
-		{"not for the clients of other regions", three().breaker("eu-central", open).from("eu-central"), "checkout eu-central-1/a 100"},
-		{"probing", three().breaker("us-west", probing), "checkout eu-central-1/a 10, checkout us-west-1/a 90"},
-		{"half-open for a reporting client", three().breaker("us-west", halfOpen).reporting(), "checkout eu-central-1/a 90, checkout us-west-1/a 10"},
-		{"half-open for other clients", three().breaker("us-west", halfOpen), "checkout eu-central-1/a 100"},
-		{"two breakers", three().breaker("us-west", halfOpen).breaker("eu-central", probing).reporting(),
-			"checkout asia-east-1/a 10, checkout eu-central-1/a 80, checkout us-west-1/a 10"},
-		{"both versions", canaryIn("eu-central/a h", "us-west/a h").breaker("us-west", open), "checkout eu-central-1/a 90, v2 eu-central-1/a 10"},
-		{"a canary that is only there", canaryIn("us-west/a h").breaker("us-west", probing), "checkout eu-central-1/a 9, checkout us-west-1/a 82, v2 us-west-1/a 9"},
-		{"before a drill", twoRegions().breaker("us-west", open).drill("d", "eu-central", 100), "checkout eu-central-1/a 100"},
+		{
+			name: "a region",
+			in:   three().breaker("us-west", open),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "a zone",
+			in:   three().breaker("us-west/a", open),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "b", Percent: 100}},
+		},
+		{
+			name: "not for the clients of other regions",
+			in:   three().breaker("eu-central", open).from("eu-central"),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "probing",
+			in:   three().breaker("us-west", probing),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 10},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
+			},
+		},
+		{
+			name: "half-open for a reporting client",
+			in:   three().breaker("us-west", halfOpen).reporting(),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 10},
+			},
+		},
+		{
+			name: "half-open for other clients",
+			in:   three().breaker("us-west", halfOpen),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "two breakers",
+			in:   three().breaker("us-west", halfOpen).breaker("eu-central", probing).reporting(),
+			want: []destination{
+				{Version: "checkout", Cluster: "asia-east-1", Zone: "a", Percent: 10},
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 80},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 10},
+			},
+		},
+		{
+			name: "both versions",
+			in:   canaryIn("eu-central/a h", "us-west/a h").breaker("us-west", open),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
+				{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 10},
+			},
+		},
+		{
+			name: "a canary that is only there",
+			in:   canaryIn("us-west/a h").breaker("us-west", probing),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 9},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 82},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 9},
+			},
+		},
+		{
+			name: "before a drill",
+			in:   twoRegions().breaker("us-west", open).drill("d", "eu-central", 100),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
 	})
 }
 
 func TestBreakerThatWouldLeaveTooLittleIsIgnored(t *testing.T) {
-	for want, in := range map[string]Input{
-		"us-west failing": world("eu-central/a u", "us-west/a h"),
-		"us-west failing: would leave 1 region serving, the policy asks for 2": twoRegions().policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}),
+	for _, tt := range []struct {
+		name string
+		in   Input
+		rule string
+	}{
+		{name: "no healthy endpoint elsewhere", in: world("eu-central/a u", "us-west/a h")},
+		{
+			name: "a safety rule",
+			in:   twoRegions().policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}),
+			rule: "would leave 1 region serving, the policy asks for 2",
+		},
 	} {
-		res := Resolve(in.breaker("us-west", catalog.BreakerOpen))
-		if got := list(res.Ignored); got != want || destinations(res) != "checkout us-west-1/a 100" {
-			t.Errorf("got %s and ignored %q, want ignored %q", destinations(res), got, want)
+		res := Resolve(tt.in.breaker("us-west", catalog.BreakerOpen))
+		wantIgnored := []exclusion{{At: "us-west", Cause: Failing, Rule: tt.rule}}
+		if diff := cmp.Diff(wantIgnored, exclusionsOf(res.Ignored)); diff != "" {
+			t.Errorf("%s: ignored (-want +got):\n%s", tt.name, diff)
+		}
+		want := []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}}
+		if diff := cmp.Diff(want, destinations(res)); diff != "" {
+			t.Errorf("%s: destinations (-want +got):\n%s", tt.name, diff)
 		}
 	}
 }
@@ -58,13 +129,28 @@ func TestBreakerThatWouldLeaveTooLittleIsIgnored(t *testing.T) {
 func TestTrafficReturnsOverTheRampWhenABreakerCloses(t *testing.T) {
 	var ramps Ramps
 	for i, tt := range []destinationCase{
-		{"half-open", twoRegions().breaker("us-west", catalog.BreakerHalfOpen), "checkout eu-central-1/a 100"},
-		{"closed", twoRegions(), "checkout eu-central-1/a 86, checkout us-west-1/a 14"},
-		{"after the ramp", twoRegions(), "checkout us-west-1/a 100"},
+		{
+			name: "half-open",
+			in:   twoRegions().breaker("us-west", catalog.BreakerHalfOpen),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "closed",
+			in:   twoRegions(),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 86},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 14},
+			},
+		},
+		{
+			name: "after the ramp",
+			in:   twoRegions(),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
 	} {
 		tt.in.Ramp, _ = ramps.Step(epoch.Add(time.Duration(i)*time.Minute), tt.in)
-		if got := destinations(Resolve(tt.in)); got != tt.want {
-			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
+		if diff := cmp.Diff(tt.want, destinations(Resolve(tt.in))); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tt.name, diff)
 		}
 	}
 }

@@ -82,55 +82,102 @@ func TestCapacityDividesDemand(t *testing.T) {
 		demand rates
 		want   rates
 	}{
-		{"demand that fits stays", three("us-west/a hh /b hh"), rates{"us-west/a": 200}, rates{"us-west/a": 200}},
-		{"the own region comes first", three("us-west/a hh /b hh"), rates{"us-west/a": 300}, rates{"us-west/a": 200, "us-west/b": 100}},
 		{
-			"a locality serves its own clients first", three("us-west/a hh"), rates{"us-west/a": 500, "eu-central/a": 300},
-			rates{"us-west/a": 200, "eu-central/a": 400, "asia-east/a": 200},
+			name:   "demand that fits stays",
+			in:     three("us-west/a hh /b hh"),
+			demand: rates{"us-west/a": 200},
+			want:   rates{"us-west/a": 200},
 		},
 		{
-			"a failure is divided at once", three("us-west/a uuuu"), rates{"us-west/a": 300, "eu-central/a": 250, "asia-east/a": 100},
-			rates{"eu-central/a": 400, "asia-east/a": 250},
+			name:   "the own region comes first",
+			in:     three("us-west/a hh /b hh"),
+			demand: rates{"us-west/a": 300},
+			want:   rates{"us-west/a": 200, "us-west/b": 100},
 		},
 		{
-			"the users of a lost region still count", three("us-west/a hhhh").reach("eu-central", catalog.Out),
-			rates{"us-west/a": 300, "eu-central/a": 300}, rates{"us-west/a": 400, "asia-east/a": 200},
+			name:   "a locality serves its own clients first",
+			in:     three("us-west/a hh"),
+			demand: rates{"us-west/a": 500, "eu-central/a": 300},
+			want:   rates{"us-west/a": 200, "eu-central/a": 400, "asia-east/a": 200},
 		},
 		{
-			"demand beyond all capacity is spread", three("us-west/a hh"), rates{"us-west/a": 2000},
-			rates{"us-west/a": 400, "eu-central/a": 800, "asia-east/a": 800},
+			name:   "a failure is divided at once",
+			in:     three("us-west/a uuuu"),
+			demand: rates{"us-west/a": 300, "eu-central/a": 250, "asia-east/a": 100},
+			want:   rates{"eu-central/a": 400, "asia-east/a": 250},
 		},
 		{
-			"degraded endpoints come last", world("eu-central/a h", "us-west/a hhhd"), rates{"us-west/a": 450},
-			rates{"us-west/a": 350, "eu-central/a": 100},
+			name:   "the users of a lost region still count",
+			in:     three("us-west/a hhhh").reach("eu-central", catalog.Out),
+			demand: rates{"us-west/a": 300, "eu-central/a": 300},
+			want:   rates{"us-west/a": 400, "asia-east/a": 200},
 		},
 		{
-			"health still moves traffic, in case some demand is not reported", three("us-west/a hhuu"), rates{"us-west/a": 100},
-			rates{"us-west/a": 70, "eu-central/a": 30},
-		},
-		{"weight multiplies the rate", heavy, rates{"us-west/a": 500}, rates{"us-west/a": 400, "eu-central/a": 100}},
-		{"a ramp limits the capacity", ramping, rates{"us-west/a": 400}, rates{"us-west/a": 300, "eu-central/a": 100}},
-		{
-			"declared demand is added", three("us-west/a hhh /b h").policy(declared), rates{"us-west/b": 100},
-			rates{"us-west/a": 300, "us-west/b": 100, "eu-central/a": 100},
+			name:   "demand beyond all capacity is spread",
+			in:     three("us-west/a hh"),
+			demand: rates{"us-west/a": 2000},
+			want:   rates{"us-west/a": 400, "eu-central/a": 800, "asia-east/a": 800},
 		},
 		{
-			"the weights of a policy hold up to the capacity", three("us-west/a hh").policy(catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}),
-			rates{"us-west/a": 300}, rates{"us-west/a": 200, "eu-central/a": 100},
+			name:   "degraded endpoints come last",
+			in:     world("eu-central/a h", "us-west/a hhhd"),
+			demand: rates{"us-west/a": 450},
+			want:   rates{"us-west/a": 350, "eu-central/a": 100},
 		},
 		{
-			"an evacuated region takes no overflow", three("us-west/a hh").evacuate("eu-central", 0), rates{"us-west/a": 300},
-			rates{"us-west/a": 200, "asia-east/a": 100},
+			name:   "health still moves traffic, in case some demand is not reported",
+			in:     three("us-west/a hhuu"),
+			demand: rates{"us-west/a": 100},
+			want:   rates{"us-west/a": 70, "eu-central/a": 30},
 		},
 		{
-			"a partial drill moves its share of the overflow", three("us-west/a hh").drill("d", "eu-central", 25), rates{"us-west/a": 600},
-			rates{"us-west/a": 200, "eu-central/a": 300, "asia-east/a": 100},
+			name:   "weight multiplies the rate",
+			in:     heavy,
+			demand: rates{"us-west/a": 500},
+			want:   rates{"us-west/a": 400, "eu-central/a": 100},
 		},
 		{
-			"failoverRegions is never crossed", three("us-west/a hh").policy(catalog.Policy{FailoverRegions: []string{"us-west"}}),
-			rates{"us-west/a": 600}, rates{"us-west/a": 600},
+			name:   "a ramp limits the capacity",
+			in:     ramping,
+			demand: rates{"us-west/a": 400},
+			want:   rates{"us-west/a": 300, "eu-central/a": 100},
 		},
-		{"an isolated region counts only its own clients", isolated, rates{"us-west/a": 300}, rates{"us-west/a": 200, "us-west/b": 100}},
+		{
+			name:   "declared demand is added",
+			in:     three("us-west/a hhh /b h").policy(declared),
+			demand: rates{"us-west/b": 100},
+			want:   rates{"us-west/a": 300, "us-west/b": 100, "eu-central/a": 100},
+		},
+		{
+			name:   "the weights of a policy hold up to the capacity",
+			in:     three("us-west/a hh").policy(catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}),
+			demand: rates{"us-west/a": 300},
+			want:   rates{"us-west/a": 200, "eu-central/a": 100},
+		},
+		{
+			name:   "an evacuated region takes no overflow",
+			in:     three("us-west/a hh").evacuate("eu-central", 0),
+			demand: rates{"us-west/a": 300},
+			want:   rates{"us-west/a": 200, "asia-east/a": 100},
+		},
+		{
+			name:   "a partial drill moves its share of the overflow",
+			in:     three("us-west/a hh").drill("d", "eu-central", 25),
+			demand: rates{"us-west/a": 600},
+			want:   rates{"us-west/a": 200, "eu-central/a": 300, "asia-east/a": 100},
+		},
+		{
+			name:   "failoverRegions is never crossed",
+			in:     three("us-west/a hh").policy(catalog.Policy{FailoverRegions: []string{"us-west"}}),
+			demand: rates{"us-west/a": 600},
+			want:   rates{"us-west/a": 600},
+		},
+		{
+			name:   "an isolated region counts only its own clients",
+			in:     isolated,
+			demand: rates{"us-west/a": 300},
+			want:   rates{"us-west/a": 200, "us-west/b": 100},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if diff := cmp.Diff(c.want, requestsOf(Loads(c.in.withDemand(c.demand))), nearly); diff != "" {
@@ -202,8 +249,9 @@ func TestRemarksExplainTheCapacity(t *testing.T) {
 	in := func() Input { return world("eu-central/a hhhh", "us-west/a hh") }
 	for want, in := range map[string]Input{
 		"no demand is known": in().withDemand(nil),
-		"demand is 500 requests/s, of which 400 come from us-west/a; the available capacity is 600": in().withDemand(rates{"us-west/a": 400, "eu-central/a": 100}),
-		"us-west/a is full, so it gets 50 % of this client's traffic instead of 100 %":              in().withDemand(rates{"us-west/a": 400}),
+		"demand is 500 requests/s, of which 400 come from us-west/a; the available capacity is 600": in().
+			withDemand(rates{"us-west/a": 400, "eu-central/a": 100}),
+		"us-west/a is full, so it gets 50 % of this client's traffic instead of 100 %": in().withDemand(rates{"us-west/a": 400}),
 		"demand exceeds all capacity": in().withDemand(rates{"us-west/a": 700}),
 	} {
 		if got := strings.Join(Remarks(Resolve(in)), "\n"); !strings.Contains(got, want) {
@@ -244,12 +292,12 @@ func TestCapacityKeepsTheInvariantsOfAResolution(t *testing.T) {
 		res := Resolve(in)
 		checkInvariants(t, in, res)
 		if res.Empty() != usual.Empty() || !reflect.DeepEqual(res.Omitted, usual.Omitted) {
-			t.Errorf("the capacity turns %s into %s", ladder(usual), ladder(res))
+			t.Errorf("the capacity turns %s into %s", formatPriorities(usual), formatPriorities(res))
 		}
 		// Another replica has the same demand in another order.
 		slices.Reverse(in.Service.Demand)
 		if other := Resolve(in); !reflect.DeepEqual(res.Priorities, other.Priorities) {
-			t.Errorf("one replica has %s, and another %s", ladder(res), ladder(other))
+			t.Errorf("one replica has %s, and another %s", formatPriorities(res), formatPriorities(other))
 		}
 	})
 }
@@ -260,7 +308,7 @@ func TestCapacityChangesNothingWithoutAnOverload(t *testing.T) {
 		usual := Resolve(in)
 		// The smallest pool is a tenth of one endpoint, which serves 10 requests a second.
 		if res := Resolve(in.withDemand(drawDemand(t, 1))); !reflect.DeepEqual(res.Priorities, usual.Priorities) {
-			t.Errorf("the capacity turns %s into %s", ladder(usual), ladder(res))
+			t.Errorf("the capacity turns %s into %s", formatPriorities(usual), formatPriorities(res))
 		}
 	})
 }
@@ -372,13 +420,26 @@ func TestGroupsShareAFailover(t *testing.T) {
 		in   Input
 		want rates
 	}{
-		{"by list", four("us-west/a u").policy(group("af-south", "eu-central")), rates{"eu-central/a": 20, "af-south/a": 80}},
-		{"the own region stays first", four("us-west/a h").policy(group("us-west", "eu-central")), rates{"us-west/a": 100}},
-		{"by distance from the nearest", four("us-west/a u").policy(within(30 * time.Millisecond)), rates{"eu-central/a": 25, "asia-east/a": 75}},
-		{"too far", four("us-west/a u").policy(within(29 * time.Millisecond)), rates{"eu-central/a": 100}},
 		{
-			"an excluded region is not the nearest", four("us-west/a u").policy(within(20*time.Millisecond)).reach("eu-central", catalog.Out),
-			rates{"asia-east/a": 42.86, "af-south/a": 57.14},
+			name: "by list",
+			in:   four("us-west/a u").policy(group("af-south", "eu-central")),
+			want: rates{"eu-central/a": 20, "af-south/a": 80},
+		},
+		{
+			name: "the own region stays first",
+			in:   four("us-west/a h").policy(group("us-west", "eu-central")),
+			want: rates{"us-west/a": 100},
+		},
+		{
+			name: "by distance from the nearest",
+			in:   four("us-west/a u").policy(within(30 * time.Millisecond)),
+			want: rates{"eu-central/a": 25, "asia-east/a": 75},
+		},
+		{name: "too far", in: four("us-west/a u").policy(within(29 * time.Millisecond)), want: rates{"eu-central/a": 100}},
+		{
+			name: "an excluded region is not the nearest",
+			in:   four("us-west/a u").policy(within(20*time.Millisecond)).reach("eu-central", catalog.Out),
+			want: rates{"asia-east/a": 42.86, "af-south/a": 57.14},
 		},
 	} {
 		if diff := cmp.Diff(c.want, percentages(Resolve(c.in)), nearly); diff != "" {

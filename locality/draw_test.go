@@ -3,9 +3,9 @@ package locality
 import (
 	"fmt"
 	"math"
-	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
@@ -40,7 +40,7 @@ func TestTableWithoutLocalitiesPicksNothing(t *testing.T) {
 func TestTableEqual(t *testing.T) {
 	one := NewTable(Resolve(world("us-west/a hh")))
 	if !one.Equal(NewTable(Resolve(world("us-west/a h")))) || one.Equal(NewTable(Resolve(world("us-west/b h")))) {
-		t.Error("one locality with all traffic draws alike whoever serves in it, another one does not")
+		t.Error("tables must be equal if they have the same localities and weights, whatever the endpoints")
 	}
 }
 
@@ -52,45 +52,53 @@ func TestApportionRepresentsTheWeights(t *testing.T) {
 		name string
 		in   Input
 		n    int
-		want string
+		want map[string]int
 	}{
-		{"by largest remainder", weighted(90, 10, "eu-central/a "+healthLetters(9, 0, 9), "us-west/a "+healthLetters(9, 0, 9)), 8, "us-west/a 7, eu-central/a 1"},
-		{"never more than there are", world("us-west/a hhh"), 8, "us-west/a 3"},
-		{"smaller rather than out of proportion", weighted(70, 30, "eu-central/a hhh", "us-west/a hhh"), 8, "us-west/a 3, eu-central/a 1"},
-		{"with one of each that deserves one", weighted(80, 20, "eu-central/a hhhhh", "us-west/a h"), 8, "us-west/a 1, eu-central/a 1"},
-		{"only of those that serve", world("us-west/a huhx"), 8, "us-west/a 2"},
-		{"all in panic", world("us-west/a uuu"), 8, "us-west/a 3"},
-		{"none if none are wanted", world("us-west/a h"), 0, ""},
-		{"none if there are none", world(), 8, ""},
+		{
+			name: "by largest remainder",
+			in:   weighted(90, 10, "eu-central/a "+healthLetters(9, 0, 9), "us-west/a "+healthLetters(9, 0, 9)),
+			n:    8,
+			want: map[string]int{"us-west/a": 7, "eu-central/a": 1},
+		},
+		{name: "never more than there are", in: world("us-west/a hhh"), n: 8, want: map[string]int{"us-west/a": 3}},
+		{
+			name: "smaller rather than out of proportion",
+			in:   weighted(70, 30, "eu-central/a hhh", "us-west/a hhh"),
+			n:    8,
+			want: map[string]int{"us-west/a": 3, "eu-central/a": 1},
+		},
+		{
+			name: "a large enough share gets at least one endpoint",
+			in:   weighted(80, 20, "eu-central/a hhhhh", "us-west/a h"),
+			n:    8,
+			want: map[string]int{"us-west/a": 1, "eu-central/a": 1},
+		},
+		{name: "only serving endpoints", in: world("us-west/a huhx"), n: 8, want: map[string]int{"us-west/a": 2}},
+		{name: "all in panic", in: world("us-west/a uuu"), n: 8, want: map[string]int{"us-west/a": 3}},
+		{name: "none if none are wanted", in: world("us-west/a h"), n: 0, want: map[string]int{}},
+		{name: "none if there are none", in: world(), n: 8, want: map[string]int{}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			res := Resolve(tt.in)
-			if got := tally(res, Apportion(res, tt.n, 1)); got != tt.want {
-				t.Errorf("got %q, want %q", got, tt.want)
+			if diff := cmp.Diff(tt.want, countByLocality(res, Apportion(res, tt.n, 1))); diff != "" {
+				t.Errorf("endpoints by locality (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-// tally counts endpoints per locality, in the order of the resolution.
-func tally(res Resolution, picked []Endpoint) string {
-	var out []string
+func countByLocality(res Resolution, picked []Endpoint) map[string]int {
+	counts := map[string]int{}
 	for _, p := range res.Priorities {
 		for _, l := range p.Localities {
-			n := 0
-			for i := range picked {
-				for j := range l.Endpoints {
-					if l.Endpoints[j].Endpoint == picked[i].Endpoint {
-						n++
-					}
+			for _, e := range picked {
+				if contains(l.Endpoints, e.Endpoint) {
+					counts[l.String()]++
 				}
-			}
-			if n > 0 {
-				out = append(out, fmt.Sprintf("%s %d", l, n))
 			}
 		}
 	}
-	return strings.Join(out, ", ")
+	return counts
 }
 
 func TestApportionInvariants(t *testing.T) {
@@ -101,7 +109,7 @@ func TestApportionInvariants(t *testing.T) {
 		picked := Apportion(res, n, seed)
 		again := Apportion(res, n, seed)
 		if len(picked) > n || len(again) != len(picked) || (len(picked) == 0) != res.Empty() {
-			t.Fatalf("%d endpoints of %s", len(picked), ladder(res))
+			t.Fatalf("%d endpoints of %s", len(picked), formatPriorities(res))
 		}
 		seen := map[*catalog.Endpoint]bool{}
 		for i, e := range picked {
@@ -117,7 +125,7 @@ func TestApportionInvariants(t *testing.T) {
 					any = any || seen[e.Endpoint]
 				}
 				if !any && int(l.Weight)*n >= Unit {
-					t.Errorf("%s has none of %d in %s", l, n, ladder(res))
+					t.Errorf("%s has none of %d in %s", l, n, formatPriorities(res))
 				}
 			}
 		}

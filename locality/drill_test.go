@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
@@ -22,43 +23,174 @@ func TestDrillExcludesItsScope(t *testing.T) {
 	later := func(d *catalog.DrillInForce) { d.Begun = epoch.Add(time.Second) }
 	pinned := func(in Input, r string) Input { in.Pin = r; return in }
 	for _, tt := range []struct {
-		name                   string
-		in                     Input
-		want, omitted, ignored string
+		name             string
+		in               Input
+		want             []prioritySummary
+		omitted, ignored []exclusion
 	}{
-		{"a region", three().drill("d", "us-west", 100), "100[eu-central/a 100] 0[asia-east/a 0]", "us-west drilled", ""},
-		{"a zone", three().drill("d", "us-west/a", 100), "100[us-west/b 100] 0[eu-central/a 0] 0[asia-east/a 0]", "us-west/a drilled", ""},
-		{"a cluster that has a zone to itself", clusters().drill("d", "us-west cluster us-west-2", 100), "100[us-west/a 100] 0[eu-central/a 0]", "us-west, cluster us-west-2 drilled", ""},
-		{"a cluster that shares one: its weight there goes with it", world("us-west/a hh /b hh", "us-west/a hhhh").clusterNamed("us-west-2").from("us-west").drill("d", "us-west cluster us-west-2", 100),
-			"100[us-west/a 50, us-west/b 50]", "us-west, cluster us-west-2 drilled", ""},
-		{"a region, of one service", three().drill("d", "us-west service shop/checkout", 100), "100[eu-central/a 100] 0[asia-east/a 0]", "us-west drilled", ""},
-		{"but not of another", three().drill("d", "us-west service shop/other", 100), "100[us-west/a 100] 0[us-west/b 0] 0[eu-central/a 0] 0[asia-east/a 0]", "", ""},
-		{"a place that has nothing of the service is no loss", three().drill("d", "sa-east", 100), "100[us-west/a 100] 0[us-west/b 0] 0[eu-central/a 0] 0[asia-east/a 0]", "", ""},
-		{"beside an evacuation", three().evacuate("eu-central", 0).drill("d", "us-west", 100), "100[asia-east/a 100]", "eu-central evacuated, us-west drilled", ""},
-		{"after all evacuations, whenever they began", three().evacuate("eu-central", time.Hour).evacuate("asia-east", 2*time.Hour).drill("d", "us-west", 100),
-			"100[us-west/a 100] 0[us-west/b 0]", "eu-central evacuated, asia-east evacuated", "us-west drilled"},
-		{"not if only undecided endpoints would be left", world("eu-central/a ??", "us-west/a hh").drill("d", "us-west", 100), "100[us-west/a 100] 0[eu-central/a 0]", "", "us-west drilled"},
-		{"not even if forced", world("eu-central/a uu", "us-west/a hh").drill("d", "us-west", 100, forced), "100[us-west/a 100] 0[eu-central/a 0]", "", "us-west drilled"},
-		{"where nothing serves it may", world("eu-central/a uu", "us-west/a uu").drill("d", "us-west", 100), "100![eu-central/a 100]", "us-west drilled", ""},
-		{"only the first that began", three().drill("d2", "us-west", 100, later).drill("d1", "eu-central", 100), "100[us-west/a 100] 0[us-west/b 0] 0[asia-east/a 0]",
-			"eu-central drilled", "us-west drilled: would be the second drill on the service, beside d1"},
-		{"and then by ID", three().drill("d2", "us-west", 100).drill("d1", "eu-central", 100, forced), "100[us-west/a 100] 0[us-west/b 0] 0[asia-east/a 0]",
-			"eu-central drilled", "us-west drilled: would be the second drill on the service, beside d1"},
-		{"a drill that takes nothing is none", three().drill("d1", "us-west", 0).drill("d2", "eu-central", 100), "100[us-west/a 100] 0[us-west/b 0] 0[asia-east/a 0]", "eu-central drilled", ""},
-		{"not for a name that asks for the region", pinned(three(), "us-west").drill("d", "us-west/a", 100), "100[us-west/a 100] 0[us-west/b 0]",
-			"asia-east not-pinned, eu-central not-pinned", "us-west/a drilled: does not apply to a name that asks for region us-west"},
-		{"nor does it matter to one that asks for another", pinned(three(), "eu-central").drill("d", "us-west", 100), "100[eu-central/a 100]", "asia-east not-pinned, us-west not-pinned", ""},
+		{
+			name: "a region",
+			in:   three().drill("d", "us-west", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
+		},
+		{
+			name: "a zone",
+			in:   three().drill("d", "us-west/a", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/b", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "us-west/a", Cause: Drilled}},
+		},
+		{
+			name: "a cluster that has a zone to itself",
+			in:   clusters().drill("d", "us-west cluster us-west-2", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "us-west, cluster us-west-2", Cause: Drilled}},
+		},
+		{
+			name: "a cluster that shares a zone takes its weight with it",
+			in: world("us-west/a hh /b hh", "us-west/a hhhh").clusterNamed("us-west-2").from("us-west").
+				drill("d", "us-west cluster us-west-2", 100),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 50}, {At: "us-west/b", Percent: 50}}}},
+			omitted: []exclusion{{At: "us-west, cluster us-west-2", Cause: Drilled}},
+		},
+		{
+			name: "a region, of one service",
+			in:   three().drill("d", "us-west service shop/checkout", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
+		},
+		{
+			name: "a drill of another service has no effect",
+			in:   three().drill("d", "us-west service shop/other", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "a scope without endpoints has no effect",
+			in:   three().drill("d", "sa-east", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name:    "beside an evacuation",
+			in:      three().evacuate("eu-central", 0).drill("d", "us-west", 100),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Drilled}},
+		},
+		{
+			name: "after all evacuations, whenever they began",
+			in:   three().evacuate("eu-central", time.Hour).evacuate("asia-east", 2*time.Hour).drill("d", "us-west", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "asia-east", Cause: Evacuated}},
+			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
+		},
+		{
+			name: "ignored if only endpoints of unknown health would remain",
+			in:   world("eu-central/a ??", "us-west/a hh").drill("d", "us-west", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
+		},
+		{
+			name: "ignored even if forced",
+			in:   world("eu-central/a uu", "us-west/a hh").drill("d", "us-west", 100, forced),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
+		},
+		{
+			name:    "where nothing serves it may",
+			in:      world("eu-central/a uu", "us-west/a uu").drill("d", "us-west", 100),
+			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
+		},
+		{
+			name: "only the earliest drill applies",
+			in:   three().drill("d2", "us-west", 100, later).drill("d1", "eu-central", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "eu-central", Cause: Drilled}},
+			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would be the second drill on the service, beside d1"}},
+		},
+		{
+			name: "simultaneous drills are ordered by ID",
+			in:   three().drill("d2", "us-west", 100).drill("d1", "eu-central", 100, forced),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "eu-central", Cause: Drilled}},
+			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would be the second drill on the service, beside d1"}},
+		},
+		{
+			name: "a drill that takes nothing is none",
+			in:   three().drill("d1", "us-west", 0).drill("d2", "eu-central", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "eu-central", Cause: Drilled}},
+		},
+		{
+			name: "ignored for a name that is pinned to its region",
+			in:   pinned(three(), "us-west").drill("d", "us-west/a", 100),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "asia-east", Cause: NotPinned}, {At: "eu-central", Cause: NotPinned}},
+			ignored: []exclusion{{At: "us-west/a", Cause: Drilled, Rule: "does not apply to a name that asks for region us-west"}},
+		},
+		{
+			name:    "no effect on a name that is pinned to another region",
+			in:      pinned(three(), "eu-central").drill("d", "us-west", 100),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "asia-east", Cause: NotPinned}, {At: "us-west", Cause: NotPinned}},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			res := Resolve(tt.in)
-			if got := ladder(res); got != tt.want {
-				t.Errorf("got  %s\nwant %s", got, tt.want)
+			if diff := cmp.Diff(tt.want, prioritiesOf(res)); diff != "" {
+				t.Errorf("priorities (-want +got):\n%s", diff)
 			}
-			if got := list(res.Omitted); got != tt.omitted {
-				t.Errorf("omitted %q, want %q", got, tt.omitted)
+			if diff := cmp.Diff(tt.omitted, exclusionsOf(res.Omitted)); diff != "" {
+				t.Errorf("omitted (-want +got):\n%s", diff)
 			}
-			if got := list(res.Ignored); got != tt.ignored {
-				t.Errorf("ignored %q, want %q", got, tt.ignored)
+			if diff := cmp.Diff(tt.ignored, exclusionsOf(res.Ignored)); diff != "" {
+				t.Errorf("ignored (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -68,7 +200,8 @@ func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
 	in := world("eu-central/a h", "us-west/a hu", "us-west/a hhh").clusterNamed("us-west-2").drill("d", "us-west cluster us-west-2", 100)
 	l := Resolve(in).Priorities[0].Localities[0]
 	if l.Total != 2 || l.Healthy != 1 || l.Drilled != 3 || len(l.Endpoints) != 5 || l.Serving != ServeHealthy|ServeUndrilled || l.Weight != 700_000 {
-		t.Errorf("%d of %d healthy, %d drilled, %d listed, serving %s, share %d", l.Healthy, l.Total, l.Drilled, len(l.Endpoints), l.Serving, l.Weight)
+		t.Errorf("%d of %d healthy, %d drilled, %d listed, serving %s, share %d",
+			l.Healthy, l.Total, l.Drilled, len(l.Endpoints), l.Serving, l.Weight)
 	}
 	for _, e := range l.Endpoints {
 		if e.Drilled != (e.Cluster == "us-west-2") || e.Drilled && e.Weight > 0 {
@@ -80,23 +213,68 @@ func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
 // The overprovisioning of 140 % must not swallow the first 29 % of a drill.
 func TestDrillMovesExactlyItsShare(t *testing.T) {
 	for _, tt := range []struct {
-		name, scope, want string
-		in                Input
+		name, scope string
+		want        []prioritySummary
+		in          Input
 	}{
-		{"all healthy", "us-west", "75[us-west/a 75] 25[eu-central/a 25]", world("eu-central/a hh", "us-west/a hh")},
-		{"half healthy, which keeps 70 %", "us-west", "53[us-west/a 52] 47[eu-central/a 48]", world("eu-central/a hh", "us-west/a hu")},
-		{"a zone's share goes to the next zone", "us-west/a", "75[us-west/a 75] 25[us-west/b 25] 0[eu-central/a 0]", world("eu-central/a hh", "us-west/a hh /b h")},
-		{"a region in a weighted priority", "us-west", "100[us-west/a 38, eu-central/a 62]",
-			world("eu-central/a h", "us-west/a h").policy(catalog.Policy{Weights: weights("us-west", 1, "eu-central", 1)})},
-		{"the rest may be hardly available: it does not panic as long as the scope is there", "us-west", "75[us-west/a 75] 25[eu-central/a 25]",
-			world("eu-central/a huuu", "us-west/a hh")},
-		{"in panic all the same", "us-west", "38![us-west/a 38] 62![eu-central/a 62]", world("eu-central/a uu", "us-west/a uu")},
+		{
+			name:  "all healthy",
+			scope: "us-west",
+			want: []prioritySummary{
+				{Load: 75, Localities: []localityShare{{At: "us-west/a", Percent: 75}}},
+				{Load: 25, Localities: []localityShare{{At: "eu-central/a", Percent: 25}}},
+			},
+			in: world("eu-central/a hh", "us-west/a hh"),
+		},
+		{
+			name:  "half healthy, which keeps 70 %",
+			scope: "us-west",
+			want: []prioritySummary{
+				{Load: 53, Localities: []localityShare{{At: "us-west/a", Percent: 52}}},
+				{Load: 47, Localities: []localityShare{{At: "eu-central/a", Percent: 48}}},
+			},
+			in: world("eu-central/a hh", "us-west/a hu"),
+		},
+		{
+			name:  "a zone's share goes to the next zone",
+			scope: "us-west/a",
+			want: []prioritySummary{
+				{Load: 75, Localities: []localityShare{{At: "us-west/a", Percent: 75}}},
+				{Load: 25, Localities: []localityShare{{At: "us-west/b", Percent: 25}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+			in: world("eu-central/a hh", "us-west/a hh /b h"),
+		},
+		{
+			name:  "a region in a weighted priority",
+			scope: "us-west",
+			want:  []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 38}, {At: "eu-central/a", Percent: 62}}}},
+			in:    world("eu-central/a h", "us-west/a h").policy(catalog.Policy{Weights: weights("us-west", 1, "eu-central", 1)}),
+		},
+		{
+			name:  "the rest may be hardly available: it does not panic as long as the scope is there",
+			scope: "us-west",
+			want: []prioritySummary{
+				{Load: 75, Localities: []localityShare{{At: "us-west/a", Percent: 75}}},
+				{Load: 25, Localities: []localityShare{{At: "eu-central/a", Percent: 25}}},
+			},
+			in: world("eu-central/a huuu", "us-west/a hh"),
+		},
+		{
+			name:  "in panic mode",
+			scope: "us-west",
+			want: []prioritySummary{
+				{Load: 38, Panic: true, Localities: []localityShare{{At: "us-west/a", Percent: 38}}},
+				{Load: 62, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 62}}},
+			},
+			in: world("eu-central/a uu", "us-west/a uu"),
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			before := scopeShare(Resolve(tt.in), scopeOf(tt.scope))
 			res := Resolve(tt.in.drill("d", tt.scope, 25))
-			if got := ladder(res); got != tt.want {
-				t.Errorf("got  %s\nwant %s", got, tt.want)
+			if diff := cmp.Diff(tt.want, prioritiesOf(res)); diff != "" {
+				t.Errorf("priorities (-want +got):\n%s", diff)
 			}
 			if got := scopeShare(res, scopeOf(tt.scope)); math.Abs(got-0.75*before) > 2 {
 				t.Errorf("the scope keeps %v of %v", got, before)
@@ -122,7 +300,7 @@ func TestDrillTrafficIsMonotonicInShare(t *testing.T) {
 			res := Resolve(in)
 			got := scopeShare(res, scope)
 			if got < last-slack {
-				t.Fatalf("at %d %% the scope gets %v, more was %v: %s", share, got, last, ladder(res))
+				t.Fatalf("at %d %% the scope gets %v, more was %v: %s", share, got, last, formatPriorities(res))
 			}
 			if share == 100 && res.Drill != nil && got != 0 {
 				t.Fatalf("at 100 %% the scope still gets %v", got)
@@ -159,7 +337,7 @@ func TestConcurrentExclusionsNeverDrainAService(t *testing.T) {
 func safely(t *rapid.T, in Input, plain Resolution) {
 	res := Resolve(in)
 	if res.Empty() && !plain.Empty() && (res.Drill != nil || len(in.Conditions.Evacuations) == 0) {
-		t.Fatalf("%s became %s", ladder(plain), ladder(res))
+		t.Fatalf("%s became %s", formatPriorities(plain), formatPriorities(res))
 	}
 	j := Safety(in)
 	if !reflect.DeepEqual(j.Ignored, res.Ignored) || !reflect.DeepEqual(j.Drill, res.Drill) {
@@ -171,7 +349,7 @@ func safely(t *rapid.T, in Input, plain Resolution) {
 	}
 	acts := res.Drill != nil || slices.ContainsFunc(res.Omitted, func(o Omission) bool { return o.Cause == Evacuated })
 	if acts && !force && j.Broken != "" {
-		t.Fatalf("%s, yet %s", j.Broken, list(res.Omitted))
+		t.Fatalf("%s, yet %+v", j.Broken, exclusionsOf(res.Omitted))
 	}
 	// The order in which the exclusions arrived does not matter.
 	c := *in.Conditions
@@ -182,7 +360,7 @@ func safely(t *rapid.T, in Input, plain Resolution) {
 	other := Resolve(again)
 	res.in, other.in = Input{}, Input{}
 	if !reflect.DeepEqual(res, other) {
-		t.Fatalf("the other way round %s, %s", ladder(other), ladder(res))
+		t.Fatalf("the other way round %s, %s", formatPriorities(other), formatPriorities(res))
 	}
 }
 
@@ -198,7 +376,7 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 			}
 		}
 		if res.Drill != nil && (res.Drill.ID != first.ID || slices.ContainsFunc(res.Omitted, func(o Omission) bool { return o.Cause == Drilled && o.Drill != first.ID })) {
-			t.Fatalf("%v acts and %s; the first is %v", res.Drill, list(res.Omitted), first)
+			t.Fatalf("%v acts and %+v; the first is %v", res.Drill, exclusionsOf(res.Omitted), first)
 		}
 		unheard := in
 		c := *in.Conditions
@@ -217,7 +395,7 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 		other := Resolve(unheard)
 		res.in, other.in, res.Ignored, other.Ignored = Input{}, Input{}, nil, nil
 		if !reflect.DeepEqual(res, other) {
-			t.Fatalf("%s, but %s without what is set aside", ladder(res), ladder(other))
+			t.Fatalf("got %s, but %s without the ignored drill", formatPriorities(res), formatPriorities(other))
 		}
 	})
 }

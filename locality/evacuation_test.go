@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
@@ -34,56 +35,175 @@ func twoClusters() Input {
 
 func TestScopedEvacuationMovesItsShare(t *testing.T) {
 	checkDestinations(t, []destinationCase{
-		{"a zone", twoZones().evacuateScope("us-west/a", 100), "checkout us-west-1/b 100"},
-		{"part of a zone", twoZones().evacuateScope("us-west/a", 25), "checkout us-west-1/a 75, checkout us-west-1/b 25"},
-		{"part of a region", twoZones().evacuateScope("us-west", 10), "checkout eu-central-1/a 10, checkout us-west-1/a 90"},
-		{"a cluster", twoClusters().evacuateScope("us-west cluster us-west-2", 100), "checkout us-west-1/a 100"},
-		{"part of a cluster", twoClusters().evacuateScope("us-west cluster us-west-2", 40), "checkout us-west-1/a 70, checkout us-west-2/a 30"},
-		{"the preferred cluster", twoClusters().preferring("us-west-2").evacuateScope("us-west cluster us-west-2", 40),
-			"checkout us-west-1/a 40, checkout us-west-2/a 60"},
-		{"one cluster twice", twoClusters().evacuateScope("us-west cluster us-west-2", 100).
-			evacuateScope("us-west cluster us-west-2 service shop/checkout", 100), "checkout us-west-1/a 100"},
-		{"overlapping scopes", twoZones().evacuateScope("us-west", 20).evacuateScope("us-west/a", 50),
-			"checkout eu-central-1/a 20, checkout us-west-1/a 50, checkout us-west-1/b 30"},
-		{"with a drill", twoZones().evacuateScope("us-west/a", 50).drill("d", "us-west/b", 100), "checkout eu-central-1/a 50, checkout us-west-1/a 50"},
-		{"a drilled cluster", twoClusters().evacuateScope("us-west cluster us-west-2", 100).drill("d", "us-west", 50),
-			"checkout eu-central-1/a 50, checkout us-west-1/a 50"},
-		{"with a breaker", twoZones().evacuateScope("us-west/a", 50).breaker("us-west/b", catalog.BreakerOpen),
-			"checkout eu-central-1/a 50, checkout us-west-1/a 50"},
-		{"with a capacity", twoZones().evacuateScope("us-west/a", 50).policy(catalog.Policy{Capacity: &catalog.Capacity{
-			RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west/a": 200, "us-west/b": 100}}}),
-			"checkout eu-central-1/a 25, checkout us-west-1/a 50, checkout us-west-1/b 25"},
-		{"both versions", canaryIn("eu-central/a h", "us-west/a h").evacuateScope("us-west", 40),
-			"checkout eu-central-1/a 36, checkout us-west-1/a 54, v2 eu-central-1/a 4, v2 us-west-1/a 6"},
-		{"a canary that is only there", canaryIn("us-west/a h").evacuateScope("us-west", 40),
-			"checkout eu-central-1/a 38, checkout us-west-1/a 56, v2 us-west-1/a 6"},
+		{
+			name: "a zone",
+			in:   twoZones().evacuateScope("us-west/a", 100),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "b", Percent: 100}},
+		},
+		{
+			name: "part of a zone",
+			in:   twoZones().evacuateScope("us-west/a", 25),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 75},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "b", Percent: 25},
+			},
+		},
+		{
+			name: "part of a region",
+			in:   twoZones().evacuateScope("us-west", 10),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 10},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
+			},
+		},
+		{
+			name: "a cluster",
+			in:   twoClusters().evacuateScope("us-west cluster us-west-2", 100),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "part of a cluster",
+			in:   twoClusters().evacuateScope("us-west cluster us-west-2", 40),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 70},
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 30},
+			},
+		},
+		{
+			name: "the preferred cluster",
+			in:   twoClusters().preferring("us-west-2").evacuateScope("us-west cluster us-west-2", 40),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 40},
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 60},
+			},
+		},
+		{
+			name: "one cluster twice",
+			in: twoClusters().evacuateScope("us-west cluster us-west-2", 100).
+				evacuateScope("us-west cluster us-west-2 service shop/checkout", 100),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "overlapping scopes",
+			in:   twoZones().evacuateScope("us-west", 20).evacuateScope("us-west/a", 50),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 20},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "b", Percent: 30},
+			},
+		},
+		{
+			name: "with a drill",
+			in:   twoZones().evacuateScope("us-west/a", 50).drill("d", "us-west/b", 100),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 50},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
+			},
+		},
+		{
+			name: "a drilled cluster",
+			in:   twoClusters().evacuateScope("us-west cluster us-west-2", 100).drill("d", "us-west", 50),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 50},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
+			},
+		},
+		{
+			name: "with a breaker",
+			in:   twoZones().evacuateScope("us-west/a", 50).breaker("us-west/b", catalog.BreakerOpen),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 50},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
+			},
+		},
+		{
+			name: "with a capacity",
+			in: twoZones().evacuateScope("us-west/a", 50).policy(catalog.Policy{Capacity: &catalog.Capacity{
+				RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west/a": 200, "us-west/b": 100}}}),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 25},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "b", Percent: 25},
+			},
+		},
+		{
+			name: "both versions",
+			in:   canaryIn("eu-central/a h", "us-west/a h").evacuateScope("us-west", 40),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 36},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 54},
+				{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 4},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 6},
+			},
+		},
+		{
+			name: "a canary that is only there",
+			in:   canaryIn("us-west/a h").evacuateScope("us-west", 40),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 38},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 56},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 6},
+			},
+		},
 	})
 }
 
 func TestScopedEvacuationIsCheckedAsIfComplete(t *testing.T) {
 	twoNeeded := catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}
-	const broken = ": would leave 1 region serving, the policy asks for 2"
+	const broken = "would leave 1 region serving, the policy asks for 2"
 	force := func(e *catalog.ActiveEvacuation) { e.Forced = true }
 	fromNamespace := func(e *catalog.ActiveEvacuation) { e.Object.Kind = catalog.KindClusterEvacuation }
 	for _, tt := range []struct {
-		name                  string
-		in                    Input
-		destinations, ignored string
+		name    string
+		in      Input
+		want    []destination
+		ignored []exclusion
 	}{
-		{"a safety rule", twoZones().policy(twoNeeded).evacuateScope("us-west", 5), "checkout us-west-1/a 100", "us-west evacuated" + broken},
-		{"forced", twoZones().policy(twoNeeded).evacuateScope("us-west", 5, force), "checkout eu-central-1/a 5, checkout us-west-1/a 95", ""},
-		{"the later of two", twoZones().policy(twoNeeded).evacuateScope("us-west/b", 5).evacuateScope("us-west/a", 100),
-			"checkout us-west-1/a 100", "us-west/a evacuated" + broken},
-		{"a drill after it", twoZones().policy(twoNeeded).evacuateScope("us-west/b", 5).drill("d", "us-west/a", 100),
-			"checkout us-west-1/a 100", "us-west/a drilled" + broken},
-		{"the last endpoints", world("eu-central/a u", "us-west/a h").evacuateScope("us-west/a", 50, force),
-			"checkout us-west-1/a 100", "us-west/a evacuated"},
-		{"an operator comes before a namespace", twoZones().evacuateScope("eu-central", 100, fromNamespace).evacuate("us-west", time.Hour),
-			"checkout eu-central-1/a 100", "eu-central evacuated"},
+		{
+			name:    "a safety rule",
+			in:      twoZones().policy(twoNeeded).evacuateScope("us-west", 5),
+			want:    []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+			ignored: []exclusion{{At: "us-west", Cause: Evacuated, Rule: broken}},
+		},
+		{
+			name: "forced",
+			in:   twoZones().policy(twoNeeded).evacuateScope("us-west", 5, force),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 5},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 95},
+			},
+		},
+		{
+			name:    "the later of two",
+			in:      twoZones().policy(twoNeeded).evacuateScope("us-west/b", 5).evacuateScope("us-west/a", 100),
+			want:    []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+			ignored: []exclusion{{At: "us-west/a", Cause: Evacuated, Rule: broken}},
+		},
+		{
+			name:    "a drill after it",
+			in:      twoZones().policy(twoNeeded).evacuateScope("us-west/b", 5).drill("d", "us-west/a", 100),
+			want:    []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+			ignored: []exclusion{{At: "us-west/a", Cause: Drilled, Rule: broken}},
+		},
+		{
+			name:    "the last endpoints",
+			in:      world("eu-central/a u", "us-west/a h").evacuateScope("us-west/a", 50, force),
+			want:    []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+			ignored: []exclusion{{At: "us-west/a", Cause: Evacuated}},
+		},
+		{
+			name:    "an operator comes before a namespace",
+			in:      twoZones().evacuateScope("eu-central", 100, fromNamespace).evacuate("us-west", time.Hour),
+			want:    []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+			ignored: []exclusion{{At: "eu-central", Cause: Evacuated}},
+		},
 	} {
 		res := Resolve(tt.in)
-		if got, ignored := destinations(res), list(res.Ignored); got != tt.destinations || ignored != tt.ignored {
-			t.Errorf("%s: got %s and ignored %q, want %s and ignored %q", tt.name, got, ignored, tt.destinations, tt.ignored)
+		if diff := cmp.Diff(tt.want, destinations(res)); diff != "" {
+			t.Errorf("%s: destinations (-want +got):\n%s", tt.name, diff)
+		}
+		if diff := cmp.Diff(tt.ignored, exclusionsOf(res.Ignored)); diff != "" {
+			t.Errorf("%s: ignored (-want +got):\n%s", tt.name, diff)
 		}
 	}
 }

@@ -41,14 +41,17 @@ func TestExplain(t *testing.T) {
 		"evacuated-and-out": world("af-south/a h", "asia-east/a hh", "eu-central/a hh", "us-west/a hh").evacuate("us-west", 0).
 			reach("eu-central", catalog.Out).reach("asia-east", catalog.ControlPlaneLost),
 		"evacuation-ignored": world("eu-central/a hh", "us-west/a hh").evacuate("us-west", 1).evacuate("eu-central", 0),
-		"evacuation-unsafe": world("asia-east/a h", "eu-central/a hh", "us-west/a hh").evacuate("us-west", 1).evacuate("eu-central", 0).policy(catalog.Policy{
-			Safety: &catalog.Safety{MinRegions: 2, MinEndpointsPercent: 40}}),
+		"evacuation-unsafe": world("asia-east/a h", "eu-central/a hh", "us-west/a hh").evacuate("us-west", 1).evacuate("eu-central", 0).
+			policy(catalog.Policy{
+				Safety: &catalog.Safety{MinRegions: 2, MinEndpointsPercent: 40}}),
 		"drilled":         world("asia-east/a hh", "eu-central/a hh", "us-west/a hh").drill("d1", "us-west", 100),
 		"drilled-in-part": world("eu-central/a hh", "us-west/a hh /b h").drill("d1", "us-west/a", 35),
-		"drilled-cluster": world("eu-central/a hh", "us-west/a hh", "us-west/a hu").clusterNamed("us-west-2").drill("d1", "us-west cluster us-west-2", 100),
+		"drilled-cluster": world("eu-central/a hh", "us-west/a hh", "us-west/a hu").clusterNamed("us-west-2").
+			drill("d1", "us-west cluster us-west-2", 100),
 		"drilled-cluster-in-part": world("eu-central/a hh", "us-west/a hh", "us-west/a hu").clusterNamed("us-west-2").
 			drill("d1", "us-west cluster us-west-2", 5).drill("d2", "eu-central", 5),
-		"drill-unsafe":    world("eu-central/a hh", "us-west/a hh").drill("d1", "us-west", 100).policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}),
+		"drill-unsafe": world("eu-central/a hh", "us-west/a hh").drill("d1", "us-west", 100).
+			policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}),
 		"drill-ignored":   world("eu-central/a uu", "us-west/a hh").drill("d1", "us-west", 100),
 		"only-region-out": world("eu-central/a hh").reach("eu-central", catalog.Out),
 		"isolated": func() Input {
@@ -76,7 +79,7 @@ func TestExplain(t *testing.T) {
 	for name, in := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			res := Resolve(in)
-			out := []string{ladder(res)}
+			out := []string{formatPriorities(res)}
 			for _, s := range Explain(res) {
 				out = append(out, string(s.Kind)+": "+s.Text)
 			}

@@ -35,7 +35,10 @@ func TestResolveNeverUsesRefusedExport(t *testing.T) {
 				d = setChange(t, region, rapid.SampledFrom(clusters[region]).Draw(t, "cluster"))
 			} else {
 				name := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "rule")
-				o := catalog.Object{ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: name}, Version: catalog.ObjectVersion{Generation: uint64(i + 1), Region: region}}
+				o := catalog.Object{
+					ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: name},
+					Version:   catalog.ObjectVersion{Generation: uint64(i + 1), Region: region},
+				}
 				delete(rules, name)
 				if o.Deleted = rapid.Bool().Draw(t, "deleted"); !o.Deleted {
 					rules[name] = catalog.ExportRule{
@@ -90,7 +93,11 @@ func nothingRefused(t *rapid.T, c *catalog.Catalog, rules *catalog.ExportRules) 
 	}
 	for _, region := range []string{"west", "east"} {
 		found := 0
-		res := Resolve(Input{Service: c.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}), Conditions: c.Conditions(), Client: catalog.Locality{Region: region}})
+		res := Resolve(Input{
+			Service:    c.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}),
+			Conditions: c.Conditions(),
+			Client:     catalog.Locality{Region: region},
+		})
 		for _, p := range res.Priorities {
 			for _, l := range p.Localities {
 				for _, e := range l.Endpoints {

@@ -1,46 +1,42 @@
 package locality
 
 import (
-	"fmt"
-	"strings"
+	"slices"
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
 )
 
-// TestHeadlessPanicModeOmitsUnreadyEndpoints looks at which endpoints serve, one
-// letter for each as in [clusterOf]; "!" behind them is a check, whose word their
-// health is.
 func TestHeadlessPanicModeOmitsUnreadyEndpoints(t *testing.T) {
-	for spec, want := range map[string]string{
-		"uu":    "",
-		"ux":    "",
-		"hu":    "h",
-		"huuux": "h",
-		"h?uu":  "h?",
-		"uu !":  "uu",
-		"xu !":  "xu",
+	for _, tt := range []struct {
+		health  string // one letter for each endpoint; see clusterOf
+		checked bool   // a health check decides, instead of the source
+		// These are the indexes of the endpoints that get traffic.
+		wantHeadless, wantOrdinary []int
+	}{
+		{health: "uu", wantHeadless: nil, wantOrdinary: []int{0, 1}},
+		{health: "ux", wantHeadless: nil, wantOrdinary: []int{0, 1}},
+		{health: "hu", wantHeadless: []int{0}, wantOrdinary: []int{0}},
+		{health: "huuux", wantHeadless: []int{0}, wantOrdinary: []int{0, 1, 2, 3, 4}},
+		{health: "h?uu", wantHeadless: []int{0, 1}, wantOrdinary: []int{0, 1, 2, 3}},
+		{health: "uu", checked: true, wantHeadless: []int{0, 1}, wantOrdinary: []int{0, 1}},
+		{health: "xu", checked: true, wantHeadless: []int{0, 1}, wantOrdinary: []int{0, 1}},
 	} {
-		letters, checked := strings.CutSuffix(spec, " !")
-		for _, headless := range []bool{true, false} {
-			in := world("us-west/a " + letters)
+		for headless, want := range map[bool][]int{true: tt.wantHeadless, false: tt.wantOrdinary} {
+			in := world("us-west/a " + tt.health)
 			in.Service.Headless = headless
-			if checked {
+			if tt.checked {
 				in.Service.Backends[0].Set.Check = &catalog.Check{Kind: catalog.CheckTCP}
 			}
-			res, got := Resolve(in), ""
-			for _, e := range res.Priorities[0].Localities[0].Endpoints {
+			res := Resolve(in)
+			var got []int
+			for i, e := range res.Priorities[0].Localities[0].Endpoints {
 				if e.Weight > 0 {
-					at := 0
-					_, _ = fmt.Sscanf(e.ID, "pod-%d", &at)
-					got += letters[at : at+1]
+					got = append(got, i)
 				}
 			}
-			if !headless && spec != "hu" {
-				want = letters
-			}
-			if got != want || res.Empty() != (want == "") {
-				t.Errorf("%s, headless %v: %q serve and empty is %v, expected %q", spec, headless, got, res.Empty(), want)
+			if !slices.Equal(got, want) || res.Empty() != (len(want) == 0) {
+				t.Errorf("%s, checked %v, headless %v: got %v and Empty() = %v, want %v", tt.health, tt.checked, headless, got, res.Empty(), want)
 			}
 		}
 	}

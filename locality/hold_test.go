@@ -19,18 +19,71 @@ func TestHoldExcludesALocalityExceptAsALastResort(t *testing.T) {
 		return catalog.Policy{Capacity: &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west/a": rate}}}
 	}
 	checkDestinations(t, []destinationCase{
-		{"a zone", twoZones().hold("us-west/a"), "checkout us-west-1/b 100"},
-		{"a region", twoZones().hold("us-west"), "checkout eu-central-1/a 100"},
-		{"not for the clients of other regions", twoZones().hold("eu-central").from("eu-central"), "checkout eu-central-1/a 100"},
-		{"the others have some failures", world("eu-central/a hhu", "us-west/a h").hold("us-west"), "checkout eu-central-1/a 100"},
-		{"the others are down", world("eu-central/a u", "us-west/a h").hold("us-west"), "checkout us-west-1/a 100"},
-		{"the others would panic", world("eu-central/a huuuu", "us-west/a h").hold("us-west"), "checkout us-west-1/a 100"},
-		{"the others have room", twoRegions().policy(demand(300)).hold("us-west"), "checkout eu-central-1/a 100"},
-		{"the others are full", twoRegions().policy(demand(400)).hold("us-west"), "checkout eu-central-1/a 25, checkout us-west-1/a 75"},
-		{"the others are evacuated", twoRegions().hold("us-west").evacuate("eu-central", 0), "checkout us-west-1/a 100"},
-		{"everything is held", twoRegions().hold("us-west").hold("eu-central"), "checkout us-west-1/a 100"},
-		{"a safety rule", twoRegions().policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).hold("us-west"), "checkout us-west-1/a 100"},
-		{"a half-open breaker gets its trial", twoRegions().hold("us-west/a").breaker("us-west/a", catalog.BreakerHalfOpen).reporting(),
-			"checkout eu-central-1/a 90, checkout us-west-1/a 10"},
+		{
+			name: "a zone",
+			in:   twoZones().hold("us-west/a"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "b", Percent: 100}},
+		},
+		{
+			name: "a region",
+			in:   twoZones().hold("us-west"),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "not for the clients of other regions",
+			in:   twoZones().hold("eu-central").from("eu-central"),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "the others have some failures",
+			in:   world("eu-central/a hhu", "us-west/a h").hold("us-west"),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "the others are down",
+			in:   world("eu-central/a u", "us-west/a h").hold("us-west"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "the others would panic",
+			in:   world("eu-central/a huuuu", "us-west/a h").hold("us-west"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "the others have room",
+			in:   twoRegions().policy(demand(300)).hold("us-west"),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "the others are full",
+			in:   twoRegions().policy(demand(400)).hold("us-west"),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 25},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 75},
+			},
+		},
+		{
+			name: "the others are evacuated",
+			in:   twoRegions().hold("us-west").evacuate("eu-central", 0),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "everything is held",
+			in:   twoRegions().hold("us-west").hold("eu-central"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "a safety rule",
+			in:   twoRegions().policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).hold("us-west"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "a half-open breaker gets its trial",
+			in:   twoRegions().hold("us-west/a").breaker("us-west/a", catalog.BreakerHalfOpen).reporting(),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 10},
+			},
+		},
 	})
 }

@@ -21,7 +21,11 @@ func TestResolveToleratesInvalidPolicy(t *testing.T) {
 		p.OverprovisioningPercent = numbers.Draw(t, "overprovisioning")
 		p.PanicThresholdPercent = new(numbers.Draw(t, "panic"))
 		p.Ramp = new(durations.Draw(t, "ramp"))
-		p.Safety = &catalog.Safety{MinRegions: numbers.Draw(t, "regions"), MinEndpointsPercent: numbers.Draw(t, "endpoints"), Gates: []string{"", "../x"}}
+		p.Safety = &catalog.Safety{
+			MinRegions:          numbers.Draw(t, "regions"),
+			MinEndpointsPercent: numbers.Draw(t, "endpoints"),
+			Gates:               []string{"", "../x"},
+		}
 		for place := range p.Weights {
 			p.Weights[place] = numbers.Draw(t, "weight "+place)
 		}

@@ -1,96 +1,121 @@
 package locality
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 )
 
-// levelsOf makes levels of 100 endpoints from "healthy[+degraded]" percentages.
-func levelsOf(spec string) []level {
-	var out []level
-	for _, f := range strings.Fields(spec) {
-		l := level{total: 100}
-		if _, err := fmt.Sscanf(f, "%d+%d", &l.healthy, &l.degraded); err != nil {
-			l.degraded = 0
-			_, _ = fmt.Sscanf(f, "%d", &l.healthy)
-		}
-		l.admitted = l.healthy * Unit
-		out = append(out, l)
+// levelHealth is the percentage of a level's endpoints in each state.
+type levelHealth struct{ Healthy, Degraded uint64 }
+
+// levelLoad is the percentage of all traffic that a level's endpoints get.
+type levelLoad struct {
+	Healthy, Degraded uint64
+	Panic             bool
+}
+
+// levelsOf returns levels with 100 endpoints each.
+func levelsOf(health []levelHealth) (out []level) {
+	for _, h := range health {
+		out = append(out, level{total: 100, healthy: h.Healthy, degraded: h.Degraded, admitted: h.Healthy * Unit})
 	}
 	return out
 }
 
-func loadsOf(levels []level) string {
-	var out []string
+func loadsOf(levels []level) (out []levelLoad) {
 	for _, l := range levels {
-		s := fmt.Sprint(l.healthyLoad)
-		if l.degradedLoad > 0 {
-			s += fmt.Sprintf("+%d", l.degradedLoad)
-		}
-		if l.panic {
-			s += "!"
-		}
-		out = append(out, s)
+		out = append(out, levelLoad{Healthy: l.healthyLoad, Degraded: l.degradedLoad, Panic: l.panic})
 	}
-	return strings.Join(out, " ")
+	return out
 }
 
 // The cases are the tables in Envoy's documentation of priority levels, panic mode and degraded endpoints. Where the
 // documentation rounds differently from Envoy's source, the case follows the source and is marked "source".
 func TestLoadsMatchEnvoy(t *testing.T) {
 	for _, tt := range []struct {
-		levels    string
+		levels    []levelHealth
 		threshold uint64
-		want      string
+		want      []levelLoad
 	}{
-		{"100 100", 50, "100 0"},
-		{"72 100", 50, "100 0"},
-		{"71 100", 50, "99 1"},
-		{"50 100", 50, "70 30"},
-		{"25 100", 50, "35 65"},
-		{"0 100", 50, "0 100"},
+		{[]levelHealth{{Healthy: 100}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 100}, {Healthy: 0}}},
+		{[]levelHealth{{Healthy: 72}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 100}, {Healthy: 0}}},
+		{[]levelHealth{{Healthy: 71}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 99}, {Healthy: 1}}},
+		{[]levelHealth{{Healthy: 50}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 70}, {Healthy: 30}}},
+		{[]levelHealth{{Healthy: 25}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 35}, {Healthy: 65}}},
+		{[]levelHealth{{Healthy: 0}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 0}, {Healthy: 100}}},
 
-		{"72 72", 50, "100 0"},
-		{"71 71", 50, "99 1"},
-		{"50 50", 50, "70 30"},
-		{"50 60", 50, "70 30"},
-		{"25 25", 50, "50! 50!"},
-		{"5 65", 50, "8! 92"}, // source: 7 and 92, and the first gets what rounding leaves
+		{[]levelHealth{{Healthy: 72}, {Healthy: 72}}, 50, []levelLoad{{Healthy: 100}, {Healthy: 0}}},
+		{[]levelHealth{{Healthy: 71}, {Healthy: 71}}, 50, []levelLoad{{Healthy: 99}, {Healthy: 1}}},
+		{[]levelHealth{{Healthy: 50}, {Healthy: 50}}, 50, []levelLoad{{Healthy: 70}, {Healthy: 30}}},
+		{[]levelHealth{{Healthy: 50}, {Healthy: 60}}, 50, []levelLoad{{Healthy: 70}, {Healthy: 30}}},
+		{[]levelHealth{{Healthy: 25}, {Healthy: 25}}, 50, []levelLoad{{Healthy: 50, Panic: true}, {Healthy: 50, Panic: true}}},
+		{[]levelHealth{{Healthy: 5}, {Healthy: 65}}, 50, []levelLoad{{Healthy: 8, Panic: true}, {Healthy: 92}}}, // source: 7 and 92, and the first gets what rounding leaves
 
-		{"100 100 100", 50, "100 0 0"},
-		{"72 72 100", 50, "100 0 0"},
-		{"71 71 100", 50, "99 1 0"},
-		{"50 50 100", 50, "70 30 0"},
-		{"25 100 100", 50, "35 65 0"},
-		{"25 25 100", 50, "35 35 30"},
-		{"25 25 20", 0, "37 35 28"},     // source: 35, 35 and 28, and the first gets what is left
-		{"25 25 20", 50, "34! 33! 33!"}, // all in panic: by host count
-		{"60 20 0", 50, "84 16 0"},      // 84 + 28 is over 100: no panic
-		{"50 10 0", 50, "84 16! 0!"},    // 70 + 14 is not
+		{[]levelHealth{{Healthy: 100}, {Healthy: 100}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 100}, {Healthy: 0}, {Healthy: 0}}},
+		{[]levelHealth{{Healthy: 72}, {Healthy: 72}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 100}, {Healthy: 0}, {Healthy: 0}}},
+		{[]levelHealth{{Healthy: 71}, {Healthy: 71}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 99}, {Healthy: 1}, {Healthy: 0}}},
+		{[]levelHealth{{Healthy: 50}, {Healthy: 50}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 70}, {Healthy: 30}, {Healthy: 0}}},
+		{[]levelHealth{{Healthy: 25}, {Healthy: 100}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 35}, {Healthy: 65}, {Healthy: 0}}},
+		{[]levelHealth{{Healthy: 25}, {Healthy: 25}, {Healthy: 100}}, 50, []levelLoad{{Healthy: 35}, {Healthy: 35}, {Healthy: 30}}},
+		{
+			[]levelHealth{{Healthy: 25}, {Healthy: 25}, {Healthy: 20}},
+			0,
+			[]levelLoad{{Healthy: 37}, {Healthy: 35}, {Healthy: 28}},
+		}, // source: 35, 35 and 28, and the first gets what is left
+		{
+			[]levelHealth{{Healthy: 25}, {Healthy: 25}, {Healthy: 20}},
+			50,
+			[]levelLoad{{Healthy: 34, Panic: true}, {Healthy: 33, Panic: true}, {Healthy: 33, Panic: true}},
+		}, // all in panic: by host count
+		{
+			[]levelHealth{{Healthy: 60}, {Healthy: 20}, {Healthy: 0}},
+			50,
+			[]levelLoad{{Healthy: 84}, {Healthy: 16}, {Healthy: 0}},
+		}, // 84 + 28 is over 100: no panic
+		{
+			[]levelHealth{{Healthy: 50}, {Healthy: 10}, {Healthy: 0}},
+			50,
+			[]levelLoad{{Healthy: 84}, {Healthy: 16, Panic: true}, {Healthy: 0, Panic: true}},
+		}, // 70 + 14 is not
 
-		{"0 0", 50, "50! 50!"},
-		{"0 0 0", 50, "34! 33! 33!"},
-		{"0 0", 0, "100 0"}, // panic mode is off, so no endpoint serves
-		{"100", 50, "100"},
-		{"0", 50, "100!"},
+		{[]levelHealth{{Healthy: 0}, {Healthy: 0}}, 50, []levelLoad{{Healthy: 50, Panic: true}, {Healthy: 50, Panic: true}}},
+		{
+			[]levelHealth{{Healthy: 0}, {Healthy: 0}, {Healthy: 0}},
+			50,
+			[]levelLoad{{Healthy: 34, Panic: true}, {Healthy: 33, Panic: true}, {Healthy: 33, Panic: true}},
+		},
+		{[]levelHealth{{Healthy: 0}, {Healthy: 0}}, 0, []levelLoad{{Healthy: 100}, {Healthy: 0}}}, // panic mode is off, so no endpoint serves
+		{[]levelHealth{{Healthy: 100}}, 50, []levelLoad{{Healthy: 100}}},
+		{[]levelHealth{{Healthy: 0}}, 50, []levelLoad{{Healthy: 100, Panic: true}}},
 
-		{"71+0", 50, "100"},
-		{"71+29", 50, "99+1"},
-		{"25+65", 50, "35+65"},
-		{"5+0", 0, "100"},
-		{"5+0", 50, "100!"},
-		{"10+20 20+10 10+0", 0, "16+28 28+14 14"}, // the example in Envoy's source
-		{"0+50 100", 50, "0 100"},                 // healthy of a lower priority before degraded of a higher
-		{"0+100", 50, "0+100"},
-		{"20+30 20+30", 50, "28+42 28+2"},
+		{[]levelHealth{{Healthy: 71, Degraded: 0}}, 50, []levelLoad{{Healthy: 100}}},
+		{[]levelHealth{{Healthy: 71, Degraded: 29}}, 50, []levelLoad{{Healthy: 99, Degraded: 1}}},
+		{[]levelHealth{{Healthy: 25, Degraded: 65}}, 50, []levelLoad{{Healthy: 35, Degraded: 65}}},
+		{[]levelHealth{{Healthy: 5, Degraded: 0}}, 0, []levelLoad{{Healthy: 100}}},
+		{[]levelHealth{{Healthy: 5, Degraded: 0}}, 50, []levelLoad{{Healthy: 100, Panic: true}}},
+		{
+			[]levelHealth{{Healthy: 10, Degraded: 20}, {Healthy: 20, Degraded: 10}, {Healthy: 10, Degraded: 0}},
+			0,
+			[]levelLoad{{Healthy: 16, Degraded: 28}, {Healthy: 28, Degraded: 14}, {Healthy: 14}},
+		}, // the example in Envoy's source
+		{
+			[]levelHealth{{Healthy: 0, Degraded: 50}, {Healthy: 100}},
+			50,
+			[]levelLoad{{Healthy: 0}, {Healthy: 100}},
+		}, // healthy of a lower priority before degraded of a higher
+		{[]levelHealth{{Healthy: 0, Degraded: 100}}, 50, []levelLoad{{Healthy: 0, Degraded: 100}}},
+		{
+			[]levelHealth{{Healthy: 20, Degraded: 30}, {Healthy: 20, Degraded: 30}},
+			50,
+			[]levelLoad{{Healthy: 28, Degraded: 42}, {Healthy: 28, Degraded: 2}},
+		},
 	} {
 		levels := levelsOf(tt.levels)
 		spread(levels, DefaultOverprovisioning, tt.threshold)
-		if got := loadsOf(levels); got != tt.want {
-			t.Errorf("%s, threshold %d: loads %s, want %s", tt.levels, tt.threshold, got, tt.want)
+		if diff := cmp.Diff(tt.want, loadsOf(levels)); diff != "" {
+			t.Errorf("%+v with threshold %d (-want +got):\n%s", tt.levels, tt.threshold, diff)
 		}
 	}
 }
@@ -98,21 +123,21 @@ func TestLoadsMatchEnvoy(t *testing.T) {
 func TestLoadGoesToFirstAvailableLevelWhenHealthRoundsToZero(t *testing.T) {
 	levels := []level{{total: 200}, {total: 200, degraded: 1}, {total: 200, healthy: 1, admitted: Unit}}
 	spread(levels, DefaultOverprovisioning, 0)
-	if got, want := loadsOf(levels), "0 0+100 0"; got != want {
-		t.Errorf("loads %s, want %s", got, want)
+	if diff := cmp.Diff([]levelLoad{{Healthy: 0}, {Healthy: 0, Degraded: 100}, {Healthy: 0}}, loadsOf(levels)); diff != "" {
+		t.Errorf("loads (-want +got):\n%s", diff)
 	}
 }
 
 func TestRampMovesLoadButNeverCausesPanic(t *testing.T) {
 	levels := []level{{total: 100, healthy: 100, admitted: 100 * Unit / 10}, {total: 100, healthy: 40, admitted: 40 * Unit}}
 	spread(levels, DefaultOverprovisioning, 50)
-	if got, want := loadsOf(levels), "20 80"; got != want { // 14 and 56 of 70
-		t.Errorf("loads %s, want %s", got, want)
+	if diff := cmp.Diff([]levelLoad{{Healthy: 20}, {Healthy: 80}}, loadsOf(levels)); diff != "" { // 14 and 56 of 70
+		t.Errorf("loads (-want +got):\n%s", diff)
 	}
 	levels = []level{{total: 200, healthy: 2, admitted: 2 * Unit / 10}}
 	spread(levels, DefaultOverprovisioning, 0)
-	if got, want := loadsOf(levels), "100"; got != want {
-		t.Errorf("loads %s, want %s", got, want)
+	if diff := cmp.Diff([]levelLoad{{Healthy: 100}}, loadsOf(levels)); diff != "" {
+		t.Errorf("loads (-want +got):\n%s", diff)
 	}
 }
 

@@ -3,6 +3,8 @@ package locality
 import (
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -15,15 +17,50 @@ func TestRuleOfOneClusterFailsOverToTheOtherClusters(t *testing.T) {
 	mirror := rule("u").evacuate("us-west", 0)
 	mirror.Mirror = true
 	checkDestinations(t, []destinationCase{
-		{"a ready backend gets everything", rule("h"), "v2 us-west-1/a 100"},
-		{"no ready endpoint", rule("u"), "checkout eu-central-1/a 100"},
-		{"an evacuation", rule("h").evacuate("us-west", 0), "checkout eu-central-1/a 100"},
-		{"a partial drill", rule("h").drill("d", "us-west", 40), "checkout eu-central-1/a 40, v2 us-west-1/a 60"},
-		{"the other cluster applies its own split", rule("u").version("primary", "eu-central/b h").split("eu-central-1", "primary", 1), "primary eu-central-1/b 100"},
-		{"no other cluster", toCanary(world("us-west/a h").version("v2", "us-west/a h")).evacuate("us-west", 0), "v2 us-west-1/a 100"},
-		{"a mirror never reaches the service itself", mirror, "v2 us-west-1/a 100"},
+		{
+			name: "a ready backend gets everything",
+			in:   rule("h"),
+			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "no ready endpoint",
+			in:   rule("u"),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "an evacuation",
+			in:   rule("h").evacuate("us-west", 0),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "a partial drill",
+			in:   rule("h").drill("d", "us-west", 40),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 40},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 60},
+			},
+		},
+		{
+			name: "the other cluster applies its own split",
+			in:   rule("u").version("primary", "eu-central/b h").split("eu-central-1", "primary", 1),
+			want: []destination{{Version: "primary", Cluster: "eu-central-1", Zone: "b", Percent: 100}},
+		},
+		{
+			name: "no other cluster",
+			in:   toCanary(world("us-west/a h").version("v2", "us-west/a h")).evacuate("us-west", 0),
+			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "a mirror never reaches the service itself",
+			in:   mirror,
+			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
 	})
-	if got, want := ladder(Resolve(rule("h"))), "100[us-west/a 100] 0[eu-central/a 0]"; got != want {
-		t.Errorf("got %s, want the other cluster on standby: %s", got, want)
+	want := []prioritySummary{
+		{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+		{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+	}
+	if diff := cmp.Diff(want, prioritiesOf(Resolve(rule("h")))); diff != "" {
+		t.Errorf("priorities (-want +got):\n%s", diff)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -76,40 +78,122 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 	three := func(path catalog.Path) Input {
 		return world("asia-east/a h", "eu-central/a h", "us-west/a h").separate().inNetwork("eu-central", "gcp", path).policy(twoRegions)
 	}
-	const local, remote = "100[us-west/a 100]", "100[eu-central/a 100]"
+	local := []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}}
+	remote := []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}}
 	for name, tt := range map[string]struct {
-		in                               Input
-		want, omitted, ignored, explains string
+		in               Input
+		want             []prioritySummary
+		omitted, ignored []exclusion
+		explains         string
 	}{
-		"the path is up":   {both(pathUp), local + " 0[eu-central/a 0]", "", "", "in network gcp, reached through gateways"},
-		"the path is down": {both(pathDown), local, "eu-central no-path", "", "the gateways of network aws cannot reach those of network gcp"},
-		"last resort":      {onlyRemote(pathDown), remote, "", "eu-central no-path", "it is used anyway"},
-		"no gateway":       {onlyRemote(noGateway), "", "eu-central no-path", "", "network gcp has no gateway with an advertised address"},
-		"no lanes": {onlyRemote(pathUp).with(func(in *Input) { in.Service.Backends[0].Lanes = nil }),
-			"", "eu-central no-path", "", "no open lane"},
-		"one lane is missing": {onlyRemote(pathUp).with(func(in *Input) { in.Service.Backends[0].Set.Endpoints[1].Slot = 9 }),
-			remote, "", "", "pod-1 (10.10.0.1, cluster eu-central-1) not used: it is in another network, and no lane to it is open"},
-		"DNS": {onlyRemote(pathUp).with(directOnly), "", "eu-central other-network", "", "cannot use a gateway"},
-		"headless": {onlyRemote(pathUp).with(func(in *Input) { in.Service.Headless = true }),
-			"", "eu-central other-network", "", "clients of a headless service"},
-		"UDP": {onlyRemote(pathUp).with(func(in *Input) { in.Service.Ports[0].Protocol = catalog.UDP }),
-			"", "eu-central other-network", "", "gateways carry only TCP"},
-		"a pinned name": {onlyRemote(pathUp).from("eu-central").with(func(in *Input) { in.Pin, in.DirectOnly = "eu-central", true }),
-			"", "eu-central other-network", "", "cannot reach any allowed region"},
-		"a region that the conditions do not know": {both(pathUp).with(func(in *Input) { delete(in.Conditions.Topology.Networks, "eu-central") }).with(directOnly),
-			local, "eu-central other-network", "", ""},
-		"an evacuation needs a path": {both(pathDown).evacuate("us-west", 0), local, "eu-central no-path", "us-west evacuated", ""},
-		"a drill needs a tunnel":     {both(pathUp).drill("d", "us-west", 100).with(directOnly), local, "eu-central other-network", "us-west drilled", ""},
-		"another network's paths are assumed to work": {both(noGateway).from("eu-central/a").drill("d", "eu-central", 100),
-			local, "eu-central drilled", "", "in network aws, reached through gateways"},
-		"safety rules count what other clients reach": {three(pathUp).evacuate("us-west", 0).with(directOnly),
-			"100[asia-east/a 100]", "eu-central other-network, us-west evacuated", "", ""},
-		"safety rules do not count a region without a path": {three(pathDown).evacuate("us-west", 0),
-			local + " 0[asia-east/a 0]", "eu-central no-path", "us-west evacuated: would leave 1 region serving, the policy asks for 2", ""},
+		"the path is up": {
+			in: both(pathUp),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+			explains: "in network gcp, reached through gateways",
+		},
+		"the path is down": {
+			in:       both(pathDown),
+			want:     local,
+			omitted:  []exclusion{{At: "eu-central", Cause: NoPath}},
+			explains: "the gateways of network aws cannot reach those of network gcp",
+		},
+		"last resort": {
+			in:       onlyRemote(pathDown),
+			want:     remote,
+			ignored:  []exclusion{{At: "eu-central", Cause: NoPath}},
+			explains: "it is used anyway",
+		},
+		"no gateway": {
+			in:       onlyRemote(noGateway),
+			want:     nil,
+			omitted:  []exclusion{{At: "eu-central", Cause: NoPath}},
+			explains: "network gcp has no gateway with an advertised address",
+		},
+		"no lanes": {
+			in:       onlyRemote(pathUp).with(func(in *Input) { in.Service.Backends[0].Lanes = nil }),
+			want:     nil,
+			omitted:  []exclusion{{At: "eu-central", Cause: NoPath}},
+			explains: "no open lane",
+		},
+		"one lane is missing": {
+			in:       onlyRemote(pathUp).with(func(in *Input) { in.Service.Backends[0].Set.Endpoints[1].Slot = 9 }),
+			want:     remote,
+			explains: "pod-1 (10.10.0.1, cluster eu-central-1) not used: it is in another network, and no lane to it is open",
+		},
+		"DNS": {
+			in:       onlyRemote(pathUp).with(directOnly),
+			want:     nil,
+			omitted:  []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+			explains: "cannot use a gateway",
+		},
+		"headless": {
+			in:       onlyRemote(pathUp).with(func(in *Input) { in.Service.Headless = true }),
+			want:     nil,
+			omitted:  []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+			explains: "clients of a headless service",
+		},
+		"UDP": {
+			in:       onlyRemote(pathUp).with(func(in *Input) { in.Service.Ports[0].Protocol = catalog.UDP }),
+			want:     nil,
+			omitted:  []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+			explains: "gateways carry only TCP",
+		},
+		"a pinned name": {
+			in:       onlyRemote(pathUp).from("eu-central").with(func(in *Input) { in.Pin, in.DirectOnly = "eu-central", true }),
+			want:     nil,
+			omitted:  []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+			explains: "cannot reach any allowed region",
+		},
+		"a region that the conditions do not know": {
+			in:      both(pathUp).with(func(in *Input) { delete(in.Conditions.Topology.Networks, "eu-central") }).with(directOnly),
+			want:    local,
+			omitted: []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+		},
+		"an evacuation needs a path": {
+			in:      both(pathDown).evacuate("us-west", 0),
+			want:    local,
+			omitted: []exclusion{{At: "eu-central", Cause: NoPath}},
+			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+		},
+		"a drill needs a tunnel": {
+			in:      both(pathUp).drill("d", "us-west", 100).with(directOnly),
+			want:    local,
+			omitted: []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
+		},
+		"another network's paths are assumed to work": {
+			in:       both(noGateway).from("eu-central/a").drill("d", "eu-central", 100),
+			want:     local,
+			omitted:  []exclusion{{At: "eu-central", Cause: Drilled}},
+			explains: "in network aws, reached through gateways",
+		},
+		"safety rules count what other clients reach": {
+			in:      three(pathUp).evacuate("us-west", 0).with(directOnly),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "eu-central", Cause: OtherNetwork}, {At: "us-west", Cause: Evacuated}},
+		},
+		"safety rules do not count a region without a path": {
+			in: three(pathDown).evacuate("us-west", 0),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "eu-central", Cause: NoPath}},
+			ignored: []exclusion{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
+		},
 	} {
 		res := Resolve(tt.in)
-		if ladder(res) != tt.want || list(res.Omitted) != tt.omitted || list(res.Ignored) != tt.ignored {
-			t.Errorf("%s: got %q, omitted %q, ignored %q; want %q, %q, %q", name, ladder(res), list(res.Omitted), list(res.Ignored), tt.want, tt.omitted, tt.ignored)
+		if diff := cmp.Diff(tt.want, prioritiesOf(res)); diff != "" {
+			t.Errorf("%s: priorities (-want +got):\n%s", name, diff)
+		}
+		if diff := cmp.Diff(tt.omitted, exclusionsOf(res.Omitted)); diff != "" {
+			t.Errorf("%s: omitted (-want +got):\n%s", name, diff)
+		}
+		if diff := cmp.Diff(tt.ignored, exclusionsOf(res.Ignored)); diff != "" {
+			t.Errorf("%s: ignored (-want +got):\n%s", name, diff)
 		}
 		if steps := fmt.Sprint(Explain(res)); !strings.Contains(steps, tt.explains) {
 			t.Errorf("%s: the explanation lacks %q: %s", name, tt.explains, steps)
@@ -134,8 +218,15 @@ func targetsOf(res Resolution) (targets []netip.AddrPort) {
 func TestRemoteVersionIsReachedByTheLaneOfItsOwnPort(t *testing.T) {
 	in := world("us-west/a h").separate().inNetwork("eu-central", "gcp", pathUp)
 	port, name := catalog.Port{Protocol: catalog.TCP, Number: 8080}, traffic.Name{Namespace: "shop", Name: "checkout-v2"}
-	canary := &catalog.Service{Name: catalog.ServiceName(name), Ports: []catalog.Port{port}, Backends: []catalog.Backend{withLanes(clusterOf("eu-central/a hh"), 30000, port)}}
-	in.Service.Versions = map[traffic.Target]*catalog.Service{{Service: name}: canary, {Service: traffic.Name(checkout)}: withBackends(in.Service, in.Service.Backends)}
+	canary := &catalog.Service{
+		Name:     catalog.ServiceName(name),
+		Ports:    []catalog.Port{port},
+		Backends: []catalog.Backend{withLanes(clusterOf("eu-central/a hh"), 30000, port)},
+	}
+	in.Service.Versions = map[traffic.Target]*catalog.Service{
+		{Service: name}:                   canary,
+		{Service: traffic.Name(checkout)}: withBackends(in.Service, in.Service.Backends),
+	}
 	in.Port, in.Backends = 80, []traffic.Backend{{Service: traffic.Name(checkout), Weight: 9}, {Service: name, Port: 8080, Weight: 1}}
 	if got, want := fmt.Sprint(targetsOf(Resolve(in))), "[10.7.0.0:80 192.0.2.1:30002 192.0.2.1:30004]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -171,14 +262,20 @@ func TestConditionsAreEquivalentIfThePathsAreTheSame(t *testing.T) {
 		change func(*catalog.Topology)
 		want   bool
 	}{
-		"a probe result": {func(t *catalog.Topology) {
-			t.Health = map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayDraining}}
-		}, true},
-		"a pool":         {func(t *catalog.Topology) { t.Pools = map[string]*catalog.GatewayPool{"eu-central": {}} }, true},
-		"the state":      {path(pathDown), false},
-		"the gateways":   {path(catalog.Path{State: catalog.PathUp}), false},
-		"the generation": {path(catalog.Path{State: catalog.PathUp, Gateways: pathUp.Gateways, Generation: 1}), false},
-		"one network":    {func(t *catalog.Topology) { t.Paths = nil }, false},
+		"a probe result": {
+			change: func(t *catalog.Topology) {
+				t.Health = map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayDraining}}
+			},
+			want: true,
+		},
+		"a pool":       {change: func(t *catalog.Topology) { t.Pools = map[string]*catalog.GatewayPool{"eu-central": {}} }, want: true},
+		"the state":    {change: path(pathDown), want: false},
+		"the gateways": {change: path(catalog.Path{State: catalog.PathUp}), want: false},
+		"the generation": {
+			change: path(catalog.Path{State: catalog.PathUp, Gateways: pathUp.Gateways, Generation: 1}),
+			want:   false,
+		},
+		"one network": {change: func(t *catalog.Topology) { t.Paths = nil }, want: false},
 	} {
 		changed := base()
 		tt.change(changed.Topology)

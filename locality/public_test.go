@@ -3,6 +3,8 @@ package locality
 import (
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/publiczone"
 )
@@ -32,21 +34,51 @@ func TestPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 	two := func() Input { return world("eu-central/a h", "us-west/a h").from("eu-central/a") }
 	for name, c := range map[string]struct {
 		in   Input
-		want string
+		want []prioritySummary
 	}{
-		"one of three works":         {world("us-west/a huu").public(https), "100[us-west/a 100]"},
-		"a dead one moves no client": {world("eu-central/a h", "us-west/a hu").public(https), "100[us-west/a 100] 0[eu-central/a 0]"},
-		"unless the policy asks for that": {
-			world("eu-central/a h", "us-west/a hu").policy(catalog.Policy{OverprovisioningPercent: 140}).public(https),
-			"70[us-west/a 70] 30[eu-central/a 30]",
+		"one of three works": {
+			in:   world("us-west/a huu").public(https),
+			want: []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
 		},
-		"none works":                          {world("us-west/a uu").public(https), "100![us-west/a 100]"},
-		"its region is out":                   {two().public(https).reach("eu-central", catalog.Out), "100[~eu-central/a 100] 0[us-west/a 0]"},
-		"this region is isolated":             {two().public(https).isolated(), "100[~eu-central/a 100] 0[us-west/a 0]"},
-		"its region is out, and has no probe": {two().public(publiczone.Probe{}).reach("eu-central", catalog.Out), "100[us-west/a 100]"},
+		"a dead one moves no client": {
+			in: world("eu-central/a h", "us-west/a hu").public(https),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
+		"a dead gateway moves clients if the policy sets overprovisioning": {
+			in: world("eu-central/a h", "us-west/a hu").policy(catalog.Policy{OverprovisioningPercent: 140}).public(https),
+			want: []prioritySummary{
+				{Load: 70, Localities: []localityShare{{At: "us-west/a", Percent: 70}}},
+				{Load: 30, Localities: []localityShare{{At: "eu-central/a", Percent: 30}}},
+			},
+		},
+		"none works": {
+			in:   world("us-west/a uu").public(https),
+			want: []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
+		},
+		"its region is out": {
+			in: two().public(https).reach("eu-central", catalog.Out),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100, Stale: true}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}}},
+			},
+		},
+		"this region is isolated": {
+			in: two().public(https).isolated(),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100, Stale: true}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}}},
+			},
+		},
+		"its region is out, and has no probe": {
+			in:   two().public(publiczone.Probe{}).reach("eu-central", catalog.Out),
+			want: []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
+		},
 	} {
-		if got := ladder(Resolve(c.in)); got != c.want {
-			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		if diff := cmp.Diff(c.want, prioritiesOf(Resolve(c.in))); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
 	for letters, want := range map[string]catalog.Health{"hddd": catalog.Healthy, "duuu": catalog.Degraded} {
@@ -60,12 +92,22 @@ func TestPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 
 func TestFixedOrderComesBeforeTheClientsRegion(t *testing.T) {
 	policy := catalog.Policy{RegionOrder: []string{"eu-central", "us-west"}, FixedOrder: true}
-	for client, want := range map[string]string{
-		"us-west/b":   "100[eu-central/a 100] 0[us-west/b 0] 0[us-west/a 0] 0[asia-east/a 0]",
-		"asia-east/a": "100[eu-central/a 100] 0[us-west/a 0, us-west/b 0] 0[asia-east/a 0]",
+	for client, want := range map[string][]prioritySummary{
+		"us-west/b": {
+			{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
+			{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+			{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}}},
+			{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+		},
+		"asia-east/a": {
+			{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
+			{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}, {At: "us-west/b", Percent: 0}}},
+			{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+		},
 	} {
-		if got := ladder(Resolve(world("asia-east/a h", "eu-central/a h", "us-west/a h /b h").policy(policy).from(client))); got != want {
-			t.Errorf("from %s: got %s, want %s", client, got, want)
+		in := world("asia-east/a h", "eu-central/a h", "us-west/a h /b h").policy(policy).from(client)
+		if diff := cmp.Diff(want, prioritiesOf(Resolve(in))); diff != "" {
+			t.Errorf("from %s (-want +got):\n%s", client, diff)
 		}
 	}
 	if errs := ValidatePolicy("default", catalog.Policy{FixedOrder: true}); len(errs) != 1 {

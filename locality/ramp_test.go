@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
@@ -28,18 +29,46 @@ func TestReturningCapacityRamps(t *testing.T) {
 		over    time.Duration
 		moments []moment
 	}{
-		{"not at boot", 10 * time.Second, []moment{{0, 70, 70}, {1, 70, 70}}},
-		{"a fall takes effect at once", 10 * time.Second, []moment{{0, 100, 100}, {1, 30, 30}, {2, 0, 0}}},
-		{"a rise is linear from a tenth of it", 10 * time.Second, []moment{
-			{0, 100, 100}, {1, 0, 0}, {5, 100, 10}, {10, 100, 55}, {14.9, 100, 99}, {15, 100, 100}, {99, 100, 100}}},
-		{"from where it was", 10 * time.Second, []moment{{0, 50, 50}, {1, 100, 55}, {6, 100, 77}, {11, 100, 100}}},
-		{"what was gone comes back like what was dead", 10 * time.Second, []moment{{0, 100, 100}, {1, -1, 0}, {2, 100, 10}, {7, 100, 55}, {12, 100, 100}}},
-		{"a flapping locality starts over", 10 * time.Second, []moment{
-			{0, 100, 100}, {1, 0, 0}, {2, 100, 10}, {7, 100, 55}, {8, 0, 0}, {9, 100, 10}, {14, 100, 55}, {19, 100, 100}}},
-		{"a further rise ramps from what is admitted", 10 * time.Second, []moment{{0, 100, 100}, {1, 0, 0}, {2, 40, 4}, {7, 40, 22}, {7, 100, 29}, {17, 100, 100}}},
-		{"a fall to what is more than admitted only lowers the goal", 10 * time.Second, []moment{{0, 100, 100}, {1, 0, 0}, {2, 100, 10}, {7, 100, 55}, {7, 60, 55}, {12, 60, 60}}},
-		{"a clock that goes back takes nothing away", 10 * time.Second, []moment{{0, 100, 100}, {1, 0, 0}, {5, 100, 10}, {10, 100, 55}, {2, 100, 55}, {15, 100, 100}}},
-		{"not at all if the policy says 0", 0, []moment{{0, 0, 0}, {1, 100, 100}}},
+		{name: "no ramp at the first step", over: 10 * time.Second, moments: []moment{{0, 70, 70}, {1, 70, 70}}},
+		{name: "a fall takes effect at once", over: 10 * time.Second, moments: []moment{{0, 100, 100}, {1, 30, 30}, {2, 0, 0}}},
+		{
+			name: "a rise is linear from a tenth of it",
+			over: 10 * time.Second,
+			moments: []moment{
+				{0, 100, 100}, {1, 0, 0}, {5, 100, 10}, {10, 100, 55}, {14.9, 100, 99}, {15, 100, 100}, {99, 100, 100}},
+		},
+		{
+			name:    "from where it was",
+			over:    10 * time.Second,
+			moments: []moment{{0, 50, 50}, {1, 100, 55}, {6, 100, 77}, {11, 100, 100}},
+		},
+		{
+			name:    "a removed locality returns like a failed one",
+			over:    10 * time.Second,
+			moments: []moment{{0, 100, 100}, {1, -1, 0}, {2, 100, 10}, {7, 100, 55}, {12, 100, 100}},
+		},
+		{
+			name: "a flapping locality starts over",
+			over: 10 * time.Second,
+			moments: []moment{
+				{0, 100, 100}, {1, 0, 0}, {2, 100, 10}, {7, 100, 55}, {8, 0, 0}, {9, 100, 10}, {14, 100, 55}, {19, 100, 100}},
+		},
+		{
+			name:    "a further rise ramps from what is admitted",
+			over:    10 * time.Second,
+			moments: []moment{{0, 100, 100}, {1, 0, 0}, {2, 40, 4}, {7, 40, 22}, {7, 100, 29}, {17, 100, 100}},
+		},
+		{
+			name:    "a fall to what is more than admitted only lowers the goal",
+			over:    10 * time.Second,
+			moments: []moment{{0, 100, 100}, {1, 0, 0}, {2, 100, 10}, {7, 100, 55}, {7, 60, 55}, {12, 60, 60}},
+		},
+		{
+			name:    "a clock that goes back takes nothing away",
+			over:    10 * time.Second,
+			moments: []moment{{0, 100, 100}, {1, 0, 0}, {5, 100, 10}, {10, 100, 55}, {2, 100, 55}, {15, 100, 100}},
+		},
+		{name: "no ramp if the duration is 0", over: 0, moments: []moment{{0, 0, 0}, {1, 100, 100}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var r Ramp
@@ -126,25 +155,68 @@ func TestRampLimitsTrackedLocalities(t *testing.T) {
 func TestRampsFollowAServiceThroughAnEvacuation(t *testing.T) {
 	var ramps Ramps
 	in := func() Input { return world("eu-central/a hh", "us-west/a hh") }
-	step := func(second int, in Input) string {
+	step := func(second int, in Input) []prioritySummary {
 		in.Ramp, _ = ramps.Step(epoch.Add(time.Duration(second)*time.Second), in)
-		return ladder(Resolve(in))
+		return prioritiesOf(Resolve(in))
 	}
 	for _, tt := range []struct {
 		second int
 		in     Input
-		want   string
+		want   []prioritySummary
 	}{
-		{0, in(), "100[us-west/a 100] 0[eu-central/a 0]"},
-		{1, in().evacuate("us-west", 0), "100[eu-central/a 100]"},
-		{60, in(), "14[us-west/a 14] 86[eu-central/a 86]"},
-		{65, in(), "77[us-west/a 77] 23[eu-central/a 23]"},
-		{70, in(), "100[us-west/a 100] 0[eu-central/a 0]"},
-		{71, in().reach("us-west", catalog.Out), "100[eu-central/a 100]"},
-		{72, in().policy(catalog.Policy{Ramp: ptr(catalog.Duration(0))}), "100[us-west/a 100] 0[eu-central/a 0]"},
+		{
+			second: 0,
+			in:     in(),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
+		{
+			second: 1,
+			in:     in().evacuate("us-west", 0),
+			want:   []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+		},
+		{
+			second: 60,
+			in:     in(),
+			want: []prioritySummary{
+				{Load: 14, Localities: []localityShare{{At: "us-west/a", Percent: 14}}},
+				{Load: 86, Localities: []localityShare{{At: "eu-central/a", Percent: 86}}},
+			},
+		},
+		{
+			second: 65,
+			in:     in(),
+			want: []prioritySummary{
+				{Load: 77, Localities: []localityShare{{At: "us-west/a", Percent: 77}}},
+				{Load: 23, Localities: []localityShare{{At: "eu-central/a", Percent: 23}}},
+			},
+		},
+		{
+			second: 70,
+			in:     in(),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
+		{
+			second: 71,
+			in:     in().reach("us-west", catalog.Out),
+			want:   []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+		},
+		{
+			second: 72,
+			in:     in().policy(catalog.Policy{Ramp: ptr(catalog.Duration(0))}),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
 	} {
-		if got := step(tt.second, tt.in); got != tt.want {
-			t.Errorf("at %d s: got %s, want %s", tt.second, got, tt.want)
+		if diff := cmp.Diff(tt.want, step(tt.second, tt.in)); diff != "" {
+			t.Errorf("at %d s (-want +got):\n%s", tt.second, diff)
 		}
 	}
 	ramps.Drop(checkout)

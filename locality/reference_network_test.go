@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
@@ -86,7 +87,8 @@ func TestResolveListsOnlyReachableEndpoints(t *testing.T) {
 		for _, p := range Resolve(in).Priorities {
 			for _, l := range p.Localities {
 				for _, e := range l.Endpoints {
-					if remote := refRemote(in, l.Region); e.Address.IsValid() == remote || (e.Remote != nil) != remote || (l.Remote() != nil) != remote {
+					if remote := refRemote(in, l.Region); e.Address.IsValid() == remote || (e.Remote != nil) != remote ||
+						(l.Remote() != nil) != remote {
 						t.Fatalf("an endpoint in %s has the address %s and the remote part %v", l, e.Address, e.Remote)
 					}
 					if refKnowsPath(in, l.Region) && len(e.Remote.Entrances(webPort.Number, 1)) == 0 {
@@ -103,8 +105,14 @@ func TestWorkingPathsResolveLikeAFlatNetwork(t *testing.T) {
 		in := drawInput(t)
 		want := Resolve(in)
 		got := Resolve(in.separate().inNetwork("eu-central", "gcp", pathUp).inNetwork("asia-east", "azure", pathUp))
-		if ladder(got) != ladder(want) || list(got.Omitted) != list(want.Omitted) || list(got.Ignored) != list(want.Ignored) {
-			t.Fatalf("got %s, want %s", ladder(got), ladder(want))
+		if diff := cmp.Diff(prioritiesOf(want), prioritiesOf(got)); diff != "" {
+			t.Fatalf("priorities (-want +got):\n%s", diff)
+		}
+		if diff := cmp.Diff(exclusionsOf(want.Omitted), exclusionsOf(got.Omitted)); diff != "" {
+			t.Fatalf("omitted (-want +got):\n%s", diff)
+		}
+		if diff := cmp.Diff(exclusionsOf(want.Ignored), exclusionsOf(got.Ignored)); diff != "" {
+			t.Fatalf("ignored (-want +got):\n%s", diff)
 		}
 	})
 }

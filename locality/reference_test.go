@@ -46,7 +46,8 @@ func refGather(in Input, without catalog.Scope) []*refPlace {
 	places := map[catalog.Locality]*refPlace{}
 	for _, b := range in.Service.Backends {
 		for i, e := range b.Set.Endpoints {
-			if without.Region == b.Region && (without.Zone == "" || without.Zone == e.Zone) && (without.Cluster == "" || without.Cluster == b.Set.Cluster) {
+			if without.Region == b.Region && (without.Zone == "" || without.Zone == e.Zone) &&
+				(without.Cluster == "" || without.Cluster == b.Set.Cluster) {
 				continue
 			}
 			if refLacksLane(in, b, e) {

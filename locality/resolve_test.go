@@ -1,10 +1,10 @@
 package locality
 
 import (
-	"fmt"
 	"math"
-	"reflect"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/federation/catalog"
 )
@@ -15,31 +15,161 @@ func TestResolvePriorityOrder(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		in   Input
-		want string
+		want []prioritySummary
 	}{
-		{"own zone, own region, then by round-trip time", three(), "100[us-west/a 100] 0[us-west/b 0] 0[eu-central/a 0] 0[asia-east/a 0]"},
-		{"a client without a zone has one own priority", three().from("us-west"), "100[us-west/a 67, us-west/b 33] 0[eu-central/a 0] 0[asia-east/a 0]"},
-		{"a client in a zone without endpoints too", three().from("us-west/c"), "100[us-west/a 67, us-west/b 33] 0[eu-central/a 0] 0[asia-east/a 0]"},
-		{"a client nowhere is where the replica is", three().from(""), "100[us-west/a 67, us-west/b 33] 0[eu-central/a 0] 0[asia-east/a 0]"},
-		{"a client elsewhere comes first there", three().from("asia-east"), "100[asia-east/a 100] 0[us-west/a 0, us-west/b 0] 0[eu-central/a 0]"},
-		{"a client elsewhere goes on by what its own region measured", three().distances("asia-east", "eu-central 90, us-west 110").from("asia-east"), "100[asia-east/a 100] 0[eu-central/a 0] 0[us-west/a 0, us-west/b 0]"},
-		{"what another region measured does not count", three().distances("us-west", "eu-central 90, asia-east 80").distances("eu-central", "asia-east 200"), "100[us-west/a 100] 0[us-west/b 0] 0[asia-east/a 0] 0[eu-central/a 0]"},
-		{"a region without the service is skipped", world("eu-central/a h"), "100[eu-central/a 100]"},
-		{"a policy's order beats round-trip time", three().policy(order("asia-east", "eu-central")), "100[us-west/a 100] 0[us-west/b 0] 0[asia-east/a 0] 0[eu-central/a 0]"},
-		{"and never the client's own region", three().policy(order("asia-east", "us-west")), "100[us-west/a 100] 0[us-west/b 0] 0[asia-east/a 0] 0[eu-central/a 0]"},
-		{"an order for the client's region beats the general one", three().policy(catalog.Policy{
-			RegionOrder: []string{"eu-central"}, RegionOrderFrom: map[string][]string{"us-west": {"asia-east"}},
-		}), "100[us-west/a 100] 0[us-west/b 0] 0[asia-east/a 0] 0[eu-central/a 0]"},
-		{"regions that nobody measured follow by name", world("af-south/a h", "aa-north/a h", "asia-east/a h"), "100[asia-east/a 100] 0[aa-north/a 0] 0[af-south/a 0]"},
-		{"traffic spills over the rungs", world("eu-central/a hhh", "us-west/a hu /b hu"), "70[us-west/a 70] 30[us-west/b 30] 0[eu-central/a 0]"},
-		{"nothing healthy anywhere is panic by host count", world("eu-central/a uuu", "us-west/a u"), "25![us-west/a 25] 75![eu-central/a 75]"},
-		{"draining and undecided endpoints exist but do not serve", world("eu-central/a hh", "us-west/a hx?"), "46[us-west/a 46] 54[eu-central/a 54]"},
-		{"panic may be turned off", world("us-west/a uu").policy(catalog.Policy{PanicThresholdPercent: ptr(uint32(0))}), "100[us-west/a 0]"},
-		{"overprovisioning is the policy's", world("eu-central/a h", "us-west/a hu").policy(catalog.Policy{OverprovisioningPercent: 200}), "100[us-west/a 100] 0[eu-central/a 0]"},
+		{
+			name: "own zone, own region, then by round-trip time",
+			in:   three(),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "a client without a zone has one own priority",
+			in:   three().from("us-west"),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 67}, {At: "us-west/b", Percent: 33}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "a client in a zone without endpoints too",
+			in:   three().from("us-west/c"),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 67}, {At: "us-west/b", Percent: 33}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "a client nowhere is where the replica is",
+			in:   three().from(""),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 67}, {At: "us-west/b", Percent: 33}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "a client elsewhere comes first there",
+			in:   three().from("asia-east"),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}, {At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "a client in another region uses that region's measurements",
+			in:   three().distances("asia-east", "eu-central 90, us-west 110").from("asia-east"),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}, {At: "us-west/b", Percent: 0}}},
+			},
+		},
+		{
+			name: "what another region measured does not count",
+			in:   three().distances("us-west", "eu-central 90, asia-east 80").distances("eu-central", "asia-east 200"),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "a region without the service is skipped",
+			in:   world("eu-central/a h"),
+			want: []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+		},
+		{
+			name: "a policy's order beats round-trip time",
+			in:   three().policy(order("asia-east", "eu-central")),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "and never the client's own region",
+			in:   three().policy(order("asia-east", "us-west")),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "an order for the client's region beats the general one",
+			in: three().policy(catalog.Policy{
+				RegionOrder: []string{"eu-central"}, RegionOrderFrom: map[string][]string{"us-west": {"asia-east"}},
+			}),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "unmeasured regions follow by name",
+			in:   world("af-south/a h", "aa-north/a h", "asia-east/a h"),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "aa-north/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "af-south/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "traffic spills over the rungs",
+			in:   world("eu-central/a hhh", "us-west/a hu /b hu"),
+			want: []prioritySummary{
+				{Load: 70, Localities: []localityShare{{At: "us-west/a", Percent: 70}}},
+				{Load: 30, Localities: []localityShare{{At: "us-west/b", Percent: 30}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "nothing healthy anywhere is panic by host count",
+			in:   world("eu-central/a uuu", "us-west/a u"),
+			want: []prioritySummary{
+				{Load: 25, Panic: true, Localities: []localityShare{{At: "us-west/a", Percent: 25}}},
+				{Load: 75, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 75}}},
+			},
+		},
+		{
+			name: "draining and undecided endpoints exist but do not serve",
+			in:   world("eu-central/a hh", "us-west/a hx?"),
+			want: []prioritySummary{
+				{Load: 46, Localities: []localityShare{{At: "us-west/a", Percent: 46}}},
+				{Load: 54, Localities: []localityShare{{At: "eu-central/a", Percent: 54}}},
+			},
+		},
+		{
+			name: "panic may be turned off",
+			in:   world("us-west/a uu").policy(catalog.Policy{PanicThresholdPercent: ptr(uint32(0))}),
+			want: []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 0}}}},
+		},
+		{
+			name: "overprovisioning is the policy's",
+			in:   world("eu-central/a h", "us-west/a hu").policy(catalog.Policy{OverprovisioningPercent: 200}),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := ladder(Resolve(tt.in)); got != tt.want {
-				t.Errorf("got  %s\nwant %s", got, tt.want)
+			if diff := cmp.Diff(tt.want, prioritiesOf(Resolve(tt.in))); diff != "" {
+				t.Errorf("priorities (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -52,31 +182,111 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		in   Input
-		want string
+		want []prioritySummary
 	}{
-		{"weighted regions share one priority, the others follow", three(weights("us-west", 90, "eu-central", 10)),
-			"100[us-west/a 60, us-west/b 30, eu-central/a 10] 0[asia-east/a 0]"},
-		{"at the rank of the best of them", three(weights("us-west", 90, "eu-central", 10)).from("asia-east/a"),
-			"100[asia-east/a 100] 0[us-west/a 0, us-west/b 0, eu-central/a 0]"},
-		{"zones of a weighted region can be weighted too", three(weights("us-west", 90, "us-west/a", 1, "us-west/b", 2, "eu-central", 10)),
-			"100[us-west/a 30, us-west/b 60, eu-central/a 10] 0[asia-east/a 0]"},
-		{"weights of zones alone stand for themselves, unnamed ones are 1", three(weights("us-west/a", 7, "eu-central", 2)),
-			"100[us-west/a 70, us-west/b 10, eu-central/a 20] 0[asia-east/a 0]"},
-		{"weight 0 takes a locality out", three(weights("us-west", 100, "us-west/b", 0, "eu-central", 0)),
-			"100[us-west/a 100] 0[asia-east/a 0]"},
-		{"a dead weighted region leaves its share to the others", world("asia-east/a hh", "eu-central/a hhh", "us-west/a uu").policy(
-			catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}), "84[us-west/a 0, eu-central/a 84] 16[asia-east/a 16]"},
-		{"weights of absent regions do not matter", world("eu-central/a h").policy(catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}), "100[eu-central/a 100]"},
-		{"in panic endpoints count, not weights", world("eu-central/a uuu", "us-west/a u").policy(
-			catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}), "100![us-west/a 25, eu-central/a 75]"},
-		{"weights that leave nothing are ignored", three(weights("us-west", 0, "eu-central", 0, "asia-east", 0)),
-			"100[us-west/a 100] 0[us-west/b 0] 0[eu-central/a 0] 0[asia-east/a 0]"},
-		{"weights that leave only the dead are ignored", world("eu-central/a hh", "us-west/a uu").policy(
-			catalog.Policy{Weights: weights("us-west", 1, "eu-central", 0)}), "0[us-west/a 0] 100[eu-central/a 100]"},
+		{
+			name: "weighted regions share one priority, the others follow",
+			in:   three(weights("us-west", 90, "eu-central", 10)),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{
+					{At: "us-west/a", Percent: 60},
+					{At: "us-west/b", Percent: 30},
+					{At: "eu-central/a", Percent: 10},
+				}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "at the rank of the best of them",
+			in:   three(weights("us-west", 90, "eu-central", 10)).from("asia-east/a"),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{
+					{At: "us-west/a", Percent: 0},
+					{At: "us-west/b", Percent: 0},
+					{At: "eu-central/a", Percent: 0},
+				}},
+			},
+		},
+		{
+			name: "zones of a weighted region can be weighted too",
+			in:   three(weights("us-west", 90, "us-west/a", 1, "us-west/b", 2, "eu-central", 10)),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{
+					{At: "us-west/a", Percent: 30},
+					{At: "us-west/b", Percent: 60},
+					{At: "eu-central/a", Percent: 10},
+				}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "weights of zones alone stand for themselves, unnamed ones are 1",
+			in:   three(weights("us-west/a", 7, "eu-central", 2)),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{
+					{At: "us-west/a", Percent: 70},
+					{At: "us-west/b", Percent: 10},
+					{At: "eu-central/a", Percent: 20},
+				}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "weight 0 takes a locality out",
+			in:   three(weights("us-west", 100, "us-west/b", 0, "eu-central", 0)),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "a dead weighted region leaves its share to the others",
+			in: world("asia-east/a hh", "eu-central/a hhh", "us-west/a uu").policy(
+				catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}),
+			want: []prioritySummary{
+				{Load: 84, Localities: []localityShare{{At: "us-west/a", Percent: 0}, {At: "eu-central/a", Percent: 84}}},
+				{Load: 16, Localities: []localityShare{{At: "asia-east/a", Percent: 16}}},
+			},
+		},
+		{
+			name: "weights of absent regions do not matter",
+			in:   world("eu-central/a h").policy(catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}),
+			want: []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+		},
+		{
+			name: "in panic endpoints count, not weights",
+			in: world("eu-central/a uuu", "us-west/a u").policy(
+				catalog.Policy{Weights: weights("us-west", 90, "eu-central", 10)}),
+			want: []prioritySummary{{
+				Load:       100,
+				Panic:      true,
+				Localities: []localityShare{{At: "us-west/a", Percent: 25}, {At: "eu-central/a", Percent: 75}},
+			}},
+		},
+		{
+			name: "weights that leave nothing are ignored",
+			in:   three(weights("us-west", 0, "eu-central", 0, "asia-east", 0)),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+		},
+		{
+			name: "weights that leave only the dead are ignored",
+			in: world("eu-central/a hh", "us-west/a uu").policy(
+				catalog.Policy{Weights: weights("us-west", 1, "eu-central", 0)}),
+			want: []prioritySummary{
+				{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}}},
+				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
+			},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := ladder(Resolve(tt.in)); got != tt.want {
-				t.Errorf("got  %s\nwant %s", got, tt.want)
+			if diff := cmp.Diff(tt.want, prioritiesOf(Resolve(tt.in))); diff != "" {
+				t.Errorf("priorities (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -104,44 +314,164 @@ func TestResolveExclusions(t *testing.T) {
 	pinned := func(in Input, r string) Input { in.Pin = r; return in }
 	isolated := func(in Input) Input { in.Conditions.Isolated = true; return in }
 	for _, tt := range []struct {
-		name                   string
-		in                     Input
-		want, omitted, ignored string
+		name             string
+		in               Input
+		want             []prioritySummary
+		omitted, ignored []exclusion
 	}{
-		{"an evacuated region", three().evacuate("eu-central", 0), "100[us-west/a 100] 0[asia-east/a 0]", "eu-central evacuated", ""},
-		{"the client's own region when evacuated", three().evacuate("us-west", 0), "100[eu-central/a 100] 0[asia-east/a 0]", "us-west evacuated", ""},
-		{"all but the last evacuated to begin with", three().evacuate("us-west", 2).evacuate("eu-central", 1).evacuate("asia-east", 3),
-			"100[asia-east/a 100]", "eu-central evacuated, us-west evacuated", "asia-east evacuated"},
-		{"evacuations of one moment go by name", two("h", "h").evacuate("us-west", 0).evacuate("eu-central", 0),
-			"100[us-west/a 100]", "eu-central evacuated", "us-west evacuated"},
-		{"no region that has the last living endpoints", two("uu", "hh").evacuate("us-west", 0), "100[us-west/a 100] 0[eu-central/a 0]", "", "us-west evacuated"},
-		{"undecided endpoints are something to leave", two("??", "hh").evacuate("us-west", 0), "100![eu-central/a 100]", "us-west evacuated", ""},
-		{"among the dead an evacuation holds", two("uu", "uu").evacuate("us-west", 0), "100![eu-central/a 100]", "us-west evacuated", ""},
-		{"a region that is out", three().reach("us-west", catalog.Reachable).reach("eu-central", catalog.Out), "100[us-west/a 100] 0[asia-east/a 0]", "eu-central out", ""},
-		{"not the only region, though it is out", world("eu-central/a hh").reach("eu-central", catalog.Out), "100[~eu-central/a 100]", "", "eu-central out"},
-		{"a region that is out before an evacuation", two("h", "h").reach("eu-central", catalog.Out).evacuate("us-west", 0), "100[us-west/a 100]", "eu-central out", "us-west evacuated"},
-		{"not one whose control plane is lost", world("eu-central/a hh").reach("eu-central", catalog.ControlPlaneLost), "100[~eu-central/a 100]", "", ""},
-		{"nor a silent one", world("eu-central/a hh").reach("eu-central", catalog.Silent), "100[eu-central/a 100]", "", ""},
-		{"everything else while we are isolated", isolated(three()), "100[us-west/a 100]", "asia-east isolated, eu-central isolated", ""},
-		{"not the others while we are isolated with nothing of our own", isolated(two("hh", "uu")), "0[us-west/a 0] 100[~eu-central/a 100]", "", "eu-central isolated"},
-		{"not our region while we are isolated", isolated(two("hh", "hh").evacuate("us-west", 0)), "100[us-west/a 100]", "eu-central isolated", "us-west evacuated"},
-		{"regions that failoverRegions do not list", three().policy(only("eu-central")), "100[eu-central/a 100]", "asia-east not-in-failover-regions, us-west not-in-failover-regions", ""},
-		{"even if nothing is left", world("us-west/a h").policy(only("eu-central")), "", "us-west not-in-failover-regions", ""},
-		{"but not by an evacuation on top", three().policy(only("eu-central")).evacuate("eu-central", 0), "100[eu-central/a 100]",
-			"asia-east not-in-failover-regions, us-west not-in-failover-regions", "eu-central evacuated"},
-		{"regions other than the pinned one", pinned(three(), "asia-east"), "100[asia-east/a 100]", "eu-central not-pinned, us-west not-pinned", ""},
-		{"a pinned region without the service", pinned(three(), "af-south"), "", "asia-east not-pinned, eu-central not-pinned, us-west not-pinned", ""},
+		{
+			name: "an evacuated region",
+			in:   three().evacuate("eu-central", 0),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}},
+		},
+		{
+			name: "the client's own region when evacuated",
+			in:   three().evacuate("us-west", 0),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
+		},
+		{
+			name:    "all but the last evacuated to begin with",
+			in:      three().evacuate("us-west", 2).evacuate("eu-central", 1).evacuate("asia-east", 3),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Evacuated}},
+			ignored: []exclusion{{At: "asia-east", Cause: Evacuated}},
+		},
+		{
+			name:    "evacuations of one moment go by name",
+			in:      two("h", "h").evacuate("us-west", 0).evacuate("eu-central", 0),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}},
+			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+		},
+		{
+			name: "no region that has the last living endpoints",
+			in:   two("uu", "hh").evacuate("us-west", 0),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
+			},
+			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+		},
+		{
+			name:    "undecided endpoints are something to leave",
+			in:      two("??", "hh").evacuate("us-west", 0),
+			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
+		},
+		{
+			name:    "among the dead an evacuation holds",
+			in:      two("uu", "uu").evacuate("us-west", 0),
+			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
+		},
+		{
+			name: "a region that is out",
+			in:   three().reach("us-west", catalog.Reachable).reach("eu-central", catalog.Out),
+			want: []prioritySummary{
+				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
+				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
+			},
+			omitted: []exclusion{{At: "eu-central", Cause: RegionOut}},
+		},
+		{
+			name:    "the only region is kept although it is out",
+			in:      world("eu-central/a hh").reach("eu-central", catalog.Out),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100, Stale: true}}}},
+			ignored: []exclusion{{At: "eu-central", Cause: RegionOut}},
+		},
+		{
+			name:    "a region that is out before an evacuation",
+			in:      two("h", "h").reach("eu-central", catalog.Out).evacuate("us-west", 0),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "eu-central", Cause: RegionOut}},
+			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+		},
+		{
+			name: "a region that lost its control plane is kept",
+			in:   world("eu-central/a hh").reach("eu-central", catalog.ControlPlaneLost),
+			want: []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100, Stale: true}}}},
+		},
+		{
+			name: "a silent region is kept",
+			in:   world("eu-central/a hh").reach("eu-central", catalog.Silent),
+			want: []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+		},
+		{
+			name:    "everything else while we are isolated",
+			in:      isolated(three()),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "asia-east", Cause: WeIsolated}, {At: "eu-central", Cause: WeIsolated}},
+		},
+		{
+			name: "an isolated region without usable endpoints keeps the others",
+			in:   isolated(two("hh", "uu")),
+			want: []prioritySummary{
+				{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}}},
+				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100, Stale: true}}},
+			},
+			ignored: []exclusion{{At: "eu-central", Cause: WeIsolated}},
+		},
+		{
+			name:    "an isolated region keeps itself",
+			in:      isolated(two("hh", "hh").evacuate("us-west", 0)),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "eu-central", Cause: WeIsolated}},
+			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+		},
+		{
+			name:    "regions that failoverRegions do not list",
+			in:      three().policy(only("eu-central")),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
+		},
+		{
+			name:    "even if nothing is left",
+			in:      world("us-west/a h").policy(only("eu-central")),
+			want:    nil,
+			omitted: []exclusion{{At: "us-west", Cause: NotAllowed}},
+		},
+		{
+			name:    "but not by an evacuation on top",
+			in:      three().policy(only("eu-central")).evacuate("eu-central", 0),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
+			ignored: []exclusion{{At: "eu-central", Cause: Evacuated}},
+		},
+		{
+			name:    "regions other than the pinned one",
+			in:      pinned(three(), "asia-east"),
+			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
+			omitted: []exclusion{{At: "eu-central", Cause: NotPinned}, {At: "us-west", Cause: NotPinned}},
+		},
+		{
+			name: "a pinned region without the service",
+			in:   pinned(three(), "af-south"),
+			want: nil,
+			omitted: []exclusion{
+				{At: "asia-east", Cause: NotPinned},
+				{At: "eu-central", Cause: NotPinned},
+				{At: "us-west", Cause: NotPinned},
+			},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			res := Resolve(tt.in)
-			if got := ladder(res); got != tt.want {
-				t.Errorf("got  %s\nwant %s", got, tt.want)
+			if diff := cmp.Diff(tt.want, prioritiesOf(res)); diff != "" {
+				t.Errorf("priorities (-want +got):\n%s", diff)
 			}
-			if got := list(res.Omitted); got != tt.omitted {
-				t.Errorf("omitted %q, want %q", got, tt.omitted)
+			if diff := cmp.Diff(tt.omitted, exclusionsOf(res.Omitted)); diff != "" {
+				t.Errorf("omitted (-want +got):\n%s", diff)
 			}
-			if got := list(res.Ignored); got != tt.ignored {
-				t.Errorf("ignored %q, want %q", got, tt.ignored)
+			if diff := cmp.Diff(tt.ignored, exclusionsOf(res.Ignored)); diff != "" {
+				t.Errorf("ignored (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -153,17 +483,26 @@ func TestResolutionFlags(t *testing.T) {
 		in                     Input
 		stale, degraded, panic bool
 	}{
-		{"all well", world("eu-central/a h", "us-west/a h"), false, false, false},
-		{"stale only where there is no traffic", world("eu-central/a h", "us-west/a h").reach("eu-central", catalog.ControlPlaneLost), false, false, false},
-		{"stale where traffic spills to", world("eu-central/a h", "us-west/a u").reach("eu-central", catalog.ControlPlaneLost), true, false, false},
-		{"degraded", world("us-west/a dd"), false, true, false},
-		{"panic", world("us-west/a uu"), false, false, true},
-		{"panic where there is no traffic", world("eu-central/a u", "us-west/a hu").from("us-west"), false, false, false},
+		{name: "all well", in: world("eu-central/a h", "us-west/a h"), panic: false},
+		{
+			name:  "stale only where there is no traffic",
+			in:    world("eu-central/a h", "us-west/a h").reach("eu-central", catalog.ControlPlaneLost),
+			panic: false,
+		},
+		{
+			name:  "stale where traffic spills to",
+			in:    world("eu-central/a h", "us-west/a u").reach("eu-central", catalog.ControlPlaneLost),
+			stale: true,
+			panic: false,
+		},
+		{name: "degraded", in: world("us-west/a dd"), degraded: true, panic: false},
+		{name: "panic", in: world("us-west/a uu"), panic: true},
+		{name: "panic where there is no traffic", in: world("eu-central/a u", "us-west/a hu").from("us-west"), panic: false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			res := Resolve(tt.in)
 			if res.Stale != tt.stale || res.Degraded != tt.degraded || res.Panic != tt.panic {
-				t.Errorf("stale %v degraded %v panic %v in %s", res.Stale, res.Degraded, res.Panic, ladder(res))
+				t.Errorf("stale %v degraded %v panic %v in %s", res.Stale, res.Degraded, res.Panic, formatPriorities(res))
 			}
 		})
 	}
@@ -178,21 +517,28 @@ func TestResolveMergesClustersByLocality(t *testing.T) {
 	in := world("us-west/a hu /b h", "us-west/a dh")
 	in.Service.Backends[1].Set.Cluster = "us-west-2"
 	in.Service.Backends[0].Set.Endpoints[0].Weight = 5
-	var got []string
+	type listed struct {
+		At, Cluster, ID string
+		Health          catalog.Health
+		Weight          uint32
+	}
+	var got []listed
 	for _, p := range Resolve(in).Priorities {
 		for _, l := range p.Localities {
 			for _, e := range l.Endpoints {
-				got = append(got, fmt.Sprintf("%s %s/%s %s %d", l, e.Cluster, e.ID, e.Health, e.Weight))
+				got = append(got, listed{At: l.String(), Cluster: e.Cluster, ID: e.ID, Health: e.Health, Weight: e.Weight})
 			}
 		}
 	}
-	want := []string{
-		"us-west/a us-west-1/pod-0 healthy 5", "us-west/a us-west-1/pod-1 unhealthy 0",
-		"us-west/a us-west-2/pod-0 degraded 0", "us-west/a us-west-2/pod-1 healthy 1",
-		"us-west/b us-west-1/pod-2 healthy 1",
+	want := []listed{
+		{At: "us-west/a", Cluster: "us-west-1", ID: "pod-0", Health: catalog.Healthy, Weight: 5},
+		{At: "us-west/a", Cluster: "us-west-1", ID: "pod-1", Health: catalog.Unhealthy, Weight: 0},
+		{At: "us-west/a", Cluster: "us-west-2", ID: "pod-0", Health: catalog.Degraded, Weight: 0},
+		{At: "us-west/a", Cluster: "us-west-2", ID: "pod-1", Health: catalog.Healthy, Weight: 1},
+		{At: "us-west/b", Cluster: "us-west-1", ID: "pod-2", Health: catalog.Healthy, Weight: 1},
 	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got  %q\nwant %q", got, want)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("endpoints (-want +got):\n%s", diff)
 	}
 }
 
@@ -214,12 +560,17 @@ func TestHealthyAndDegradedEndpointsShareALocalityByTheirLoads(t *testing.T) {
 func TestRampingLocalityGetsItsShareSlowly(t *testing.T) {
 	in := world("eu-central/a hh", "us-west/a hh")
 	in.Ramp = Factors{{Region: "us-west", Zone: "a"}: Unit / 4}
-	if got, want := ladder(Resolve(in)), "35[us-west/a 35] 65[eu-central/a 65]"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+	want := []prioritySummary{
+		{Load: 35, Localities: []localityShare{{At: "us-west/a", Percent: 35}}},
+		{Load: 65, Localities: []localityShare{{At: "eu-central/a", Percent: 65}}},
+	}
+	if diff := cmp.Diff(want, prioritiesOf(Resolve(in))); diff != "" {
+		t.Errorf("priorities (-want +got):\n%s", diff)
 	}
 	in = in.policy(catalog.Policy{Weights: weights("us-west", 1, "eu-central", 1)})
-	if got, want := ladder(Resolve(in)), "100[us-west/a 26, eu-central/a 74]"; got != want {
-		t.Errorf("within a priority: got %s, want %s", got, want)
+	want = []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 26}, {At: "eu-central/a", Percent: 74}}}}
+	if diff := cmp.Diff(want, prioritiesOf(Resolve(in))); diff != "" {
+		t.Errorf("within a priority (-want +got):\n%s", diff)
 	}
 }
 
@@ -229,7 +580,7 @@ func TestResolveEmptyInput(t *testing.T) {
 	} {
 		res := Resolve(in)
 		if !res.Empty() || len(res.Priorities) > 0 || len(Explain(res)) == 0 {
-			t.Errorf("got %s", ladder(res))
+			t.Errorf("got %s", formatPriorities(res))
 		}
 	}
 }

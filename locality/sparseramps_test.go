@@ -17,7 +17,10 @@ var rampedName = catalog.ServiceName{Namespace: "shop", Name: "ramped"}
 // randomBackends returns a copy of a list in which one cluster has changed, come or gone.
 func randomBackends(r *rand.Rand, list []catalog.Backend, service catalog.ServiceName) []catalog.Backend {
 	n := r.IntN(6)
-	b := catalog.Backend{Region: fmt.Sprint("r", n/2), Set: &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: fmt.Sprint("c", n), Service: service}}}
+	b := catalog.Backend{
+		Region: fmt.Sprint("r", n/2),
+		Set:    &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: fmt.Sprint("c", n), Service: service}},
+	}
 	for range 3 {
 		b.Set.Endpoints = append(b.Set.Endpoints, catalog.Endpoint{Zone: fmt.Sprint("z", r.IntN(3)), Weight: 1, Slot: uint8(1 + r.IntN(2))})
 	}
@@ -91,7 +94,10 @@ func randomRampInput(r *rand.Rand, in Input) Input {
 	case 10:
 		s.Breakers = nil
 		if r.IntN(3) == 0 {
-			s.Breakers = map[string]*catalog.BreakerDecision{"r0": {Breakers: []catalog.Breaker{{Locality: catalog.Locality{Region: "r1"}, State: catalog.BreakerOpen}}}}
+			s.Breakers = map[string]*catalog.BreakerDecision{"r0": {Breakers: []catalog.Breaker{{
+				Locality: catalog.Locality{Region: "r1"},
+				State:    catalog.BreakerOpen,
+			}}}}
 		}
 	case 11:
 		s.Backends = randomBackends(r, s.Backends, catalog.ServiceName(version.Service)) // as after a rollout

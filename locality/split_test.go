@@ -1,13 +1,15 @@
 package locality
 
 import (
-	"fmt"
-	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -61,7 +63,8 @@ func (in Input) config() *traffic.Config {
 func (in Input) split(cluster string, pairs ...any) Input {
 	s := traffic.Split{Port: 80, Cluster: cluster}
 	for i := 0; i < len(pairs); i += 2 {
-		s.Backends = append(s.Backends, traffic.Backend{Service: target(pairs[i].(string), "").Service, Cluster: cluster, Port: 80, Weight: uint32(pairs[i+1].(int))})
+		s.Backends = append(s.Backends, traffic.Backend{Service: target(pairs[i].(string), "").
+			Service, Cluster: cluster, Port: 80, Weight: uint32(pairs[i+1].(int))})
 	}
 	in.config().Splits = append(in.config().Splits, s)
 	return in
@@ -79,8 +82,8 @@ func (in Input) preferring(cluster string) Input {
 }
 
 // endpointShares sums the shares of the endpoints, from 0 to 1, by a key.
-func endpointShares(res Resolution, key func(*Locality, *Endpoint) string) map[string]float64 {
-	shares := map[string]float64{}
+func endpointShares[K comparable](res Resolution, key func(*Locality, *Endpoint) K) map[K]float64 {
+	shares := map[K]float64{}
 	for _, p := range res.Priorities {
 		for _, l := range p.Localities {
 			for _, e := range l.Endpoints {
@@ -100,27 +103,38 @@ func versionName(e *Endpoint) string {
 	return e.Version.Service.Name
 }
 
-// destinations writes the percentages of the traffic as "VERSION CLUSTER/ZONE 90, ...".
-func destinations(res Resolution) string {
-	shares := endpointShares(res, func(l *Locality, e *Endpoint) string { return versionName(e) + " " + e.Cluster + "/" + l.Zone })
-	var out []string
-	for _, key := range slices.Sorted(maps.Keys(shares)) {
-		out = append(out, fmt.Sprintf("%s %.0f", key, 100*shares[key]))
+// destination is the rounded percentage of all traffic that goes to one version in one cluster and zone.
+type destination struct {
+	Version, Cluster, Zone string
+	Percent                int
+}
+
+// destinations returns where a resolution sends traffic, ordered by version, cluster and zone.
+func destinations(res Resolution) (out []destination) {
+	shares := endpointShares(res, func(l *Locality, e *Endpoint) destination {
+		return destination{Version: versionName(e), Cluster: e.Cluster, Zone: l.Zone}
+	})
+	for to, share := range shares {
+		to.Percent = int(math.RoundToEven(100 * share))
+		out = append(out, to)
 	}
-	return strings.Join(out, ", ")
+	slices.SortFunc(out, func(a, b destination) int {
+		return slices.Compare([]string{a.Version, a.Cluster, a.Zone}, []string{b.Version, b.Cluster, b.Zone})
+	})
+	return out
 }
 
 type destinationCase struct {
 	name string
 	in   Input
-	want string
+	want []destination
 }
 
 func checkDestinations(t *testing.T, cases []destinationCase) {
 	for _, tt := range cases {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := destinations(Resolve(tt.in)); got != tt.want {
-				t.Errorf("got  %s\nwant %s", got, tt.want)
+			if diff := cmp.Diff(tt.want, destinations(Resolve(tt.in))); diff != "" {
+				t.Errorf("destinations (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -135,33 +149,119 @@ func canaryIn(clusters ...string) Input {
 func TestVersionsFailOverByParentPolicy(t *testing.T) {
 	both := func() Input { return canaryIn("eu-central/a h", "us-west/a h") }
 	checkDestinations(t, []destinationCase{
-		{"weights, not the numbers of endpoints, decide", both(), "checkout us-west-1/a 90, v2 us-west-1/a 10"},
-		{"the canary fails over alone", canaryIn("eu-central/a h", "us-west/a u"), "checkout us-west-1/a 90, v2 eu-central-1/a 10"},
-		{"the stable version fails over alone", world("eu-central/a h", "us-west/a u").version("v2", "us-west/a h").split("", "checkout", 90, "v2", 10),
-			"checkout eu-central-1/a 90, v2 us-west-1/a 10"},
-		{"an evacuation moves both", both().evacuate("us-west", 0), "checkout eu-central-1/a 90, v2 eu-central-1/a 10"},
-		{"a drill of the parent moves both", both().drill("d", "us-west service shop/checkout", 40),
-			"checkout eu-central-1/a 36, checkout us-west-1/a 54, v2 eu-central-1/a 4, v2 us-west-1/a 6"},
-		{"failoverRegions holds for the canary", canaryIn("eu-central/a h").policy(catalog.Policy{FailoverRegions: []string{"us-west"}}), "checkout us-west-1/a 100"},
-		{"a safety rule is evaluated for each version", world("asia-east/a h", "eu-central/a h", "us-west/a h").version("v2", "eu-central/a h", "us-west/a h").
-			split("", "checkout", 90, "v2", 10).policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).evacuate("us-west", 0),
-			"checkout eu-central-1/a 90, v2 us-west-1/a 10"},
+		{
+			name: "weights, not the numbers of endpoints, decide",
+			in:   both(),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
+			},
+		},
+		{
+			name: "the canary fails over alone",
+			in:   canaryIn("eu-central/a h", "us-west/a u"),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
+				{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 10},
+			},
+		},
+		{
+			name: "the stable version fails over alone",
+			in:   world("eu-central/a h", "us-west/a u").version("v2", "us-west/a h").split("", "checkout", 90, "v2", 10),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
+			},
+		},
+		{
+			name: "an evacuation moves both",
+			in:   both().evacuate("us-west", 0),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
+				{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 10},
+			},
+		},
+		{
+			name: "a drill of the parent moves both",
+			in:   both().drill("d", "us-west service shop/checkout", 40),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 36},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 54},
+				{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 4},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 6},
+			},
+		},
+		{
+			name: "failoverRegions holds for the canary",
+			in:   canaryIn("eu-central/a h").policy(catalog.Policy{FailoverRegions: []string{"us-west"}}),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "a safety rule is evaluated for each version",
+			in: world("asia-east/a h", "eu-central/a h", "us-west/a h").version("v2", "eu-central/a h", "us-west/a h").
+				split("", "checkout", 90, "v2", 10).policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}).evacuate("us-west", 0),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 90},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
+			},
+		},
 	})
 }
 
 func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 	checkDestinations(t, []destinationCase{
-		{"unhealthy", canaryIn("us-west/a uu"), "checkout us-west-1/a 100"},
-		{"not checked yet", canaryIn("us-west/a ?"), "checkout us-west-1/a 100"},
-		{"scaled to zero", canaryIn("us-west/a"), "checkout us-west-1/a 100"},
-		{"only in a region that is out", canaryIn("eu-central/a h").reach("eu-central", catalog.Out), "checkout us-west-1/a 100"},
-		{"only in an evacuated region", canaryIn("us-west/a h").evacuate("us-west", 0), "checkout eu-central-1/a 100"},
-		{"only in the scope of a partial drill", canaryIn("us-west/a h").drill("d", "us-west", 40),
-			"checkout eu-central-1/a 38, checkout us-west-1/a 56, v2 us-west-1/a 6"},
-		{"the stable version too", world("us-west/a uu").version("v2", "us-west/a h").split("", "checkout", 90, "v2", 10), "v2 us-west-1/a 100"},
-		{"the parent serves if no backend can", twoRegions().version("v2", "us-west/a u").split("", "checkout", 0, "v2", 1), "checkout us-west-1/a 100"},
-		{"in panic mode all keep their shares", world("us-west/a uu").version("v2", "us-west/a u").split("", "checkout", 90, "v2", 10),
-			"checkout us-west-1/a 90, v2 us-west-1/a 10"},
+		{
+			name: "unhealthy",
+			in:   canaryIn("us-west/a uu"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "not checked yet",
+			in:   canaryIn("us-west/a ?"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "scaled to zero",
+			in:   canaryIn("us-west/a"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "only in a region that is out",
+			in:   canaryIn("eu-central/a h").reach("eu-central", catalog.Out),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "only in an evacuated region",
+			in:   canaryIn("us-west/a h").evacuate("us-west", 0),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "only in the scope of a partial drill",
+			in:   canaryIn("us-west/a h").drill("d", "us-west", 40),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 38},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 56},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 6},
+			},
+		},
+		{
+			name: "the stable version too",
+			in:   world("us-west/a uu").version("v2", "us-west/a h").split("", "checkout", 90, "v2", 10),
+			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "the parent serves if no backend can",
+			in:   twoRegions().version("v2", "us-west/a u").split("", "checkout", 0, "v2", 1),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "in panic mode all keep their shares",
+			in:   world("us-west/a uu").version("v2", "us-west/a u").split("", "checkout", 90, "v2", 10),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
+			},
+		},
 	})
 }
 
@@ -172,9 +272,27 @@ func TestRolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
 	}
 	everywhere := func() Input { return step("eu-central/a h", "us-west/a h") }
 	checkDestinations(t, []destinationCase{
-		{"the step follows its clients", everywhere().evacuate("us-west", 0), "v1x eu-central-1/a 25, v2 eu-central-1/a 75"},
-		{"other clients do not adopt it", everywhere().from("eu-central").reach("eu-central", catalog.Out), "v1x us-west-1/a 100"},
-		{"a drill does not raise the canary's share", step("us-west/a h").drill("d", "us-west", 100), "v1x us-west-1/a 25, v2 eu-central-1/a 75"},
+		{
+			name: "the step follows its clients",
+			in:   everywhere().evacuate("us-west", 0),
+			want: []destination{
+				{Version: "v1x", Cluster: "eu-central-1", Zone: "a", Percent: 25},
+				{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 75},
+			},
+		},
+		{
+			name: "other clients do not adopt it",
+			in:   everywhere().from("eu-central").reach("eu-central", catalog.Out),
+			want: []destination{{Version: "v1x", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "a drill does not raise the canary's share",
+			in:   step("us-west/a h").drill("d", "us-west", 100),
+			want: []destination{
+				{Version: "v1x", Cluster: "us-west-1", Zone: "a", Percent: 25},
+				{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 75},
+			},
+		},
 	})
 }
 
@@ -189,17 +307,73 @@ func TestSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
 			split("us-west-1", "primary", 100-weight, "v2", weight)
 	}
 	checkDestinations(t, []destinationCase{
-		{"at rest", flagger("hhhh", "", 0), "checkout us-west-2/a 50, primary us-west-1/a 50"},
-		{"during a step", flagger("hhhh", "hhhhhh", 20), "checkout us-west-2/a 50, primary us-west-1/a 40, v2 us-west-1/b 10"},
-		{"the canary is not ready", flagger("hhhh", "u", 20), "checkout us-west-2/a 50, primary us-west-1/a 50"},
-		{"an evacuation takes the canary too", flagger("hhhh", "h", 20).evacuate("us-west", 0), "checkout eu-central-1/a 100"},
-		{"a drill of the cluster scales both", flagger("hhhh", "h", 20).drill("d", "us-west cluster us-west-1", 20),
-			"checkout us-west-2/a 60, primary us-west-1/a 32, v2 us-west-1/b 8"},
-		{"a drill of the canary's zone takes its share", flagger("hhhh", "h", 20).drill("d", "us-west/b", 100), "checkout us-west-2/a 50, primary us-west-1/a 50"},
-		{"a dead primary fails over, and not to the canary", alone("uu", "uu", "h", 10), "checkout eu-central-1/a 100"},
-		{"a dead parent does not matter once its backend has no weight", alone("uu", "uu", "h", 100), "v2 us-west-1/a 100"},
-		{"dead backends fail over, and not to the parent", alone("hh", "hh", "u", 100), "checkout eu-central-1/a 100"},
-		{"the canary is the last resort", alone("", "", "h", 10).reach("eu-central", catalog.Out), "v2 us-west-1/a 100"},
+		{
+			name: "at rest",
+			in:   flagger("hhhh", "", 0),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 50},
+				{Version: "primary", Cluster: "us-west-1", Zone: "a", Percent: 50},
+			},
+		},
+		{
+			name: "during a step",
+			in:   flagger("hhhh", "hhhhhh", 20),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 50},
+				{Version: "primary", Cluster: "us-west-1", Zone: "a", Percent: 40},
+				{Version: "v2", Cluster: "us-west-1", Zone: "b", Percent: 10},
+			},
+		},
+		{
+			name: "the canary is not ready",
+			in:   flagger("hhhh", "u", 20),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 50},
+				{Version: "primary", Cluster: "us-west-1", Zone: "a", Percent: 50},
+			},
+		},
+		{
+			name: "an evacuation takes the canary too",
+			in:   flagger("hhhh", "h", 20).evacuate("us-west", 0),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "a drill of the cluster scales both",
+			in:   flagger("hhhh", "h", 20).drill("d", "us-west cluster us-west-1", 20),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 60},
+				{Version: "primary", Cluster: "us-west-1", Zone: "a", Percent: 32},
+				{Version: "v2", Cluster: "us-west-1", Zone: "b", Percent: 8},
+			},
+		},
+		{
+			name: "a drill of the canary's zone takes its share",
+			in:   flagger("hhhh", "h", 20).drill("d", "us-west/b", 100),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 50},
+				{Version: "primary", Cluster: "us-west-1", Zone: "a", Percent: 50},
+			},
+		},
+		{
+			name: "a dead primary fails over, and not to the canary",
+			in:   alone("uu", "uu", "h", 10),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "a dead parent does not matter once its backend has no weight",
+			in:   alone("uu", "uu", "h", 100),
+			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "dead backends fail over, and not to the parent",
+			in:   alone("hh", "hh", "u", 100),
+			want: []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "the canary is the last resort",
+			in:   alone("", "", "h", 10).reach("eu-central", catalog.Out),
+			want: []destination{{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
 	})
 	for _, l := range Resolve(alone("huuu", "huuu", "h", 10)).Priorities[0].Localities {
 		for _, e := range l.Endpoints {
@@ -214,16 +388,25 @@ func TestBackendsWithTheSamePodsAreListedOnce(t *testing.T) {
 	// Names of equal length have the same addresses, as Argo's two Services have at rest.
 	res := Resolve(twoRegions().version("v1", "us-west/a hh").version("v2", "us-west/a h").split("", "v1", 80, "v2", 20))
 	shares := endpointShares(res, func(_ *Locality, e *Endpoint) string { return e.Address.String() })
-	got := fmt.Sprintf("%s %.2f %.2f", ladder(res), shares["10.2.0.0"], shares["10.2.0.1"])
-	if want := "100[us-west/a 100] 0.60 0.40"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+	want := []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}}
+	if diff := cmp.Diff(want, prioritiesOf(res)); diff != "" {
+		t.Errorf("priorities (-want +got):\n%s", diff)
+	}
+	wantShares := map[string]float64{"10.2.0.0": 0.6, "10.2.0.1": 0.4}
+	if diff := cmp.Diff(wantShares, shares, cmpopts.EquateApprox(0, 0.005)); diff != "" {
+		t.Errorf("shares by address (-want +got):\n%s", diff)
 	}
 }
 
 func TestStandbyPrioritiesKeepTheSplit(t *testing.T) {
 	res := Resolve(world("eu-central/a hh", "us-west/a h /b h").version("v2", "eu-central/a h", "us-west/a h").split("", "checkout", 90, "v2", 10))
-	if got, want := ladder(res), "100[us-west/a 90, us-west/a 10] 0[us-west/b 0] 0[eu-central/a 0, eu-central/a 0]"; got != want {
-		t.Fatalf("got %s, want %s", got, want)
+	want := []prioritySummary{
+		{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 90}, {At: "us-west/a", Percent: 10}}},
+		{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
+		{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}, {At: "eu-central/a", Percent: 0}}},
+	}
+	if diff := cmp.Diff(want, prioritiesOf(res)); diff != "" {
+		t.Fatalf("priorities (-want +got):\n%s", diff)
 	}
 	if far := res.Priorities[2].Localities; far[0].Configured != 900_000 || far[1].Configured != 100_000 || far[1].Version == nil {
 		t.Errorf("got weights %d and %d in eu-central, want 90 %% and 10 %%", far[0].Configured, far[1].Configured)
@@ -236,12 +419,16 @@ func TestBackendsOfARuleReplaceTheSplit(t *testing.T) {
 	admin.Backends[0].Set.Endpoints[0].Ports = map[string]uint16{"http": 9000}
 	in.Backends = []traffic.Backend{{Service: traffic.Name(admin.Name)}}
 	res := Resolve(in)
-	if got := destinations(res); got != "admin eu-central-1/a 100" || res.Priorities[0].Localities[0].Endpoints[0].Port != 9000 {
-		t.Errorf("got %s in %+v, want port 9000 of shop/admin", got, res.Priorities)
+	want := []destination{{Version: "admin", Cluster: "eu-central-1", Zone: "a", Percent: 100}}
+	if diff := cmp.Diff(want, destinations(res)); diff != "" {
+		t.Fatalf("destinations (-want +got):\n%s", diff)
+	}
+	if port := res.Priorities[0].Localities[0].Endpoints[0].Port; port != 9000 {
+		t.Errorf("got port %d, want port 9000 of shop/admin", port)
 	}
 	in.Backends[0].Port = 81
 	if res := Resolve(in); !res.Empty() {
-		t.Errorf("a backend without the port fell back to %s", destinations(res))
+		t.Errorf("a backend without the port fell back to %+v", destinations(res))
 	}
 }
 
@@ -260,29 +447,38 @@ func TestAddressesFollowOnlyASplitThatIsRightForEveryPort(t *testing.T) {
 		change(in.Service)
 		in.Port = 0
 		res := Resolve(in)
-		if follows := strings.Contains(destinations(res), "v2"); follows != (want == "") || !strings.Contains(res.Unsplit, want) {
-			t.Errorf("got %s with the reason %q, want the reason %q", destinations(res), res.Unsplit, want)
+		follows := slices.ContainsFunc(destinations(res), func(d destination) bool { return d.Version == "v2" })
+		if follows != (want == "") || !strings.Contains(res.Unsplit, want) {
+			t.Errorf("got %+v with the reason %q, want the reason %q", destinations(res), res.Unsplit, want)
 		}
 	}
 }
 
 func TestVersionsRampSeparately(t *testing.T) {
 	var ramps Ramps
-	step := func(in Input, after time.Duration) string {
+	step := func(in Input, after time.Duration) []destination {
 		in.Ramp, _ = ramps.Step(epoch.Add(after), in)
 		return destinations(Resolve(in))
 	}
-	const local = "checkout us-west-1/a 90, v2 us-west-1/a 10"
+	local := []destination{
+		{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
+		{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
+	}
 	step(twoRegions(), 0)
-	if got := step(canaryIn("eu-central/a h", "us-west/a h"), time.Second); got != local {
-		t.Errorf("a new version must not ramp, got %s", got)
+	if diff := cmp.Diff(local, step(canaryIn("eu-central/a h", "us-west/a h"), time.Second)); diff != "" {
+		t.Errorf("a new version must not ramp (-want +got):\n%s", diff)
 	}
 	step(canaryIn("eu-central/a h", "us-west/a u"), 2*time.Second)
-	if got, want := step(canaryIn("eu-central/a h", "us-west/a h"), 3*time.Second), "checkout us-west-1/a 90, v2 eu-central-1/a 9, v2 us-west-1/a 1"; got != want {
-		t.Errorf("got %s after the canary recovered, want %s", got, want)
+	ramping := []destination{
+		{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
+		{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 9},
+		{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 1},
 	}
-	if got := step(canaryIn("eu-central/a h", "us-west/a h"), time.Minute); got != local {
-		t.Errorf("got %s after the ramp", got)
+	if diff := cmp.Diff(ramping, step(canaryIn("eu-central/a h", "us-west/a h"), 3*time.Second)); diff != "" {
+		t.Errorf("after the canary has recovered (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff(local, step(canaryIn("eu-central/a h", "us-west/a h"), time.Minute)); diff != "" {
+		t.Errorf("after the ramp (-want +got):\n%s", diff)
 	}
 }
 
@@ -304,7 +500,8 @@ func TestSafetySeesTheVersions(t *testing.T) {
 		t.Errorf("the active version of a retired parent: got %+v", j)
 	}
 	small := func(change ...func(*catalog.DrillInForce)) Judgement {
-		return Safety(world(three...).version("v2", three[1:]...).split("", "checkout", 9, "v2", 1).policy(rule).drill("d", "us-west", 100, change...))
+		return Safety(world(three...).version("v2", three[1:]...).split("", "checkout", 9, "v2", 1).policy(rule).
+			drill("d", "us-west", 100, change...))
 	}
 	const broken = "1 region serving, the policy asks for 2 (backend shop/v2)"
 	if why, _ := small().SetAside("d"); why != "would leave "+broken {
@@ -322,22 +519,78 @@ func TestOwnClusterComesFirstIfThePolicyPrefersIt(t *testing.T) {
 	withoutPolicy := with("hh")
 	withoutPolicy.Cluster = "us-west-1"
 	checkDestinations(t, []destinationCase{
-		{"without the policy", withoutPolicy, "checkout us-west-1/a 50, checkout us-west-2/a 50"},
-		{"with it", with("hh").preferring("us-west-1"), "checkout us-west-1/a 100"},
-		{"the other cluster's clients", with("hh").preferring("us-west-2"), "checkout us-west-2/a 100"},
-		{"a client whose cluster is unknown", with("hh").preferring(""), "checkout us-west-1/a 50, checkout us-west-2/a 50"},
-		{"traffic spills over by health", with("hu").preferring("us-west-1"), "checkout us-west-1/a 70, checkout us-west-2/a 30"},
-		{"first to the cluster's other zones", with("u /b h").preferring("us-west-1"), "checkout us-west-1/b 100"},
-		{"a drill of the cluster applies", with("hh").preferring("us-west-1").drill("d", "us-west cluster us-west-1", 25), "checkout us-west-1/a 75, checkout us-west-2/a 25"},
-		{"weights of the region take precedence", with("hh").preferring("us-west-1").policy(catalog.Policy{Weights: weights("us-west", 1)}),
-			"checkout us-west-1/a 50, checkout us-west-2/a 50"},
-		{"it holds for each version", with("hh").preferring("us-west-2").version("v2", "us-west/a h").split("", "checkout", 90, "v2", 10),
-			"checkout us-west-2/a 90, v2 us-west-1/a 10"},
+		{
+			name: "without the policy",
+			in:   withoutPolicy,
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 50},
+			},
+		},
+		{
+			name: "with it",
+			in:   with("hh").preferring("us-west-1"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "the other cluster's clients",
+			in:   with("hh").preferring("us-west-2"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 100}},
+		},
+		{
+			name: "a client whose cluster is unknown",
+			in:   with("hh").preferring(""),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 50},
+			},
+		},
+		{
+			name: "traffic spills over by health",
+			in:   with("hu").preferring("us-west-1"),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 70},
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 30},
+			},
+		},
+		{
+			name: "first to the cluster's other zones",
+			in:   with("u /b h").preferring("us-west-1"),
+			want: []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "b", Percent: 100}},
+		},
+		{
+			name: "a drill of the cluster applies",
+			in:   with("hh").preferring("us-west-1").drill("d", "us-west cluster us-west-1", 25),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 75},
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 25},
+			},
+		},
+		{
+			name: "weights of the region take precedence",
+			in:   with("hh").preferring("us-west-1").policy(catalog.Policy{Weights: weights("us-west", 1)}),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 50},
+			},
+		},
+		{
+			name: "it holds for each version",
+			in:   with("hh").preferring("us-west-2").version("v2", "us-west/a h").split("", "checkout", 90, "v2", 10),
+			want: []destination{
+				{Version: "checkout", Cluster: "us-west-2", Zone: "a", Percent: 90},
+				{Version: "v2", Cluster: "us-west-1", Zone: "a", Percent: 10},
+			},
+		},
 	})
 }
 
 func BenchmarkResolveWithASplit(b *testing.B) {
-	clusters := []string{"asia-east/a " + healthLetters(10, 0, 10), "eu-central/a " + healthLetters(10, 0, 10), "us-west/a " + healthLetters(10, 0, 10)}
+	clusters := []string{
+		"asia-east/a " + healthLetters(10, 0, 10),
+		"eu-central/a " + healthLetters(10, 0, 10),
+		"us-west/a " + healthLetters(10, 0, 10),
+	}
 	for name, in := range map[string]Input{
 		"without": world(clusters...),
 		"with":    world(clusters...).version("v2", clusters...).split("", "checkout", 90, "v2", 10),

@@ -105,7 +105,7 @@ func TestSplitsAndBreakersNeverEmptyAService(t *testing.T) {
 		checkMerged(t, in, res)
 		Safety(in)
 		if res.Empty() && !before.Empty() || !res.ready() && before.ready() {
-			t.Errorf("got %s, and %s without splits and breakers", ladder(res), ladder(before))
+			t.Errorf("got %s, and %s without splits and breakers", formatPriorities(res), formatPriorities(before))
 		}
 	})
 }
@@ -117,7 +117,7 @@ func checkMerged(t *rapid.T, in Input, res Resolution) {
 	for _, p := range res.Priorities {
 		load += p.Load
 		if len(p.Localities) == 0 {
-			t.Errorf("a priority is empty: %s", ladder(res))
+			t.Errorf("a priority is empty: %s", formatPriorities(res))
 		}
 		for _, l := range p.Localities {
 			share += l.Weight
@@ -137,9 +137,9 @@ func checkMerged(t *rapid.T, in Input, res Resolution) {
 		}
 	}
 	if len(res.Priorities) > 0 && load != 100 || !res.Empty() && share != Unit {
-		t.Errorf("loads sum to %d and shares to %d: %s", load, share, ladder(res))
+		t.Errorf("loads sum to %d and shares to %d: %s", load, share, formatPriorities(res))
 	}
 	if again := Resolve(in); !reflect.DeepEqual(res, again) || !reflect.DeepEqual(Explain(res), Explain(again)) {
-		t.Errorf("resolved again: %s, was %s", ladder(again), ladder(res))
+		t.Errorf("resolved again: %s, was %s", formatPriorities(again), formatPriorities(res))
 	}
 }

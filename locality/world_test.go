@@ -158,41 +158,6 @@ func healthLetters(n, d, total int) string {
 	return strings.Repeat("h", n) + strings.Repeat("d", d) + strings.Repeat("u", total-n-d)
 }
 
-// ladder writes a resolution in short: one priority after the other, its load
-// and, in brackets, its localities with their share in percent; "!" is panic and
-// "~" stale.
-func ladder(res Resolution) string {
-	var out []string
-	for _, p := range res.Priorities {
-		var in []string
-		for _, l := range p.Localities {
-			stale := ""
-			if l.Stale {
-				stale = "~"
-			}
-			in = append(in, fmt.Sprintf("%s%s %.0f", stale, l, float64(l.Weight)/10_000))
-		}
-		mark := ""
-		if p.Panic {
-			mark = "!"
-		}
-		out = append(out, fmt.Sprintf("%d%s[%s]", p.Load, mark, strings.Join(in, ", ")))
-	}
-	return strings.Join(out, " ")
-}
-
-func list(omissions []Omission) string {
-	var out []string
-	for _, o := range omissions {
-		s := o.String() + " " + o.Cause.String()
-		if o.Rule != "" {
-			s += ": " + o.Rule
-		}
-		out = append(out, s)
-	}
-	return strings.Join(out, ", ")
-}
-
 func weights(kv ...any) map[string]uint32 {
 	m := make(map[string]uint32)
 	for i := 0; i < len(kv); i += 2 {

@@ -24,7 +24,12 @@ func drillAt(looks int) *pb.DrillInfo {
 	}
 	if looks > 0 {
 		d.State, d.Phase, d.Begun, d.SharePercent, d.Elapsed, d.Remaining = "running", "hold", at(1), 100, lasting(20*time.Second), lasting(40*time.Second)
-		d.Ballots[0] = &pb.DrillBallot{Region: "eu-central", Vote: "granted", Acks: []*pb.DrillAck{{Phase: "hold", At: at(2)}}, Extended: lasting(30 * time.Second)}
+		d.Ballots[0] = &pb.DrillBallot{
+			Region:   "eu-central",
+			Vote:     "granted",
+			Acks:     []*pb.DrillAck{{Phase: "hold", At: at(2)}},
+			Extended: lasting(30 * time.Second),
+		}
 		d.Ignored = "for 1 service(s), of which it would leave nothing that may serve: shop/ledger"
 	}
 	if looks > 1 {
@@ -43,12 +48,26 @@ func (f *fakeAgent) PlanDrill(_ context.Context, r *pb.PlanDrillRequest) (*pb.Pl
 		Kind: d.Kind, Scope: d.Scope, Services: 3, Concerned: 3, Load: load, Assumptions: []string{"all is well"},
 		Groups: []drill.Group{
 			{Services: []string{"shop/checkout", "shop/search"}, Count: 2, Load: load, Clients: []drill.Client{
-				{Region: "eu-central", Load: []drill.Load{{Place: "eu-central", Before: 1_000_000, After: 1_000_000}}}, {Region: "us-west", Load: load, Stale: true}}},
-			{Services: []string{"shop/ledger"}, Count: 1, SetAside: true, Load: load[:1], Clients: []drill.Client{{Region: "us-west", Load: load[:1]}}},
+				{Region: "eu-central", Load: []drill.Load{{Place: "eu-central", Before: 1_000_000, After: 1_000_000}}},
+				{Region: "us-west", Load: load, Stale: true}}},
+			{
+				Services: []string{"shop/ledger"},
+				Count:    1,
+				SetAside: true,
+				Load:     load[:1],
+				Clients:  []drill.Client{{Region: "us-west", Load: load[:1]}},
+			},
 		},
 	}
 	if !f.healthy {
-		p.Findings = []drill.Finding{{Code: drill.NothingLeft, Severity: drill.Blocks, Subject: "service shop/ledger", Count: 1, Found: "nothing would be left", Do: "serve it elsewhere"}}
+		p.Findings = []drill.Finding{{
+			Code:     drill.NothingLeft,
+			Severity: drill.Blocks,
+			Subject:  "service shop/ledger",
+			Count:    1,
+			Found:    "nothing would be left",
+			Do:       "serve it elsewhere",
+		}}
 	}
 	b, err := json.Marshal(p)
 	return &pb.PlanDrillResponse{Plan: b, Unsafe: p.Unsafe()}, err
@@ -92,7 +111,10 @@ func (f *fakeAgent) ReportDrill(_ context.Context, r *pb.ReportDrillRequest) (*p
 	}
 	report := []byte("the report as " + r.GetFormat() + "\n")
 	if r.GetFormat() == "json" {
-		made := drill.Report{Regions: []drill.RegionReport{{Region: "eu-central", Samples: &catalog.DrillSamples{}}, {Region: "us-west", Samples: &catalog.DrillSamples{}}}}
+		made := drill.Report{Regions: []drill.RegionReport{
+			{Region: "eu-central", Samples: &catalog.DrillSamples{}},
+			{Region: "us-west", Samples: &catalog.DrillSamples{}},
+		}}
 		if f.reports++; f.reports < 3 && f.slow || f.unasked {
 			verdict = "unproven"
 		}
@@ -125,7 +147,14 @@ func (f *fakeAgent) DeleteGate(context.Context, *pb.DeleteGateRequest) (*pb.Dele
 
 func (f *fakeAgent) ListGates(context.Context, *pb.ListGatesRequest) (*pb.ListGatesResponse, error) {
 	return &pb.ListGatesResponse{Gates: []*pb.GateInfo{
-		{Name: "till", Operators: []string{"ada", "bo"}, Open: true, OpenUntil: at(9), OpenedBy: "spiffe://acme.example/operator/ada", Policies: []string{"shop/checkout"}},
+		{
+			Name:      "till",
+			Operators: []string{"ada", "bo"},
+			Open:      true,
+			OpenUntil: at(9),
+			OpenedBy:  "spiffe://acme.example/operator/ada",
+			Policies:  []string{"shop/checkout"},
+		},
 		{Name: "vault", Missing: true, Policies: []string{"default"}},
 	}}, nil
 }
@@ -141,7 +170,15 @@ const scheduleOfTest = `{"region":"eu-central","days":["tue"],"at":["10:00"],"ki
 
 func (f *fakeAgent) ListSchedules(context.Context, *pb.ListSchedulesRequest) (*pb.ListSchedulesResponse, error) {
 	return &pb.ListSchedulesResponse{Schedules: []*pb.ScheduleInfo{
-		{Name: "tuesdays", Spec: []byte(scheduleOfTest), Scope: "us-west", Region: "eu-central", Next: at(10), LastDrill: "tuesdays-20260101T1000", LastOutcome: "aborted"},
+		{
+			Name:        "tuesdays",
+			Spec:        []byte(scheduleOfTest),
+			Scope:       "us-west",
+			Region:      "eu-central",
+			Next:        at(10),
+			LastDrill:   "tuesdays-20260101T1000",
+			LastOutcome: "aborted",
+		},
 		{Name: "paused", Scope: "us-west/a", Region: "us-west", Suspended: true},
 	}}, nil
 }

@@ -76,35 +76,84 @@ func (f *fakeAgent) Status(context.Context, *pb.StatusRequest) (*pb.StatusRespon
 		Certificate: &pb.CertificateStatus{Id: "spiffe://acme.example/federator/us-west/us-west-0", NotAfter: at(12)},
 		Regions: []*pb.RegionStatus{
 			{Name: "us-west", Own: true, Authority: true, Epoch: 1, Seq: 7, Reach: "reachable", Freshness: "own", Replicas: 3, ReplicasAlive: 3, Leader: "us-west-0"},
-			{Name: "eu-central", Epoch: 2, Seq: 9, Reach: "control-plane-lost", Freshness: "stale", DataAge: lasting(12 * time.Second), Lag: 3, Replicas: 3, Rtt: lasting(80 * time.Millisecond), Evacuated: true, StreamError: "connection refused"},
+			{
+				Name:        "eu-central",
+				Epoch:       2,
+				Seq:         9,
+				Reach:       "control-plane-lost",
+				Freshness:   "stale",
+				DataAge:     lasting(12 * time.Second),
+				Lag:         3,
+				Replicas:    3,
+				Rtt:         lasting(80 * time.Millisecond),
+				Evacuated:   true,
+				StreamError: "connection refused",
+			},
 		},
-		Clusters:    []*pb.ClusterStatus{{Name: "west-1", Region: "us-west", HealthOwner: "us-west-1", SourceError: "3 mistake(s) in the services file; it was not taken:\n  line 3: bad\n  line 5: worse\n  line 9: worst", StaleSince: at(1), Services: 2, Endpoints: 6, Unhealthy: 1, Refused: 1}},
+		Clusters: []*pb.ClusterStatus{{
+			Name:        "west-1",
+			Region:      "us-west",
+			HealthOwner: "us-west-1",
+			SourceError: "3 mistake(s) in the services file; it was not taken:\n  line 3: bad\n  line 5: worse\n  line 9: worst",
+			StaleSince:  at(1),
+			Services:    2,
+			Endpoints:   6,
+			Unhealthy:   1,
+			Refused:     1,
+		}},
 		Evacuations: []*pb.EvacuationInfo{evacuated("eu-central")}, Drills: []*pb.DrillInfo{drillAt(1)},
-		Imports: &pb.ImportsStatus{Holder: "us-west-1", UnansweredSince: at(2), Foreign: []string{"Service shop/derived-x"}, Contested: []string{"ServiceImport shop/checkout"}},
+		Imports: &pb.ImportsStatus{
+			Holder:          "us-west-1",
+			UnansweredSince: at(2),
+			Foreign:         []string{"Service shop/derived-x"},
+			Contested:       []string{"ServiceImport shop/checkout"},
+		},
 	}, nil
 }
 
 func evacuated(region string) *pb.EvacuationInfo {
-	return &pb.EvacuationInfo{Region: region, Started: at(1), Until: at(2), Remaining: lasting(30 * time.Minute), Reason: "power", Meta: &pb.ObjectMeta{Actor: "uid:0@us-west-0"}}
+	return &pb.EvacuationInfo{
+		Region:    region,
+		Started:   at(1),
+		Until:     at(2),
+		Remaining: lasting(30 * time.Minute),
+		Reason:    "power",
+		Meta:      &pb.ObjectMeta{Actor: "uid:0@us-west-0"},
+	}
 }
 
 func (f *fakeAgent) Check(context.Context, *pb.CheckRequest) (*pb.CheckResponse, error) {
 	r := &pb.CheckResponse{Checked: []string{"clocks", "disks"}}
 	if !f.healthy {
-		r.Problems = []*pb.Problem{{Severity: "error", Code: "clock-skew", Check: "clocks", Subject: "region eu-central", Expected: "at most 5m", Found: "1h3m ahead", Action: "set its clock", Since: at(3)}}
+		r.Problems = []*pb.Problem{{
+			Severity: "error",
+			Code:     "clock-skew",
+			Check:    "clocks",
+			Subject:  "region eu-central",
+			Expected: "at most 5m",
+			Found:    "1h3m ahead",
+			Action:   "set its clock",
+			Since:    at(3),
+		}}
 	}
 	return r, nil
 }
 
 func (f *fakeAgent) Members(_ context.Context, r *pb.MembersRequest) (*pb.MembersResponse, error) {
-	return &pb.MembersResponse{Members: []*pb.Member{{Replica: west(), Role: "leader", State: "alive", Self: true}, {Replica: &pb.Replica{Region: r.GetRegion(), Name: "other"}, State: "dead", Rtt: lasting(80 * time.Millisecond)}}}, nil
+	return &pb.MembersResponse{Members: []*pb.Member{
+		{Replica: west(), Role: "leader", State: "alive", Self: true},
+		{Replica: &pb.Replica{Region: r.GetRegion(), Name: "other"}, State: "dead", Rtt: lasting(80 * time.Millisecond)},
+	}}, nil
 }
 
 func (f *fakeAgent) Services(context.Context, *pb.ServicesRequest) (*pb.ServicesResponse, error) {
 	return &pb.ServicesResponse{Services: []*pb.ServiceSummary{{
 		Name: "shop/checkout", Ports: []*pb.ServicePort{{Name: "http", Protocol: "TCP", Number: 80}, {Protocol: "UDP", Number: 53}},
-		Backends: []*pb.BackendSummary{{Region: "us-west", Cluster: "west-1", Endpoints: 3, Healthy: 2}, {Region: "eu-central", Cluster: "central-1", Endpoints: 3, Healthy: 3, Stale: true}},
-		Healthy:  5, Endpoints: 6, Conflicts: []string{"port http differs"},
+		Backends: []*pb.BackendSummary{
+			{Region: "us-west", Cluster: "west-1", Endpoints: 3, Healthy: 2},
+			{Region: "eu-central", Cluster: "central-1", Endpoints: 3, Healthy: 3, Stale: true},
+		},
+		Healthy: 5, Endpoints: 6, Conflicts: []string{"port http differs"},
 	}, {Name: "shop/ledger", Headless: true, Policy: "default"}}}, nil
 }
 
@@ -117,17 +166,30 @@ func (f *fakeAgent) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.En
 
 func (f *fakeAgent) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
 	return &pb.ResolveResponse{
-		Service: r.GetService(), From: r.GetFrom(), Drill: "d1 takes 25 % of the traffic of us-west", Panic: true, Stale: true, DnsAnswers: []string{"10.1.0.1"},
+		Service: r.GetService(), From: r.GetFrom(), Drill: "d1 takes 25 % of the traffic of us-west", Panic: true, Stale: true,
+		DnsAnswers: []string{"10.1.0.1"},
 		Priorities: []*pb.ResolvedPriority{{LoadPercent: 100, Reason: "same region", Localities: []*pb.ResolvedLocality{{
 			Region: "us-west", Zone: "a", ShareBp: 6667, Reason: "weight 2 of 3",
-			Endpoints: []*pb.ResolvedEndpoint{{Address: "10.1.0.1", Health: "healthy", Serves: true}, {Address: "10.1.0.2", Health: "unhealthy", Reason: "unhealthy"}},
+			Endpoints: []*pb.ResolvedEndpoint{
+				{Address: "10.1.0.1", Health: "healthy", Serves: true},
+				{Address: "10.1.0.2", Health: "unhealthy", Reason: "unhealthy"},
+			},
 		}}}},
-		Omissions: []*pb.Omission{{Subject: "region eu-central", Reason: "evacuated"}}, Explanation: []string{"eu-central is evacuated."}, Remarks: []string{"the name asks for region us-west only"},
+		Omissions:   []*pb.Omission{{Subject: "region eu-central", Reason: "evacuated"}},
+		Explanation: []string{"eu-central is evacuated."}, Remarks: []string{"the name asks for region us-west only"},
 	}, nil
 }
 
 func (f *fakeAgent) ListAudit(context.Context, *pb.ListAuditRequest) (*pb.ListAuditResponse, error) {
-	return &pb.ListAuditResponse{Entries: []*pb.AuditEntry{{Time: at(5), Actor: "uid:0@us-west-0", Origin: "socket", Replica: "us-west-0", Action: "evacuate", Subject: "eu-central", Detail: "for 1h"}}}, nil
+	return &pb.ListAuditResponse{Entries: []*pb.AuditEntry{{
+		Time:    at(5),
+		Actor:   "uid:0@us-west-0",
+		Origin:  "socket",
+		Replica: "us-west-0",
+		Action:  "evacuate",
+		Subject: "eu-central",
+		Detail:  "for 1h",
+	}}}, nil
 }
 
 func (f *fakeAgent) ApplyPolicy(_ context.Context, r *pb.ApplyPolicyRequest) (*pb.ApplyPolicyResponse, error) {
@@ -167,7 +229,19 @@ func (f *fakeAgent) CreateToken(_ context.Context, r *pb.CreateTokenRequest) (*p
 }
 
 func (f *fakeAgent) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.ListTokensResponse, error) {
-	return &pb.ListTokensResponse{Tokens: []*pb.TokenInfo{{Id: "1", State: "used", Expires: at(6), Created: at(5), CreatedBy: "uid:0", Region: "us-west", Cluster: "west-1", UsedBy: "us-west/us-west-1"}, {Id: "2", State: "unused"}}}, nil
+	return &pb.ListTokensResponse{Tokens: []*pb.TokenInfo{
+		{
+			Id:        "1",
+			State:     "used",
+			Expires:   at(6),
+			Created:   at(5),
+			CreatedBy: "uid:0",
+			Region:    "us-west",
+			Cluster:   "west-1",
+			UsedBy:    "us-west/us-west-1",
+		},
+		{Id: "2", State: "unused"},
+	}}, nil
 }
 
 func (f *fakeAgent) Leave(_ context.Context, r *pb.LeaveRequest) (*pb.LeaveResponse, error) {
@@ -175,7 +249,11 @@ func (f *fakeAgent) Leave(_ context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 }
 
 func (f *fakeAgent) KeyringStatus(context.Context, *pb.KeyringStatusRequest) (*pb.KeyringStatusResponse, error) {
-	return &pb.KeyringStatusResponse{Version: 2, Keys: []*pb.KeyInfo{{Fingerprint: "0a1b2c3d", Primary: true, Created: at(7)}}, WaitingFor: []string{"asia-east"}}, nil
+	return &pb.KeyringStatusResponse{
+		Version:    2,
+		Keys:       []*pb.KeyInfo{{Fingerprint: "0a1b2c3d", Primary: true, Created: at(7)}},
+		WaitingFor: []string{"asia-east"},
+	}, nil
 }
 
 func (f *fakeAgent) Backup(_ *pb.BackupRequest, out grpc.ServerStreamingServer[pb.BackupResponse]) error {
@@ -193,5 +271,11 @@ func (f *fakeAgent) Backup(_ *pb.BackupRequest, out grpc.ServerStreamingServer[p
 }
 
 func (a *fakeAgent) GetTrust(context.Context, *pb.GetTrustRequest) (*pb.GetTrustResponse, error) {
-	return &pb.GetTrustResponse{TrustDomain: "acme.example", Region: "us-west", Cluster: "west-1", Pins: []string{"aa", "bb"}, Roots: [][]byte{{1}}}, nil
+	return &pb.GetTrustResponse{
+		TrustDomain: "acme.example",
+		Region:      "us-west",
+		Cluster:     "west-1",
+		Pins:        []string{"aa", "bb"},
+		Roots:       [][]byte{{1}},
+	}, nil
 }

@@ -45,7 +45,7 @@ func TestAgentSurvivesClosedLogPipe(t *testing.T) {
 		t.Error(err)
 	}
 	if err := agent.Wait(); err != nil {
-		t.Errorf("expected the agent to end as it was told to, found %v", err)
+		t.Errorf("expected a clean exit after SIGTERM, found %v", err)
 	}
 }
 

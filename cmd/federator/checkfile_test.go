@@ -15,13 +15,33 @@ import (
 func TestCheckFileNeedsNoAgent(t *testing.T) {
 	const policy = "kind: Policy\nname: default\nspec: {safety: {minRegions: \"1\"}}\n"
 	for _, tt := range []struct{ command, file, want string }{
-		{"services check", "services:\n- name: shop/a\n  ports: [{port: 80, protocol: tcp}]\n  endpoints: [{address: 10.0.0.1}]\n", "valid: 1 services, 1 endpoints"},
-		{"services check", "services:\n- name: shop/a\n  ports: [{port: 80}]\n  endpoints: [{address: 127.0.0.1}]\n", "warning: service shop/a: endpoint 127.0.0.1"},
-		{"services check", "clients: []\n", "warning: there is no"},
-		{"services check", "services:\n- name: shop/a\n  ports: [{port: 80}]\n  check: {https: {headers: {Authorization: Bearer x}}}\n", "warning: service shop/a: the header Authorization"},
-		{"policy check", policy, "valid: 1 policies"},
-		{"export-rule check", "kind: ExportRule\nname: a\nspec: {services: [shop/*], clusters: []}\n", "valid: 1 export rules"},
-		{"drill schedule check", "kind: DrillSchedule\nname: a\nspec: {at: [\"10:00\"], kind: evacuate, scope: {region: us-west}, shape: {hold: 10m}}\n", "valid: 1 schedules"},
+		{
+			command: "services check",
+			file:    "services:\n- name: shop/a\n  ports: [{port: 80, protocol: tcp}]\n  endpoints: [{address: 10.0.0.1}]\n",
+			want:    "valid: 1 services, 1 endpoints",
+		},
+		{
+			command: "services check",
+			file:    "services:\n- name: shop/a\n  ports: [{port: 80}]\n  endpoints: [{address: 127.0.0.1}]\n",
+			want:    "warning: service shop/a: endpoint 127.0.0.1",
+		},
+		{command: "services check", file: "clients: []\n", want: "warning: there is no"},
+		{
+			command: "services check",
+			file:    "services:\n- name: shop/a\n  ports: [{port: 80}]\n  check: {https: {headers: {Authorization: Bearer x}}}\n",
+			want:    "warning: service shop/a: the header Authorization",
+		},
+		{command: "policy check", file: policy, want: "valid: 1 policies"},
+		{
+			command: "export-rule check",
+			file:    "kind: ExportRule\nname: a\nspec: {services: [shop/*], clusters: []}\n",
+			want:    "valid: 1 export rules",
+		},
+		{
+			command: "drill schedule check",
+			file:    "kind: DrillSchedule\nname: a\nspec: {at: [\"10:00\"], kind: evacuate, scope: {region: us-west}, shape: {hold: 10m}}\n",
+			want:    "valid: 1 schedules",
+		},
 	} {
 		args := append(strings.Fields(tt.command), "-f", "-")
 		if out, errOut, code := runCLI(t, tt.file, args...); code != exitOK || !strings.Contains(out, tt.want) {
@@ -33,7 +53,8 @@ func TestCheckFileNeedsNoAgent(t *testing.T) {
 		}
 		args = append(strings.Fields(tt.command), "--file", path)
 		out, errOut, code := runCLI(t, "", args...)
-		if code != exitUsage || out != "" || !strings.Contains(errOut, path) || !strings.Contains(errOut, "line 3: bogus") || !strings.Contains(errOut, "line 5: other") {
+		if code != exitUsage || out != "" || !strings.Contains(errOut, path) || !strings.Contains(errOut, "line 3: bogus") ||
+			!strings.Contains(errOut, "line 5: other") {
 			t.Errorf("%s of a bad file: exit code %d, expected 2 and both lines\n%s%s", tt.command, code, out, errOut)
 		}
 	}
@@ -74,7 +95,8 @@ func TestServicesCheckWarnsOfAHugeServiceInAFewLines(t *testing.T) {
 	document := `{"services": [{"name": "shop\/big", "ports": [{"port": 80}], "endpoints": [` + strings.Join(endpoints, ", ") + `]}]}`
 	out, errOut, code := runCLI(t, document, "services", "check", "-f", "-")
 	out += errOut
-	if code != exitOK || !strings.Contains(out, "shop/big has 10001 endpoints and will not be published") || !strings.Contains(out, "9991 more") || strings.Count(out, "\n") > 15 {
+	if code != exitOK || !strings.Contains(out, "shop/big has 10001 endpoints and will not be published") ||
+		!strings.Contains(out, "9991 more") || strings.Count(out, "\n") > 15 {
 		t.Errorf("found the exit code %d and\n%.2000s", code, out)
 	}
 }

@@ -116,31 +116,41 @@ func TestExitCodes(t *testing.T) {
 		code            int
 		want            string
 	}{
-		{"check", well, exitOK, ""},
-		{"endpoints a/b", sick, exitFailed, "federator: no service a/b; see federator services\n"},
-		{"token revoke 1", sick, exitFailed, "runs another version"},
-		{"bogus", sick, exitUsage, `unknown command "bogus"`},
-		{"token bogus", sick, exitUsage, `unknown command "bogus"`},
-		{"endpoints", sick, exitUsage, "accepts 1 arg(s), received 0; see federator endpoints --help"},
-		{"status --bogus", sick, exitUsage, "unknown flag: --bogus; see federator status --help"},
-		{"status -o xml", sick, exitUsage, "expected text, json or yaml"},
-		{"evacuate", well, exitOK, ""},
-		{"evacuate us-west", well, exitUsage, "--for is missing"},
-		{"evacuate us-west --for 25h", well, exitUsage, "an evacuation lasts 1s to 24h"},
-		{"evacuate --stop", well, exitUsage, "REGION is missing"},
-		{"evacuate us-west --stop --for 1m", well, exitUsage, "exclude each other"},
-		{"evacuate us-west --stop --force", well, exitUsage, "exclude each other"},
-		{"evacuate --force", well, exitUsage, "REGION is missing"},
-		{"policy apply", sick, exitUsage, "--file is missing"},
-		{"status --address x:1", sick, exitUsage, "--address needs --identity"},
-		{"status --identity x", sick, exitUsage, "--identity needs --address"},
-		{"status --address x:1 --identity /nowhere", sick, exitFailed, "holds no operator's certificate"},
-		{"join", well, exitUsage, "accepts 1 arg"},
-		{"join x", well, exitUsage, "--region is missing"},
-		{"init", well, exitUsage, "--trust-domain is missing"},
-		{"agent --data-dir x --zone-name A_B --log-level loud", well, exitUsage, "log.level"},
-		{"check", sick, exitProblems, ""},
-		{"status", missingSocket, exitUnreachable, "no agent answers on socket"},
+		{command: "check", socket: well, code: exitOK, want: ""},
+		{command: "endpoints a/b", socket: sick, code: exitFailed, want: "federator: no service a/b; see federator services\n"},
+		{command: "token revoke 1", socket: sick, code: exitFailed, want: "runs another version"},
+		{command: "bogus", socket: sick, code: exitUsage, want: `unknown command "bogus"`},
+		{command: "token bogus", socket: sick, code: exitUsage, want: `unknown command "bogus"`},
+		{
+			command: "endpoints",
+			socket:  sick,
+			code:    exitUsage,
+			want:    "accepts 1 arg(s), received 0; see federator endpoints --help",
+		},
+		{command: "status --bogus", socket: sick, code: exitUsage, want: "unknown flag: --bogus; see federator status --help"},
+		{command: "status -o xml", socket: sick, code: exitUsage, want: "expected text, json or yaml"},
+		{command: "evacuate", socket: well, code: exitOK, want: ""},
+		{command: "evacuate us-west", socket: well, code: exitUsage, want: "--for is missing"},
+		{command: "evacuate us-west --for 25h", socket: well, code: exitUsage, want: "an evacuation lasts 1s to 24h"},
+		{command: "evacuate --stop", socket: well, code: exitUsage, want: "REGION is missing"},
+		{command: "evacuate us-west --stop --for 1m", socket: well, code: exitUsage, want: "exclude each other"},
+		{command: "evacuate us-west --stop --force", socket: well, code: exitUsage, want: "exclude each other"},
+		{command: "evacuate --force", socket: well, code: exitUsage, want: "REGION is missing"},
+		{command: "policy apply", socket: sick, code: exitUsage, want: "--file is missing"},
+		{command: "status --address x:1", socket: sick, code: exitUsage, want: "--address needs --identity"},
+		{command: "status --identity x", socket: sick, code: exitUsage, want: "--identity needs --address"},
+		{
+			command: "status --address x:1 --identity /nowhere",
+			socket:  sick,
+			code:    exitFailed,
+			want:    "holds no operator's certificate",
+		},
+		{command: "join", socket: well, code: exitUsage, want: "accepts 1 arg"},
+		{command: "join x", socket: well, code: exitUsage, want: "--region is missing"},
+		{command: "init", socket: well, code: exitUsage, want: "--trust-domain is missing"},
+		{command: "agent --data-dir x --zone-name A_B --log-level loud", socket: well, code: exitUsage, want: "log.level"},
+		{command: "check", socket: sick, code: exitProblems, want: ""},
+		{command: "status", socket: missingSocket, code: exitUnreachable, want: "no agent answers on socket"},
 	}
 	for _, tc := range tests {
 		t.Run(tc.command, func(t *testing.T) {
@@ -177,7 +187,8 @@ func TestPolicyApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
 
 func TestPolicyApplyWithInvalidFileChangesNothing(t *testing.T) {
 	agent := &fakeAgent{}
-	_, errOut, code := runCLI(t, policies+"---\nkind: Policy\nname: x/y\nspec: {bogus: 1}\n", "policy", "apply", "-f", "-", "--socket", serve(t, agent))
+	_, errOut, code := runCLI(t, policies+"---\nkind: Policy\nname: x/y\nspec: {bogus: 1}\n", "policy", "apply", "-f", "-",
+		"--socket", serve(t, agent))
 	if code != exitFailed || !strings.Contains(errOut, "bogus") || len(agent.applied) != 0 {
 		t.Errorf("exit code %d, stderr %q, applied %v", code, errOut, agent.applied)
 	}
@@ -193,7 +204,8 @@ func TestFileErrorFromAgentIsNotAUsageError(t *testing.T) {
 
 func TestBackupIsKeptOnlyIfItIsComplete(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "backup")
-	if _, errOut, code := runCLI(t, "", "backup", path, "--socket", serve(t, &fakeAgent{cut: true})); code != exitFailed || !strings.Contains(errOut, "cut short") {
+	if _, errOut, code := runCLI(t, "", "backup", path, "--socket", serve(t, &fakeAgent{cut: true})); code != exitFailed ||
+		!strings.Contains(errOut, "cut short") {
 		t.Errorf("exit code %d, stderr %q", code, errOut)
 	}
 	if _, err := os.Stat(path); !os.IsNotExist(err) {

@@ -54,7 +54,11 @@ func TestClusterAndMachineFlagValidation(t *testing.T) {
 		{"install --context us-west --expose somehow", exitUsage, "loadbalancer"},
 		{"install --context us-west --trust-domain Acme_Corp --recovery-key-file f", exitUsage, "--trust-domain: "},
 		{"install --context us-west --trust-domain acme.example --recovery-recipient age1", exitUsage, "--recovery-recipient: "},
-		{"install --context us-west --replicas 0", exitUsage, "kubectl --context us-west -n federator-system scale statefulset federator --replicas=0"},
+		{
+			"install --context us-west --replicas 0",
+			exitUsage,
+			"kubectl --context us-west -n federator-system scale statefulset federator --replicas=0",
+		},
 		{"install --context us-west", exitFailed, "(api-unreachable)"},
 		{"unlink --from us-west", exitUsage, "--kubeconfig needs --context"},
 		{"unlink --region eu-central --from us-west", exitFailed, "(api-unreachable)"},
@@ -73,7 +77,7 @@ func TestClusterAndMachineFlagValidation(t *testing.T) {
 			t.Errorf("%s: expected %d, %q, found %d, %q", test.command, test.code, test.want, code, errOut)
 		}
 		if strings.Contains(out+errOut, "very-secret") {
-			t.Errorf("%s: it tells a secret: %s%s", test.command, out, errOut)
+			t.Errorf("%s: the output contains a secret: %s%s", test.command, out, errOut)
 		}
 	}
 	for want, args := range map[string][]string{
@@ -105,7 +109,8 @@ func TestProblemNamesItsCluster(t *testing.T) {
 	root := a.root()
 	replica.AddContext(root, "west", a.Connection.Namespace, inside)
 	replica.AddContext(root, "west", a.Connection.Namespace, around)
-	if inside.GetSubject() != "context west: region us-west" || inside.GetAction() != "kubectl --context west -n fed scale statefulset federator --replicas=3" {
+	if inside.GetSubject() != "context west: region us-west" ||
+		inside.GetAction() != "kubectl --context west -n fed scale statefulset federator --replicas=3" {
 		t.Errorf("found %v", inside)
 	}
 	if around.GetSubject() != "context west" || around.GetAction() != "kubectl --context west -n fed describe pod federator-0" {
@@ -134,7 +139,10 @@ func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
 		"see federator drill, which has more of them":                                                        "see federator drill, which has more of them",
 		"federator dns install --context west; kubectl --context west -n fed get":                            "federator dns install --context west; kubectl --context west -n fed get",
 	} {
-		for namespace, flags := range map[string]string{laptop.DefaultNamespace: "--context west", "fed": "--context west --federator-namespace fed"} {
+		for namespace, flags := range map[string]string{
+			laptop.DefaultNamespace: "--context west",
+			"fed":                   "--context west --federator-namespace fed",
+		} {
 			a, p := newApp(emptyEnv, cli.Stdio{}), &pb.Problem{Action: remedy}
 			root := a.root()
 			a.Connection.Namespace = namespace

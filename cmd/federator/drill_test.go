@@ -53,13 +53,13 @@ func TestDrillWaitFollowsToTheEnd(t *testing.T) {
 		code  int
 		want  string
 	}{
-		"it goes well":             {&fakeAgent{}, exitOK, "objective: passed"},
-		"it is aborted":            {&fakeAgent{aborts: true}, exitFailed, "ended: aborted, alarm door: 503"},
-		"it misses its objective":  {&fakeAgent{missed: true}, exitProblems, "objective: failed"},
-		"a region tells late":      {&fakeAgent{slow: true}, exitOK, "waiting for the samples of us-west\nobjective: passed"},
-		"nobody asked":             {&fakeAgent{unasked: true}, exitOK, "ended: succeeded\nobjective: unproven"},
-		"an agent that restarts":   {&fakeAgent{flaky: true}, exitOK, "objective: passed"},
-		"an agent that stays away": {nil, exitUnreachable, ""},
+		"success":                     {&fakeAgent{}, exitOK, "objective: passed"},
+		"aborted":                     {&fakeAgent{aborts: true}, exitFailed, "ended: aborted, alarm door: 503"},
+		"missed objective":            {&fakeAgent{missed: true}, exitProblems, "objective: failed"},
+		"late samples of a region":    {&fakeAgent{slow: true}, exitOK, "waiting for the samples of us-west\nobjective: passed"},
+		"no queries":                  {&fakeAgent{unasked: true}, exitOK, "ended: succeeded\nobjective: unproven"},
+		"an agent that restarts":      {&fakeAgent{flaky: true}, exitOK, "objective: passed"},
+		"the agent stays unreachable": {nil, exitUnreachable, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			socket := filepath.Join(t.TempDir(), "s")
@@ -84,7 +84,8 @@ func TestDrillWaitPrintsOneJSONValue(t *testing.T) {
 
 func TestDrillFlagsBuildTheSpec(t *testing.T) {
 	agent := &fakeAgent{}
-	_, errOut, code := runCLI(t, "", "drill", "start", "--evacuate", "us-west/a", "--service", "shop/checkout", "--id", "d1", "--ramp", "10s", "--hold", "30s", "--return", "5s",
+	_, errOut, code := runCLI(t, "", "drill", "start", "--evacuate", "us-west/a", "--service", "shop/checkout", "--id", "d1", "--ramp",
+		"10s", "--hold", "30s", "--return", "5s",
 		"--objective", "2s", "--alarm-url", "door=https://x/y?a=b", "--alarm-query", "errors=rate(e[1m]) == 1", "--alarm-prometheus", "http://p:9090",
 		"--alarm-min", "errors=-1", "--alarm-max", "errors=0.5", "--reason", "why", "--force",
 		"--max-error-increase-percent", "0.5", "--max-latency-increase-percent", "20", "--record-only", "--socket", serve(t, agent))
@@ -95,7 +96,11 @@ func TestDrillFlagsBuildTheSpec(t *testing.T) {
 	want, err := json.Marshal(catalog.Drill{
 		ID: "d1", Kind: catalog.DrillEvacuate, Reason: "why", Forced: true, Objective: catalog.Duration(2 * time.Second),
 		Scope: catalog.Scope{Region: "us-west", Zone: "a", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}},
-		Shape: catalog.Shape{Ramp: catalog.Duration(10 * time.Second), Hold: catalog.Duration(30 * time.Second), Return: catalog.Duration(5 * time.Second)},
+		Shape: catalog.Shape{
+			Ramp:   catalog.Duration(10 * time.Second),
+			Hold:   catalog.Duration(30 * time.Second),
+			Return: catalog.Duration(5 * time.Second),
+		},
 		Calls: catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 20, RecordOnly: true},
 		Alarms: []catalog.Alarm{{Name: "door", URL: "https://x/y?a=b"},
 			{Name: "errors", Query: "rate(e[1m]) == 1", Prometheus: "http://p:9090", Min: &low, Max: &high}},
@@ -110,7 +115,8 @@ func TestDrillFlagsBuildTheSpec(t *testing.T) {
 		t.Fatal(errOut)
 	}
 	var d catalog.Drill
-	if err := json.Unmarshal([]byte(agent.started[1]), &d); err != nil || d.Kind != catalog.DrillIsolate || d.Shape != (catalog.Shape{Hold: catalog.Duration(time.Minute)}) || d.Objective != 0 {
+	if err := json.Unmarshal([]byte(agent.started[1]), &d); err != nil || d.Kind != catalog.DrillIsolate ||
+		d.Shape != (catalog.Shape{Hold: catalog.Duration(time.Minute)}) || d.Objective != 0 {
 		t.Errorf("%v: an isolation has neither ramp nor return nor objective: %s", err, agent.started[1])
 	}
 }
@@ -156,7 +162,8 @@ func TestDrillPlanSucceedsWhenSafe(t *testing.T) {
 func TestDrillReportIsWrittenToAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "report.html")
 	out, errOut, code := runCLI(t, "", "drill", "report", "d1", "-o", "html", "--file", path, "--socket", serve(t, &fakeAgent{}))
-	if b, err := os.ReadFile(path); err != nil || string(b) != "the report as html\n" || code != exitOK || out != "" || !strings.Contains(errOut, "(passed) is in "+path) {
+	if b, err := os.ReadFile(path); err != nil || string(b) != "the report as html\n" || code != exitOK || out != "" ||
+		!strings.Contains(errOut, "(passed) is in "+path) {
 		t.Errorf("exit code %d, %v, %q, stderr %q", code, err, b, errOut)
 	}
 }
@@ -173,7 +180,8 @@ spec: {at: ["10:00"], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m
 func TestScheduleApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
 	socket := serve(t, &fakeAgent{})
 	out, errOut, code := runCLI(t, schedules, "drill", "schedule", "apply", "-f", "-", "--socket", socket)
-	if want := "schedule tuesdays created\n  warning: it could not run\n"; code != exitFailed || out != want || !strings.Contains(errOut, "schedule refused: expected the role operator") {
+	if want := "schedule tuesdays created\n  warning: it could not run\n"; code != exitFailed || out != want ||
+		!strings.Contains(errOut, "schedule refused: expected the role operator") {
 		t.Errorf("exit code %d, %q, stderr %q", code, out, errOut)
 	}
 	if _, errOut, code = runCLI(t, strings.Replace(schedules, "10:00", "25:00", 1), "drill", "schedule", "apply", "-f", "-", "--socket", socket); code != exitFailed || !strings.Contains(errOut, "line 3") {

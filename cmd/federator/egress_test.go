@@ -15,13 +15,19 @@ func TestEgressBootstrap(t *testing.T) {
 		code  int
 		want  string
 	}{
-		{"--source-ip 203.0.113.7", exitOK, "source: 203.0.113.7"},
-		{"--service edge/exit", exitOK, "svid issue edge/exit"},
-		{"", exitOK, "--service federator-system/federator-egress --ip 192.0.2.9 --port tunnel=7441 --check http:7442/ready -- envoy"},
-		{"", exitOK, "svid token create federator-system/federator-egress --service federator-system/federator-egress --cidr 192.0.2.9/32"},
-		{"--service exit", exitUsage, "--service"},
-		{"--ip 0.0.0.0", exitUsage, "at which sidecars reach the gateway"},
-		{"--source-ip 0.0.0.0", exitUsage, "source address"},
+		{flags: "--source-ip 203.0.113.7", code: exitOK, want: "source: 203.0.113.7"},
+		{flags: "--service edge/exit", code: exitOK, want: "svid issue edge/exit"},
+		{
+			code: exitOK,
+			want: "--service federator-system/federator-egress --ip 192.0.2.9 --port tunnel=7441 --check http:7442/ready -- envoy",
+		},
+		{
+			code: exitOK,
+			want: "svid token create federator-system/federator-egress --service federator-system/federator-egress --cidr 192.0.2.9/32",
+		},
+		{flags: "--service exit", code: exitUsage, want: "--service"},
+		{flags: "--ip 0.0.0.0", code: exitUsage, want: "at which sidecars reach the gateway"},
+		{flags: "--source-ip 0.0.0.0", code: exitUsage, want: "source address"},
 	} {
 		args := withDefaults(strings.Fields("egress bootstrap "+c.flags), "--socket", socket, "--ip", "192.0.2.9", "--svid", dir)
 		if out, errOut, code := runCLI(t, "", args...); code != c.code || !strings.Contains(out+errOut, c.want) {

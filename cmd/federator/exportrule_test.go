@@ -12,7 +12,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-var contestedExport = &pb.RefusedExport{Service: "payments/api", Cluster: "eu-1", Region: "eu-central", Rules: []string{"default-deny", "payments"}, Endpoints: 3}
+var contestedExport = &pb.RefusedExport{
+	Service:   "payments/api",
+	Cluster:   "eu-1",
+	Region:    "eu-central",
+	Rules:     []string{"default-deny", "payments"},
+	Endpoints: 3,
+}
 
 func (f *fakeAgent) ApplyExportRules(_ context.Context, r *pb.ApplyExportRulesRequest) (*pb.ApplyExportRulesResponse, error) {
 	out := &pb.ApplyExportRulesResponse{TakesAway: []*pb.RefusedExport{contestedExport}}
@@ -20,7 +26,11 @@ func (f *fakeAgent) ApplyExportRules(_ context.Context, r *pb.ApplyExportRulesRe
 		if !strings.HasPrefix(string(rule.GetSpec()), `{"services":["`) {
 			return nil, status.Errorf(codes.InvalidArgument, "found %s", rule.GetSpec())
 		}
-		out.Rules = append(out.Rules, &pb.ExportRuleChange{Name: rule.GetName(), Action: "created", Warnings: []string{"not known: cluster mars-1; it counts once it joins"}})
+		out.Rules = append(out.Rules, &pb.ExportRuleChange{
+			Name:     rule.GetName(),
+			Action:   "created",
+			Warnings: []string{"not known: cluster mars-1; it counts once it joins"},
+		})
 	}
 	if !r.GetForce() && !r.GetDryRun() {
 		return nil, status.Error(codes.FailedPrecondition, "nothing was changed, because that takes away 1 export(s)")
@@ -29,7 +39,8 @@ func (f *fakeAgent) ApplyExportRules(_ context.Context, r *pb.ApplyExportRulesRe
 }
 
 func (f *fakeAgent) ListExportRules(context.Context, *pb.ListExportRulesRequest) (*pb.ListExportRulesResponse, error) {
-	return &pb.ListExportRulesResponse{Rules: []*pb.ExportRuleInfo{{Name: "payments", Spec: []byte(`{"services":["payments/*"],"clusters":["us-1"]}`), Refuses: 1,
+	return &pb.ListExportRulesResponse{Rules: []*pb.ExportRuleInfo{{Name: "payments",
+		Spec: []byte(`{"services":["payments/*"],"clusters":["us-1"]}`), Refuses: 1,
 		Meta: &pb.ObjectMeta{Generation: 2, Written: at(1), Region: "us-west", Actor: "uid:0@us-west-0"}}}}, nil
 }
 
@@ -85,12 +96,17 @@ func TestExportRuleErrors(t *testing.T) {
 		code           int
 		want           string
 	}{
-		{"export-rule apply -f -", rules, exitFailed, "takes away 1 export(s)"},
-		{"export-rule apply -f - --force", rules, exitOK, ""},
-		{"export-rule apply -f - --force", strings.Replace(rules, "payments/*", "payments", 1), exitFailed, `-: line 3: export rule "payments": services[0]: pattern "payments": expected NAMESPACE/NAME`},
-		{"export-rule apply", "", exitUsage, "--file is missing"},
-		{"export-rule check payments/api", "", exitUsage, "--cluster is missing"},
-		{"export-rule get", "", exitUsage, "accepts 1 arg"},
+		{command: "export-rule apply -f -", stdin: rules, code: exitFailed, want: "takes away 1 export(s)"},
+		{command: "export-rule apply -f - --force", stdin: rules, code: exitOK, want: ""},
+		{
+			command: "export-rule apply -f - --force",
+			stdin:   strings.Replace(rules, "payments/*", "payments", 1),
+			code:    exitFailed,
+			want:    `-: line 3: export rule "payments": services[0]: pattern "payments": expected NAMESPACE/NAME`,
+		},
+		{command: "export-rule apply", code: exitUsage, want: "--file is missing"},
+		{command: "export-rule check payments/api", code: exitUsage, want: "--cluster is missing"},
+		{command: "export-rule get", code: exitUsage, want: "accepts 1 arg"},
 	} {
 		_, errOut, code := runCLI(t, tc.stdin, append(strings.Fields(tc.command), "--socket", socket)...)
 		if code != tc.code || !strings.Contains(errOut, tc.want) {

@@ -103,7 +103,8 @@ func TestOversizedFileErrorSuggestsAnAlternative(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := "expected at most 4194304 bytes, found more; apply it in parts, without --prune"
-	if _, errOut, code := runCLI(t, "", "services", "apply", path, "--prune", "--socket", socket); code != exitFailed || !strings.Contains(errOut, want) {
+	if _, errOut, code := runCLI(t, "", "services", "apply", path, "--prune", "--socket", socket); code != exitFailed ||
+		!strings.Contains(errOut, want) {
 		t.Errorf("exit code %d, %q; want %q", code, errOut, want)
 	}
 }
@@ -119,7 +120,8 @@ func TestNumbersOutOfBoundsAreRefusedClearly(t *testing.T) {
 		"audit --since -1h":                         "--since -1h0m0s: expected 0s or more",
 		"status --timeout 0s":                       "--timeout 0s: expected a time such as 30s",
 	} {
-		if _, errOut, code := runCLI(t, "", append(strings.Fields(command), "--socket", socket)...); code != exitUsage || !strings.Contains(errOut, want) || strings.Contains(errOut, "strconv") {
+		if _, errOut, code := runCLI(t, "", append(strings.Fields(command), "--socket", socket)...); code != exitUsage ||
+			!strings.Contains(errOut, want) || strings.Contains(errOut, "strconv") {
 			t.Errorf("%s: exit code %d, %q; want %q", command, code, errOut, want)
 		}
 	}
@@ -134,7 +136,8 @@ func TestScheduleGet(t *testing.T) {
 	if _, errOut, code := runCLI(t, out, "drill", "schedule", "check", "-"); code != exitOK {
 		t.Errorf("expected what apply takes, found %s%s", out, errOut)
 	}
-	if _, errOut, code := runCLI(t, "", "drill", "schedule", "get", "mondays", "--socket", socket); code != exitFailed || !strings.Contains(errOut, "schedule mondays does not exist") {
+	if _, errOut, code := runCLI(t, "", "drill", "schedule", "get", "mondays", "--socket", socket); code != exitFailed ||
+		!strings.Contains(errOut, "schedule mondays does not exist") {
 		t.Errorf("exit code %d, %q", code, errOut)
 	}
 	out, _, _ = runCLI(t, "", "drill", "schedule", "list", "-o", "json", "--socket", socket)

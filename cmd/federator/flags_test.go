@@ -139,7 +139,8 @@ func TestFlagDoesNotTakeTheNextFlagAsItsValue(t *testing.T) {
 			return
 		}
 		const next = "--timeout=1s"
-		if output, refused := p.run(append(path, "--"+f.Name, next)...); !refused || !strings.Contains(output, "--"+f.Name) || !strings.Contains(output, next) {
+		if output, refused := p.run(append(path, "--"+f.Name, next)...); !refused || !strings.Contains(output, "--"+f.Name) ||
+			!strings.Contains(output, next) {
 			t.Errorf("%s --%s takes %s as its value %s", path, f.Name, next, output)
 		}
 	})

@@ -43,19 +43,38 @@ func TestGatewayBootstrap(t *testing.T) {
 		code          int
 		want          []string
 	}{
-		{current, "", exitOK, []string{
-			"- 192.0.2.9:7445", "name: gateway-192-0-2-9", "address: 192.0.2.1", "port_value: 7448",
-			"Left out: replica b", "svid issue federator-system/federator-gateway", "envoy -c envoy.yaml",
-		}},
-		{current, "--name one --advertise gateway.example.com:443 -o json", exitOK, []string{`"name": "one"`, `"gateway.example.com:443"`}},
-		{current, "--advertise 127.0.0.1:7445", exitOK, []string{"warning: other machines cannot reach a loopback address"}},
-		{current, "--svid " + workload, exitFailed, []string{"ns/shop/sa/frontend", "expected spiffe://acme.example/ns/federator-system/sa/federator-gateway"}},
-		{old, "", exitFailed, []string{"Raft protocol 10", "do not support: b;"}},
-		{current, "--ip 0.0.0.0", exitUsage, []string{"gateway address"}},
-		{current, "--ip 192.0.2.9:7445", exitUsage, []string{"without a port"}},
-		{current, "--advertise gateway.example.com", exitUsage, []string{"expected HOST:PORT"}},
-		{current, "--admin 192.0.2.9:7448", exitUsage, []string{"expected a loopback address"}},
-		{current, "--admin 15000", exitUsage, []string{"choose another"}},
+		{
+			socket: current,
+			code:   exitOK,
+			want: []string{
+				"- 192.0.2.9:7445", "name: gateway-192-0-2-9", "address: 192.0.2.1", "port_value: 7448",
+				"Left out: replica b", "svid issue federator-system/federator-gateway", "envoy -c envoy.yaml",
+			},
+		},
+		{
+			socket: current,
+			flags:  "--name one --advertise gateway.example.com:443 -o json",
+			code:   exitOK,
+			want:   []string{`"name": "one"`, `"gateway.example.com:443"`},
+		},
+		{
+			socket: current,
+			flags:  "--advertise 127.0.0.1:7445",
+			code:   exitOK,
+			want:   []string{"warning: other machines cannot reach a loopback address"},
+		},
+		{
+			socket: current,
+			flags:  "--svid " + workload,
+			code:   exitFailed,
+			want:   []string{"ns/shop/sa/frontend", "expected spiffe://acme.example/ns/federator-system/sa/federator-gateway"},
+		},
+		{socket: old, code: exitFailed, want: []string{"Raft protocol 10", "do not support: b;"}},
+		{socket: current, flags: "--ip 0.0.0.0", code: exitUsage, want: []string{"gateway address"}},
+		{socket: current, flags: "--ip 192.0.2.9:7445", code: exitUsage, want: []string{"without a port"}},
+		{socket: current, flags: "--advertise gateway.example.com", code: exitUsage, want: []string{"expected HOST:PORT"}},
+		{socket: current, flags: "--admin 192.0.2.9:7448", code: exitUsage, want: []string{"expected a loopback address"}},
+		{socket: current, flags: "--admin 15000", code: exitUsage, want: []string{"choose another"}},
 	} {
 		args := withDefaults(strings.Fields("gateway bootstrap "+c.flags), "--socket", c.socket, "--ip", "192.0.2.9", "--svid", dir)
 		out, errOut, code := runCLI(t, "", args...)

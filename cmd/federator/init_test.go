@@ -32,11 +32,11 @@ func opensRoot(t *testing.T, dir, keyFile string) {
 	t.Helper()
 	text, err := os.ReadFile(keyFile)
 	if err != nil {
-		t.Fatalf("the only key to a trust domain that is founded: %v", err)
+		t.Fatalf("the new trust domain's recovery key: %v", err)
 	}
 	key, err := identity.ParseSealKey(strings.TrimSpace(string(text)))
 	if err != nil {
-		t.Fatalf("the only key to a trust domain that is founded: %d bytes, %v", len(text), err)
+		t.Fatalf("the new trust domain's recovery key: %d bytes, %v", len(text), err)
 	}
 	written, err := os.ReadFile(filepath.Join(dir, "founding.json"))
 	if err != nil {
@@ -61,7 +61,11 @@ func TestInitKeepsRecoveryKeyWhenOutputFails(t *testing.T) {
 		t.Run(output, func(t *testing.T) {
 			dir, key := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "recovery.key")
 			var printed strings.Builder
-			code := run(t.Context(), initArgs(dir, key, "-o", output), func(string) string { return "" }, cli.Stdio{In: strings.NewReader(""), Out: fullDisk{}, Err: &printed})
+			code := run(t.Context(), initArgs(dir, key, "-o", output), func(string) string { return "" }, cli.Stdio{
+				In:  strings.NewReader(""),
+				Out: fullDisk{},
+				Err: &printed,
+			})
 			if code != exitFailed || !strings.Contains(printed.String(), "no space left") || strings.Contains(printed.String(), "AGE-SECRET-KEY") {
 				t.Errorf("expected to hear that nothing was printed, found %d, %q", code, printed.String())
 			}
@@ -75,7 +79,11 @@ func TestInitErrorIncludesUnsavedRecoveryKey(t *testing.T) {
 		t.Run(output, func(t *testing.T) {
 			args := initArgs(filepath.Join(t.TempDir(), "data"), "")
 			var printed strings.Builder
-			code := run(t.Context(), append(args[:len(args)-2], "-o", output), func(string) string { return "" }, cli.Stdio{In: strings.NewReader(""), Out: fullDisk{}, Err: &printed})
+			code := run(t.Context(), append(args[:len(args)-2], "-o", output), func(string) string { return "" }, cli.Stdio{
+				In:  strings.NewReader(""),
+				Out: fullDisk{},
+				Err: &printed,
+			})
 			if code != exitFailed || !strings.Contains(printed.String(), "no space left") || !strings.Contains(printed.String(), "AGE-SECRET-KEY") {
 				t.Errorf("expected the error and the key, found %d, %q", code, printed.String())
 			}
@@ -89,7 +97,7 @@ func TestInitFailureLeavesNoRecoveryKey(t *testing.T) {
 		t.Fatalf("expected the region to be refused, found %d, %q", code, errOut)
 	}
 	if _, err := os.Stat(first); !os.IsNotExist(err) {
-		t.Errorf("expected no key of a trust domain that is not founded, found %v", err)
+		t.Errorf("expected no key without a trust domain, found %v", err)
 	}
 	out, errOut, code := runCLI(t, "", initArgs(dir, first)...)
 	if code != exitOK || !strings.Contains(out, "the recovery key is in "+first) || strings.Contains(out, "AGE-SECRET-KEY") {
@@ -112,7 +120,7 @@ func TestInitRetryReusesRecoveryKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out, errOut, code := runCLI(t, "", initArgs(dir, key)...); code != exitOK || !strings.Contains(out, made) {
-		t.Fatalf("before the trust domain was founded: %d, %q, %q", code, out, errOut)
+		t.Fatalf("before the trust domain was created: %d, %q, %q", code, out, errOut)
 	}
 	opensRoot(t, dir, key)
 	if _, errOut, code := runCLI(t, "", initArgs(dir, key)...); code != exitFailed || !strings.Contains(errOut, "already holds replica") {

@@ -40,8 +40,11 @@ func (a *pagingAgent) Services(ctx context.Context, r *pb.ServicesRequest) (*pb.
 // policyList has two policies from operators and two from clusters, the longer names first.
 func policyList() *pb.ListPoliciesResponse {
 	return &pb.ListPoliciesResponse{
-		Policies:        []*pb.PolicyInfo{{Name: "shop/checkout", Spec: []byte("{}")}, {Name: "shop/a"}},
-		ClusterPolicies: []*pb.ClusterPolicyInfo{{Cluster: "west-1", Namespace: "shop", Name: "nearest"}, {Cluster: "west-1", Namespace: "shop", Name: "b"}},
+		Policies: []*pb.PolicyInfo{{Name: "shop/checkout", Spec: []byte("{}")}, {Name: "shop/a"}},
+		ClusterPolicies: []*pb.ClusterPolicyInfo{
+			{Cluster: "west-1", Namespace: "shop", Name: "nearest"},
+			{Cluster: "west-1", Namespace: "shop", Name: "b"},
+		},
 	}
 }
 

@@ -27,24 +27,33 @@ func TestRecoveryKeyIsWrittenToANewFile(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	founded, errOut, code := runCLI(t, "", "init", "--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--name", "a",
 		"--data-dir", dir, "--recovery-recipient", strings.TrimSpace(out))
-	if code != exitOK || !strings.Contains(founded, strings.TrimSpace(out)) || !strings.Contains(founded, "stays on the machine that created it") || strings.Contains(founded, "RECOVERY KEY") {
+	if code != exitOK || !strings.Contains(founded, strings.TrimSpace(out)) ||
+		!strings.Contains(founded, "stays on the machine that created it") || strings.Contains(founded, "RECOVERY KEY") {
 		t.Errorf("found %d, %q, %q", code, founded, errOut)
 	}
 }
 
 func TestInitTakesARecoveryKeyFileOrARecipient(t *testing.T) {
-	_, errOut, code := runCLI(t, "", "init", "--trust-domain", "a.example", "--region", "r", "--cluster", "c", "--recovery-recipient", "age1x", "--recovery-key-file", "f")
+	_, errOut, code := runCLI(t, "", "init", "--trust-domain", "a.example", "--region", "r", "--cluster", "c", "--recovery-recipient",
+		"age1x", "--recovery-key-file", "f")
 	if code != exitUsage || !strings.Contains(errOut, "exclude each other") {
 		t.Errorf("found %d, %q", code, errOut)
 	}
 }
 
 func TestManifestsArePrintedForTheValues(t *testing.T) {
-	out, errOut, code := runCLI(t, "", "manifests", "--region", "eu-central", "--cluster", "central-1", "--image", "registry.example/federator:v1", "--replicas", "5")
+	out, errOut, code := runCLI(t, "", "manifests", "--region", "eu-central", "--cluster", "central-1", "--image",
+		"registry.example/federator:v1", "--replicas", "5")
 	if code != exitOK || errOut != "" {
 		t.Fatalf("found %d, %q", code, errOut)
 	}
-	for _, line := range []string{"region: eu-central", "cluster: central-1", "image: registry.example/federator:v1", "replicas: 5", "kind: NetworkPolicy"} {
+	for _, line := range []string{
+		"region: eu-central",
+		"cluster: central-1",
+		"image: registry.example/federator:v1",
+		"replicas: 5",
+		"kind: NetworkPolicy",
+	} {
 		if !strings.Contains(out, line) {
 			t.Errorf("expected %q in the manifests", line)
 		}
@@ -52,7 +61,8 @@ func TestManifestsArePrintedForTheValues(t *testing.T) {
 	if _, errOut, code := runCLI(t, "", "manifests", "--region", "r", "--cluster", "c", "--trust-domain", "acme.example", "--recovery-recipient", "age1..."); code != exitUsage || !strings.Contains(errOut, "--recovery-recipient: ") {
 		t.Errorf("found %d, %q", code, errOut)
 	}
-	if _, errOut, code := runCLI(t, "", "manifests", "--region", "r", "--cluster", "c", "--expose", "somehow"); code != exitUsage || !strings.Contains(errOut, "loadbalancer") {
+	if _, errOut, code := runCLI(t, "", "manifests", "--region", "r", "--cluster", "c", "--expose", "somehow"); code != exitUsage ||
+		!strings.Contains(errOut, "loadbalancer") {
 		t.Errorf("found %d, %q", code, errOut)
 	}
 }

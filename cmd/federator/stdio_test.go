@@ -29,17 +29,28 @@ func TestDashMeansStandardInputOrOutput(t *testing.T) {
 		code           int
 		want           string
 	}{
-		{"", "drill report --file -" + socket, exitOK, report},
-		{"zone: piped.local", "agent --config - --print-config", exitOK, "zone: piped.local"},
-		{"bogus: 1", "agent --config - --print-config", exitFailed, "standard input"},
-		{string(config), "check --kubeconfig - --context us-west --context EU", exitProblems, "127.0.0.1:1"},
-		{key, "ca offline-root root --name Acme --key-file -", exitOK, "root.pem"},
-		{key, "init --trust-domain a.example --region r --cluster c --name n --peer-address 127.0.0.1:7443 --recovery-key-file - --data-dir " + data, exitOK, recipient},
-		{key, "restore - --key-file -", exitUsage, "can be read only once"},
-		{"", "agent --services -", exitUsage, "--services cannot be standard input"},
-		{"", "svid jwt --audience a --out - --renew", exitUsage, "--renew"},
+		{command: "drill report --file -" + socket, code: exitOK, want: report},
+		{stdin: "zone: piped.local", command: "agent --config - --print-config", code: exitOK, want: "zone: piped.local"},
+		{stdin: "bogus: 1", command: "agent --config - --print-config", code: exitFailed, want: "standard input"},
+		{
+			stdin:   string(config),
+			command: "check --kubeconfig - --context us-west --context EU",
+			code:    exitProblems,
+			want:    "127.0.0.1:1",
+		},
+		{stdin: key, command: "ca offline-root root --name Acme --key-file -", code: exitOK, want: "root.pem"},
+		{
+			stdin:   key,
+			command: "init --trust-domain a.example --region r --cluster c --name n --peer-address 127.0.0.1:7443 --recovery-key-file - --data-dir " + data,
+			code:    exitOK,
+			want:    recipient,
+		},
+		{stdin: key, command: "restore - --key-file -", code: exitUsage, want: "can be read only once"},
+		{command: "agent --services -", code: exitUsage, want: "--services cannot be standard input"},
+		{command: "svid jwt --audience a --out - --renew", code: exitUsage, want: "--renew"},
 	} {
-		if out, errOut, code := runCLI(t, test.stdin, strings.Fields(test.command)...); code != test.code || !strings.Contains(out+errOut, test.want) {
+		if out, errOut, code := runCLI(t, test.stdin, strings.Fields(test.command)...); code != test.code ||
+			!strings.Contains(out+errOut, test.want) {
 			t.Errorf("%s: exit code %d, want %d and %q\n%s%s", test.command, code, test.code, test.want, out, errOut)
 		}
 	}

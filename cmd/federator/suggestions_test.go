@@ -195,7 +195,8 @@ func valueFor(f *pflag.Flag, word string) string {
 	if !placeholder.MatchString(word) {
 		return word
 	}
-	return cmp.Or(map[string]string{"duration": "1h", "int": "1", "uint32": "1"}[f.Value.Type()], strings.ToLower(strings.ReplaceAll(word, unknown, "VALUE")))
+	return cmp.Or(map[string]string{"duration": "1h", "int": "1", "uint32": "1"}[f.Value.Type()],
+		strings.ToLower(strings.ReplaceAll(word, unknown, "VALUE")))
 }
 
 // lookupTree is for finding commands and flags by name. Parsing changes a tree, and so needs a new one.

@@ -58,8 +58,9 @@ func TestSVIDFetchDoesNotSendForeignToken(t *testing.T) {
 		}
 		_, errOut, code := runCLI(t, "", "svid", "fetch", "--out", t.TempDir(), "--token-file", file, "--agent", "127.0.0.1:1",
 			"--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--pin", somePin)
-		if code != exitFailed || !strings.Contains(errOut, tt.wantError) || len(tt.token) > 8 && strings.Contains(errOut, strings.Split(tt.token, ".")[1]) {
-			t.Errorf("%s: expected to be told %q, found %d, %s", name, tt.wantError, code, errOut)
+		if code != exitFailed || !strings.Contains(errOut, tt.wantError) ||
+			len(tt.token) > 8 && strings.Contains(errOut, strings.Split(tt.token, ".")[1]) {
+			t.Errorf("%s: expected an error with %q, found %d, %s", name, tt.wantError, code, errOut)
 		}
 	}
 	_, errOut, code := runCLI(t, "", "svid", "fetch", "--out", t.TempDir(), "--token-file", "/nowhere", "--agent", "127.0.0.1:1",

@@ -281,7 +281,8 @@ func writeExpiredToken(path string) error {
 func (c *svidCase) podFlags() []string {
 	byName := func(v *valve) string { return strings.Replace(v.address, "127.0.0.1", "replicas.test.", 1) }
 	return []string{
-		"--token-file", c.write("pod-token", podToken("federator.acme.example", time.Now().Add(time.Hour))), "--agent", byName(c.spare), "--agent", byName(c.replica),
+		"--token-file", c.write("pod-token", podToken("federator.acme.example", time.Now().Add(time.Hour))), "--agent", byName(c.spare),
+		"--agent", byName(c.replica),
 		"--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--pin", c.region.pin,
 	}
 }
@@ -360,11 +361,20 @@ func (r *svidRegion) refusalsEndTheCommand(t *testing.T) {
 	pod := c.podFlags()
 	c.write("pod-token", podToken("https://kubernetes.default.svc", time.Now().Add(time.Hour)))
 	for want, args := range map[string][]string{
-		"it was used already":                 append(fetch, "--state", c.path("other"), "--join", c.redeemedToken()),
-		"not sent to anybody":                 append(fetch, pod...),
-		"is cut short":                        append(fetch, "--state", c.path("other"), "--join", token.Prefix+"ab"),
-		"is not an identity of":               {"svid", "jwt", "--renew", "--audience", "a", "--out", c.path("jwt"), "--workload-api", r.workloadAPI, "--id", "spiffe://acme.example/ns/a/sa/b"},
-		"does not belong to the trust domain": {"svid", "issue", "spiffe://other.example/ns/a/sa/b", "--renew", "--out", c.path("out"), "--socket", r.socket},
+		"it was used already":   append(fetch, "--state", c.path("other"), "--join", c.redeemedToken()),
+		"not sent to anybody":   append(fetch, pod...),
+		"is cut short":          append(fetch, "--state", c.path("other"), "--join", token.Prefix+"ab"),
+		"is not an identity of": {"svid", "jwt", "--renew", "--audience", "a", "--out", c.path("jwt"), "--workload-api", r.workloadAPI, "--id", "spiffe://acme.example/ns/a/sa/b"},
+		"does not belong to the trust domain": {
+			"svid",
+			"issue",
+			"spiffe://other.example/ns/a/sa/b",
+			"--renew",
+			"--out",
+			c.path("out"),
+			"--socket",
+			r.socket,
+		},
 	} {
 		if p := c.start(args...); !p.ends(svidTimeout) || p.cmd.ProcessState.Success() || !strings.Contains(c.log(), want) {
 			t.Errorf("expected %v to fail with %q", args[:2], want)
@@ -394,7 +404,8 @@ func (r *svidRegion) foreignBundleIsRetried(t *testing.T) {
 		_, _ = w.Write(document)
 	}))
 	defer endpoint.Close()
-	c.ask("trust-domain", "add", "partner.example", "--url", endpoint.URL, "--web-ca", c.write("ca.pem", string(identity.PEM(endpoint.Certificate().Raw))))
+	c.ask("trust-domain", "add", "partner.example", "--url", endpoint.URL, "--web-ca",
+		c.write("ca.pem", string(identity.PEM(endpoint.Certificate().Raw))))
 	select {
 	case <-recovered:
 	case <-time.After(svidTimeout):

@@ -33,20 +33,31 @@ func TestClaimsCheck(t *testing.T) {
 		now       time.Time
 		wantError string
 	}{
-		"for the API server": {`["federator.acme.example"]`, `["https://kubernetes.default.svc"]`, before, "audience: federator.acme.example"},
-		"for others too":     {`["federator.acme.example"]`, `["federator.acme.example","vault"]`, before, "no other"},
-		"for nobody":         {`"aud"`, `"x"`, before, "no other"},
-		"a person's":         {"system:serviceaccount:shop:web", "jo", before, "service account"},
-		"bound to no pod":    {`"pod"`, `"node"`, before, "bound to no pod"},
-		"expired":            {"", "", before.Add(time.Hour), "it expired at 2030-01-02T03:04:05Z"},
-		"without an end":     {`"exp"`, `"x"`, before, "it expired"},
+		"for the API server": {
+			from:      `["federator.acme.example"]`,
+			to:        `["https://kubernetes.default.svc"]`,
+			now:       before,
+			wantError: "audience: federator.acme.example",
+		},
+		"for others too": {
+			from:      `["federator.acme.example"]`,
+			to:        `["federator.acme.example","vault"]`,
+			now:       before,
+			wantError: "no other",
+		},
+		"no audience":     {from: `"aud"`, to: `"x"`, now: before, wantError: "no other"},
+		"a person's":      {from: "system:serviceaccount:shop:web", to: "jo", now: before, wantError: "service account"},
+		"bound to no pod": {from: `"pod"`, to: `"node"`, now: before, wantError: "bound to no pod"},
+		"expired":         {now: before.Add(time.Hour), wantError: "it expired at 2030-01-02T03:04:05Z"},
+		"without an end":  {from: `"exp"`, to: `"x"`, now: before, wantError: "it expired"},
 	} {
 		c, err := Read(unsignedToken(strings.Replace(whole, tt.from, tt.to, 1)))
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if err := c.Check(audience, tt.now); err == nil || !strings.Contains(err.Error(), tt.wantError) || !strings.Contains(err.Error(), "not sent") {
-			t.Errorf("%s: expected to be told %q, found %v", name, tt.wantError, err)
+		if err := c.Check(audience, tt.now); err == nil || !strings.Contains(err.Error(), tt.wantError) ||
+			!strings.Contains(err.Error(), "not sent") {
+			t.Errorf("%s: expected an error with %q, found %v", name, tt.wantError, err)
 		}
 	}
 	if err := (Claims{}).Check(audience, before); strings.Count(err.Error(), "\n") < 3 {
@@ -58,8 +69,9 @@ func TestReadDoesNotQuoteMalformedToken(t *testing.T) {
 	for name, text := range map[string]string{
 		"nothing": "", "a word": "hunter2-hunter2", "two parts": "hunter2.hunter2", "four parts": "hunter2.a.b.c",
 		"not base64": "a.hunter2!.c", "not JSON": "a." + base64.RawURLEncoding.EncodeToString([]byte("hunter2")) + ".c",
-		"a wrong type": unsignedToken(`{"exp":"hunter2"}`), "an end of no time": unsignedToken(`{"exp":1e300}`), "no signature": strings.TrimSuffix(unsignedToken(whole), "c2lnbmF0dXJl"),
-		"too long": strings.Repeat("hunter2", MaxToken),
+		"a wrong type": unsignedToken(`{"exp":"hunter2"}`), "an end of no time": unsignedToken(`{"exp":1e300}`),
+		"no signature": strings.TrimSuffix(unsignedToken(whole), "c2lnbmF0dXJl"),
+		"too long":     strings.Repeat("hunter2", MaxToken),
 	} {
 		_, err := Read(text)
 		if err == nil || strings.Contains(err.Error(), "hunter2") {

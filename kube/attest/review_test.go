@@ -89,19 +89,25 @@ func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
 		code      int
 		wantError string
 	}{
-		"it does not let us":   {403, "create tokenreviews.authentication.k8s.io"},
-		"it does not know us":  {401, "west-1"},
-		"it has no such thing": {404, "west-1"},
-		"it is broken":         {500, "west-1"},
-		"it is not ready":      {503, "try again"},
+		"forbidden":      {403, "create tokenreviews.authentication.k8s.io"},
+		"unauthorized":   {401, "west-1"},
+		"not found":      {404, "west-1"},
+		"internal error": {500, "west-1"},
+		"unavailable":    {503, "try again"},
 	} {
 		r := server(t, func(w http.ResponseWriter, _ *authentication.TokenReview) {
 			w.WriteHeader(tt.code)
-			send(w, map[string]any{"kind": "Status", "apiVersion": "v1", "code": tt.code, "reason": http.StatusText(tt.code), "message": "no: " + token})
+			send(w, map[string]any{
+				"kind":       "Status",
+				"apiVersion": "v1",
+				"code":       tt.code,
+				"reason":     http.StatusText(tt.code),
+				"message":    "no: " + token,
+			})
 		})
 		_, err := r.Review(t.Context(), token)
 		if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), tt.wantError) {
-			t.Errorf("%s: expected to be told %q and to try again, found %v", name, tt.wantError, err)
+			t.Errorf("%s: expected a temporary error with %q, found %v", name, tt.wantError, err)
 		}
 		if strings.Contains(err.Error(), strings.Split(token, ".")[1]) {
 			t.Errorf("%s: the token is in the error", name)
@@ -114,10 +120,10 @@ func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := gone.Review(ctx, token); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("an API server that is away: %v", err)
+		t.Errorf("unreachable API server: %v", err)
 	}
 	if _, fault := gone.Fault(); fault != nil {
-		t.Errorf("a pod that went away is taken for a fault of the API server: %v", fault)
+		t.Errorf("a canceled request counts as a fault of the API server: %v", fault)
 	}
 }
 

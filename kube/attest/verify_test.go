@@ -45,7 +45,7 @@ func TestVerifyReviewRequiresTokenOfExistingPod(t *testing.T) {
 		"not authenticated":           {func(s *status) { s.Authenticated = false }, "read the token file again"},
 		"an error beside a yes":       {func(s *status) { s.Error = "who knows" }, "who knows"},
 		"another cluster's":           {func(s *status) { *s = status{Error: "[invalid bearer token]"} }, "a replica of the pod's own cluster"},
-		"no audience is told":         {func(s *status) { s.Audiences = nil }, "expected " + audience},
+		"no audience in the response": {func(s *status) { s.Audiences = nil }, "expected " + audience},
 		"for the API server":          {func(s *status) { s.Audiences = []string{"https://kubernetes.default.svc"} }, "kubernetes.default"},
 		"nobody":                      {func(s *status) { s.User.Username = "" }, "expected a service account"},
 		"a person":                    {func(s *status) { s.User.Username = "jo" }, "expected a service account"},
@@ -65,7 +65,7 @@ func TestVerifyReviewRequiresTokenOfExistingPod(t *testing.T) {
 		"an empty UID":                {extra(podUIDKey, ""), "bound to no pod"},
 		"a UID with a line's end":     {extra(podUIDKey, "a\nb"), "bound to no pod"},
 		"a UID that is far too long":  {extra(podUIDKey, strings.Repeat("a", 257)), "bound to no pod"},
-		"a pod's name that is no one": {extra(podNameKey, "Web_0"), "bound to no pod"},
+		"an invalid pod name":         {extra(podNameKey, "Web_0"), "bound to no pod"},
 	} {
 		s := validReview()
 		tt.change(s)
@@ -101,7 +101,8 @@ func TestVerifyReviewAcceptsOnlyTheReviewedPod(t *testing.T) {
 		if err != nil {
 			return
 		}
-		if !s.Authenticated || s.User.Username != userPrefix+p.Namespace+":"+p.ServiceAccount || s.User.Groups[0] != groupPrefix+p.Namespace || len(s.User.Extra[podNameKey]) != 1 || len(s.Audiences) == 0 {
+		if !s.Authenticated || s.User.Username != userPrefix+p.Namespace+":"+p.ServiceAccount ||
+			s.User.Groups[0] != groupPrefix+p.Namespace || len(s.User.Extra[podNameKey]) != 1 || len(s.Audiences) == 0 {
 			t.Fatalf("accepted %+v by %+v", p, s)
 		}
 	})

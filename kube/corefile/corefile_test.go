@@ -58,7 +58,8 @@ func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 		"kubeadm": kubeadm, "aks": aks, "nothing": "", "no end of the last line": strings.TrimSuffix(kubeadm, "\n"),
 		"two blank lines": kubeadm + "\n\n", "carriage returns": strings.ReplaceAll(kubeadm, "\n", "\r\n"),
 		"a comment at the end": kubeadm + "# mine", "an environment variable": ".:{$PORT} {\n  errors\n}\n",
-		"keys on lines of their own": "a.example:53,\nb.example {\n errors\n}", "quotes": "example.org {\n template IN A {\n  answer \"{{ .Name }} 60 IN A 1.2.3.4 # {\"\n }\n}\n",
+		"keys on lines of their own": "a.example:53,\nb.example {\n errors\n}",
+		"quotes":                     "example.org {\n template IN A {\n  answer \"{{ .Name }} 60 IN A 1.2.3.4 # {\"\n }\n}\n",
 	} {
 		added, err := Add(text, stub("10.96.0.23"))
 		if err != nil {
@@ -72,7 +73,8 @@ func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 			t.Errorf("%s: a second time: %v\n%s", name, err, again)
 		}
 		moved, err := Add(added+"later.example {\n}\n", stub("10.96.0.24", "fd00::24"))
-		if err != nil || strings.Contains(moved, "10.96.0.23") || !strings.Contains(moved, "forward . 10.96.0.24 fd00::24\n") || !strings.HasSuffix(moved, "# END federator.dev\nlater.example {\n}\n") {
+		if err != nil || strings.Contains(moved, "10.96.0.23") || !strings.Contains(moved, "forward . 10.96.0.24 fd00::24\n") ||
+			!strings.HasSuffix(moved, "# END federator.dev\nlater.example {\n}\n") {
 			t.Errorf("%s: expected the new address where the old one was: %v\n%s", name, err, moved)
 		}
 		for _, with := range []string{added, text} {
@@ -128,7 +130,11 @@ func TestEditRefusesMalformedFile(t *testing.T) {
 			t.Errorf("%s: expected a refusal, found\n%s", name, added)
 		}
 	}
-	for name, s := range map[string]Stub{"no zone": {To: stub("1.1.1.1").To}, "no server": {Zone: "clusterset.local"}, "a block as a zone": {Zone: "x {", To: stub("1.1.1.1").To}} {
+	for name, s := range map[string]Stub{
+		"no zone":           {To: stub("1.1.1.1").To},
+		"no server":         {Zone: "clusterset.local"},
+		"a block as a zone": {Zone: "x {", To: stub("1.1.1.1").To},
+	} {
 		if added, err := Add(kubeadm, s); err == nil {
 			t.Errorf("%s: expected a refusal, found\n%s", name, added)
 		}
@@ -143,11 +149,29 @@ func TestParse(t *testing.T) {
 	if f.IncludesServers() != "custom/*.server" || !f.Reloads() || len(f.Blocks) != 1 || !reflect.DeepEqual(f.Blocks[0].Keys, []string{".:53"}) {
 		t.Errorf("found %+v", f)
 	}
-	want := Directive{Name: "template", Args: []string{"ANY", "ANY", "internal.cloudapp.net", "match", `^(?:[^.]+\.){4,}internal\.cloudapp\.net\.$`, "rcode", "NXDOMAIN", "fallthrough"}, Line: 5}
+	want := Directive{
+		Name: "template",
+		Args: []string{
+			"ANY",
+			"ANY",
+			"internal.cloudapp.net",
+			"match",
+			`^(?:[^.]+\.){4,}internal\.cloudapp\.net\.$`,
+			"rcode",
+			"NXDOMAIN",
+			"fallthrough",
+		},
+		Line: 5,
+	}
 	if found := f.Blocks[0].Directives[3]; !reflect.DeepEqual(found, want) {
 		t.Errorf("expected %+v, found %+v", want, found)
 	}
-	for key, zone := range map[string]string{".:53": "", "dns://Example.org.:1053": "example.org", "10.0.0.0/8": "10.0.0.0/8", "example.org": "example.org"} {
+	for key, zone := range map[string]string{
+		".:53":                    "",
+		"dns://Example.org.:1053": "example.org",
+		"10.0.0.0/8":              "10.0.0.0/8",
+		"example.org":             "example.org",
+	} {
 		if found := zoneOf(key); found != zone {
 			t.Errorf("%s: expected %q, found %q", key, zone, found)
 		}
@@ -177,7 +201,7 @@ func TestStubUsesThePortOfTheRootZone(t *testing.T) {
 	s := stub("10.96.0.23")
 	s.Port = "53 {"
 	if s.validate() == nil {
-		t.Error("expected a refusal of what is no port")
+		t.Error("expected an invalid port to be refused")
 	}
 }
 
@@ -204,7 +228,8 @@ func TestDiffShowsBlockWithContext(t *testing.T) {
 	if found := Diff(kubeadm+"example.org {\n    errors\n}\n", added); found != want {
 		t.Errorf("found\n%s", found)
 	}
-	if found := Diff(added, kubeadm+"example.org {\n    errors\n}\n"); !strings.Contains(found, "- clusterset.local:53 {\n") || strings.Contains(found, "+ ") {
+	if found := Diff(added, kubeadm+"example.org {\n    errors\n}\n"); !strings.Contains(found, "- clusterset.local:53 {\n") ||
+		strings.Contains(found, "+ ") {
 		t.Errorf("found\n%s", found)
 	}
 	if found := Diff(added, added); found != "" {
@@ -213,7 +238,15 @@ func TestDiffShowsBlockWithContext(t *testing.T) {
 }
 
 func FuzzCorefile(f *testing.F) {
-	for _, seed := range []string{kubeadm, aks, "", begin + "\n" + end + "\n", begin + addedNewline + "\n" + end, "a,\nb {\n x {\n y\n }\n}", "\"a\" {\n}\n"} {
+	for _, seed := range []string{
+		kubeadm,
+		aks,
+		"",
+		begin + "\n" + end + "\n",
+		begin + addedNewline + "\n" + end,
+		"a,\nb {\n x {\n y\n }\n}",
+		"\"a\" {\n}\n",
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/federator/federator/federation/catalog"
 )
 
@@ -13,52 +15,57 @@ func TestBackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
 		_ = s.objects.services.Add(testService(name))
 		_ = s.objects.slices.Add(testSlice(name+"-1", name, podEndpoint("p1", "10.0.0.1")))
 	}
-	w, updates := startedWorker(s)
+	w, latest := startedWorker(s)
 	defer w.batchTimer.Stop()
-	expect := func(when, want string) {
+	type sentSet struct {
+		Name       string
+		Unexported bool
+		Health     catalog.Health
+	}
+	expect := func(when string, want []sentSet) {
 		t.Helper()
 		w.work()
 		w.publish()
-		var got []string
-		for _, set := range updates.Sets {
-			mark := map[bool]string{true: "unexported", false: "exported"}[set.Unexported]
-			got = append(got, set.Service.Name+" "+mark+" "+set.Endpoints[0].Health.String())
+		var got []sentSet
+		for _, set := range latest.Sets {
+			got = append(got, sentSet{Name: set.Service.Name, Unexported: set.Unexported, Health: set.Endpoints[0].Health})
 		}
-		if strings.Join(got, ", ") != want {
-			t.Fatalf("%s: got %q, want %q", when, got, want)
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Fatalf("%s (-want +got):\n%s", when, diff)
 		}
 	}
 	a, missing := catalog.ServiceName{Namespace: "shop", Name: "a"}, catalog.ServiceName{Namespace: "shop", Name: "missing"}
-	expect("without a route", "")
+	expect("without a route", nil)
 	s.SetBackends(map[catalog.ServiceName]struct{}{a: {}, missing: {}})
-	expect("with a route", "a unexported healthy")
+	expect("with a route", []sentSet{{Name: "a", Unexported: true, Health: catalog.Healthy}})
 	if !s.Publishable(a) || s.Publishable(missing) || len(s.Exports()) != 0 {
 		t.Errorf("got publishable %v and %v, and verdicts %v", s.Publishable(a), s.Publishable(missing), s.Exports())
 	}
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1", withConditions(false, false, false))))
-	expect("after a health change", "a unexported unhealthy")
+	expect("after a health change", []sentSet{{Name: "a", Unexported: true, Health: catalog.Unhealthy}})
 	put(s.objects.exports, s.dirty.serviceHandler(), testExport("a"))
-	expect("with an export", "a exported unhealthy")
+	expect("with an export", []sentSet{{Name: "a", Health: catalog.Unhealthy}})
 	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("a"), false)
-	expect("after the export is deleted", "a unexported unhealthy")
+	expect("after the export is deleted", []sentSet{{Name: "a", Unexported: true, Health: catalog.Unhealthy}})
 
-	published := updates.Sets[0]
+	published := latest.Sets[0]
 	s.published = func(catalog.ServiceName) *catalog.EndpointSet { return published }
 	s.objects.exportsListed = func() bool { return false }
 	s.dirty.service(a)
-	expect("while the exports are unreadable", "a unexported unhealthy")
+	expect("while the exports are unreadable", []sentSet{{Name: "a", Unexported: true, Health: catalog.Unhealthy}})
 	s.SetBackends(nil)
-	expect("after the route is deleted", "")
+	expect("after the route is deleted", nil)
 	s.objects.exportsListed = func() bool { return true }
 	s.builtin = catalog.ServiceName{Namespace: "shop", Name: "b"}
 	s.dirty.service(s.builtin)
-	expect("as a Service of federator itself", "b exported healthy")
+	expect("as a Service of federator itself", []sentSet{{Name: "b", Health: catalog.Healthy}})
 }
 
 func TestMisspelledOptInIsReported(t *testing.T) {
 	export := testExport("a")
 	export.Annotations = map[string]string{RoutesAnnotation: "yes"}
-	if _, v := derive(serviceObjects{export: export, service: testService("a")}); !v.Valid || !strings.Contains(v.Message, `is "yes", expected "true" or "false"`) {
+	if _, v := derive(serviceObjects{export: export, service: testService("a")}); !v.Valid ||
+		!strings.Contains(v.Message, `is "yes", expected "true" or "false"`) {
 		t.Errorf("got %+v", v)
 	}
 }

@@ -23,27 +23,49 @@ var t0 = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 func to[T any](v T) *T { return &v }
 
 func testExport(name string) *mcs.ServiceExport {
-	return &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("export-" + name), Generation: 3, CreationTimestamp: metav1.NewTime(t0)}}
+	return &mcs.ServiceExport{ObjectMeta: metav1.ObjectMeta{
+		Namespace:         "shop",
+		Name:              name,
+		UID:               types.UID("export-" + name),
+		Generation:        3,
+		CreationTimestamp: metav1.NewTime(t0),
+	}}
 }
 
 func testService(name string, ports ...corev1.ServicePort) *corev1.Service {
 	if len(ports) == 0 {
 		ports = []corev1.ServicePort{{Name: "http", Port: 80, Protocol: corev1.ProtocolTCP}}
 	}
-	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeClusterIP, ClusterIP: "10.96.0.1", Ports: ports}}
+	return &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
+		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeClusterIP, ClusterIP: "10.96.0.1", Ports: ports},
+	}
 }
 
 func testSlice(name, service string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 	return &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: service}, CreationTimestamp: metav1.NewTime(t0)},
-		AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Name: to("http"), Port: to(int32(8080)), Protocol: to(corev1.ProtocolTCP)}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:         "shop",
+			Name:              name,
+			Labels:            map[string]string{discoveryv1.LabelServiceName: service},
+			CreationTimestamp: metav1.NewTime(t0),
+		},
+		AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{
+			Name:     to("http"),
+			Port:     to(int32(8080)),
+			Protocol: to(corev1.ProtocolTCP),
+		}},
 		Endpoints: endpoints,
 	}
 }
 
 // podEndpoint is a ready endpoint.
 func podEndpoint(uid, address string, edits ...func(*discoveryv1.Endpoint)) discoveryv1.Endpoint {
-	e := discoveryv1.Endpoint{Addresses: []string{address}, Conditions: conditions(true, true, false), TargetRef: &corev1.ObjectReference{Kind: "Pod", UID: types.UID(uid)}}
+	e := discoveryv1.Endpoint{
+		Addresses:  []string{address},
+		Conditions: conditions(true, true, false),
+		TargetRef:  &corev1.ObjectReference{Kind: "Pod", UID: types.UID(uid)},
+	}
 	for _, edit := range edits {
 		edit(&e)
 	}
@@ -80,21 +102,17 @@ func withPorts(ports ...any) func(*discoveryv1.EndpointSlice) {
 	}
 }
 
-// short writes endpoints in one line each.
-func short(endpoints []catalog.Endpoint) []string {
-	var out []string
+// endpointSummary holds the fields of a [catalog.Endpoint] that tests compare.
+type endpointSummary struct {
+	ID, Address    string
+	Health         catalog.Health
+	Zone, Hostname string
+	Ports          map[string]uint16
+}
+
+func summarize(endpoints []catalog.Endpoint) (out []endpointSummary) {
 	for _, e := range endpoints {
-		line := fmt.Sprint(e.ID, " ", e.Address, " ", e.Health)
-		if e.Zone != "" {
-			line += " " + e.Zone
-		}
-		if e.Hostname != "" {
-			line += " " + e.Hostname
-		}
-		if len(e.Ports) > 0 {
-			line += fmt.Sprint(" ", e.Ports)
-		}
-		out = append(out, line)
+		out = append(out, endpointSummary{e.ID, e.Address.String(), e.Health, e.Zone, e.Hostname, e.Ports})
 	}
 	return out
 }
@@ -106,56 +124,145 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 	for name, c := range map[string]struct {
 		ports  []corev1.ServicePort
 		slices []*discoveryv1.EndpointSlice
-		want   []string
+		want   []endpointSummary
 	}{
-		"the number of a port is the endpoint's": {http, []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("p1", "10.0.0.1"))},
-			[]string{"p1 10.0.0.1 healthy map[http:8080]"}},
-		"and nothing where it is the service's": {http, []*discoveryv1.EndpointSlice{in(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), withPorts("http", 80))},
-			[]string{"p1 10.0.0.1 healthy"}},
-		"a named target port differs from slice to slice": {http, []*discoveryv1.EndpointSlice{
-			testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), in(testSlice("t", "web", podEndpoint("p2", "10.0.0.2")), withPorts("http", 9090))},
-			[]string{"p1 10.0.0.1 healthy map[http:8080]", "p2 10.0.0.2 healthy map[http:9090]"}},
-		"a port without a name": {[]corev1.ServicePort{{Port: 80}}, []*discoveryv1.EndpointSlice{in(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), withPorts("", 8080))},
-			[]string{"p1 10.0.0.1 healthy map[:8080]"}},
-		"both families": {http, []*discoveryv1.EndpointSlice{
-			in(testSlice("s6", "web", podEndpoint("p1", "fd00::1")), v6), testSlice("s4", "web", podEndpoint("p1", "10.0.0.1"))},
-			[]string{"p1 10.0.0.1 healthy map[http:8080]", "p1.6 fd00::1 healthy map[http:8080]"}},
-		"what is no pod is its address": {http, []*discoveryv1.EndpointSlice{testSlice("s", "web", discoveryv1.Endpoint{Addresses: []string{"10.0.0.9"}})},
-			[]string{"10.0.0.9 10.0.0.9 healthy map[http:8080]"}},
-		"health": {http, []*discoveryv1.EndpointSlice{testSlice("s", "web",
-			podEndpoint("ready", "10.0.0.1"), podEndpoint("unsaid", "10.0.0.2", withoutConditions), podEndpoint("unready", "10.0.0.3", withConditions(false, false, false)),
-			podEndpoint("leaving", "10.0.0.4", withConditions(false, true, true)), podEndpoint("gone", "10.0.0.5", withConditions(false, false, true)), podEndpoint("published", "10.0.0.6", withConditions(true, false, true)))},
-			[]string{"ready 10.0.0.1 healthy map[http:8080]", "unsaid 10.0.0.2 healthy map[http:8080]", "unready 10.0.0.3 unhealthy map[http:8080]",
-				"leaving 10.0.0.4 draining map[http:8080]", "gone 10.0.0.5 unhealthy map[http:8080]", "published 10.0.0.6 healthy map[http:8080]"}},
-		"zones are the slice's, else the node's": {http, []*discoveryv1.EndpointSlice{testSlice("s", "web",
-			podEndpoint("p1", "10.0.0.1", func(e *discoveryv1.Endpoint) { e.Zone, e.NodeName = to("west-a"), to("n1") }),
-			podEndpoint("p2", "10.0.0.2", func(e *discoveryv1.Endpoint) { e.NodeName = to("n2") }),
-			podEndpoint("p3", "10.0.0.3", func(e *discoveryv1.Endpoint) { e.NodeName = to("unknown") }))},
-			[]string{"p1 10.0.0.1 healthy west-a map[http:8080]", "p2 10.0.0.2 healthy b map[http:8080]", "p3 10.0.0.3 healthy map[http:8080]"}},
-		"an endpoint in two slices for a moment": {http, []*discoveryv1.EndpointSlice{
-			testSlice("s", "web", podEndpoint("p1", "10.0.0.1", withConditions(false, false, false))), testSlice("t", "web", podEndpoint("p1", "10.0.0.1"))},
-			[]string{"p1 10.0.0.1 healthy map[http:8080]"}},
-		"an address that another pod has now": {http, []*discoveryv1.EndpointSlice{
-			testSlice("s", "web", podEndpoint("z-old", "10.0.0.1", withConditions(false, false, true))), testSlice("t", "web", podEndpoint("a-new", "10.0.0.1"))},
-			[]string{"a-new 10.0.0.1 healthy map[http:8080]"}},
-		"a port that changes its number": {http, []*discoveryv1.EndpointSlice{
-			in(testSlice("a-new", "web", podEndpoint("p1", "10.0.0.1")), newer, withPorts("http", 9090)), testSlice("z-old", "web", podEndpoint("p1", "10.0.0.1"))},
-			[]string{"p1 10.0.0.1 healthy map[http:9090]"}},
-		"a pod whose ports are in two slices": {[]corev1.ServicePort{{Name: "http", Port: 80}, {Name: "metrics", Port: 81}}, []*discoveryv1.EndpointSlice{
-			testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), in(testSlice("t", "web", podEndpoint("p1", "10.0.0.1")), withPorts("metrics", 9090))},
-			[]string{"p1 10.0.0.1 healthy map[http:8080 metrics:9090]"}},
-		"one pod listed with two addresses": {http, []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("p1", "10.0.0.2"), podEndpoint("p1", "10.0.0.1"))},
-			[]string{"p1 10.0.0.1 healthy map[http:8080]", "10.0.0.2 10.0.0.2 healthy map[http:8080]"}},
-		"only the first address has a meaning": {http, []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("p1", "10.0.0.1", func(e *discoveryv1.Endpoint) { e.Addresses = append(e.Addresses, "10.0.0.2") }))},
-			[]string{"p1 10.0.0.1 healthy map[http:8080]"}},
-		"what federator wrote is not exported again": {http, []*discoveryv1.EndpointSlice{
-			in(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), func(s *discoveryv1.EndpointSlice) { s.Labels[discoveryv1.LabelManagedBy] = "federator.dev" }),
-			in(testSlice("t", "web", podEndpoint("p2", "10.0.0.2")), func(s *discoveryv1.EndpointSlice) { s.Labels[mcs.LabelSourceCluster] = "other" })}, nil},
+		"the number of a port is the endpoint's": {
+			ports:  http,
+			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("p1", "10.0.0.1"))},
+			want:   []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}}},
+		},
+		"no override if the number is the service's": {
+			ports:  http,
+			slices: []*discoveryv1.EndpointSlice{in(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), withPorts("http", 80))},
+			want:   []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy}},
+		},
+		"a named target port differs from slice to slice": {
+			ports: http,
+			slices: []*discoveryv1.EndpointSlice{
+				testSlice("s", "web", podEndpoint("p1", "10.0.0.1")),
+				in(testSlice("t", "web", podEndpoint("p2", "10.0.0.2")), withPorts("http", 9090))},
+			want: []endpointSummary{
+				{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
+				{ID: "p2", Address: "10.0.0.2", Health: catalog.Healthy, Ports: map[string]uint16{"http": 9090}},
+			},
+		},
+		"a port without a name": {
+			ports:  []corev1.ServicePort{{Port: 80}},
+			slices: []*discoveryv1.EndpointSlice{in(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), withPorts("", 8080))},
+			want:   []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"": 8080}}},
+		},
+		"both families": {
+			ports: http,
+			slices: []*discoveryv1.EndpointSlice{
+				in(testSlice("s6", "web", podEndpoint("p1", "fd00::1")), v6), testSlice("s4", "web", podEndpoint("p1", "10.0.0.1"))},
+			want: []endpointSummary{
+				{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
+				{ID: "p1.6", Address: "fd00::1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
+			},
+		},
+		"an endpoint without a pod has its address as ID": {
+			ports:  http,
+			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web", discoveryv1.Endpoint{Addresses: []string{"10.0.0.9"}})},
+			want:   []endpointSummary{{ID: "10.0.0.9", Address: "10.0.0.9", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}}},
+		},
+		"health": {
+			ports: http,
+			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web",
+				podEndpoint("ready", "10.0.0.1"), podEndpoint("unset", "10.0.0.2", withoutConditions), podEndpoint("unready",
+					"10.0.0.3", withConditions(false, false, false)),
+				podEndpoint("leaving", "10.0.0.4", withConditions(false, true, true)), podEndpoint("gone", "10.0.0.5",
+					withConditions(false, false, true)), podEndpoint("published", "10.0.0.6", withConditions(true, false, true)))},
+			want: []endpointSummary{
+				{ID: "ready", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
+				{ID: "unset", Address: "10.0.0.2", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
+				{ID: "unready", Address: "10.0.0.3", Health: catalog.Unhealthy, Ports: map[string]uint16{"http": 8080}},
+				{ID: "leaving", Address: "10.0.0.4", Health: catalog.Draining, Ports: map[string]uint16{"http": 8080}},
+				{ID: "gone", Address: "10.0.0.5", Health: catalog.Unhealthy, Ports: map[string]uint16{"http": 8080}},
+				{ID: "published", Address: "10.0.0.6", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
+			},
+		},
+		"zones are the slice's, else the node's": {
+			ports: http,
+			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web",
+				podEndpoint("p1", "10.0.0.1", func(e *discoveryv1.Endpoint) { e.Zone, e.NodeName = to("west-a"), to("n1") }),
+				podEndpoint("p2", "10.0.0.2", func(e *discoveryv1.Endpoint) { e.NodeName = to("n2") }),
+				podEndpoint("p3", "10.0.0.3", func(e *discoveryv1.Endpoint) { e.NodeName = to("unknown") }))},
+			want: []endpointSummary{
+				{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Zone: "west-a", Ports: map[string]uint16{"http": 8080}},
+				{ID: "p2", Address: "10.0.0.2", Health: catalog.Healthy, Zone: "b", Ports: map[string]uint16{"http": 8080}},
+				{ID: "p3", Address: "10.0.0.3", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
+			},
+		},
+		"an endpoint in two slices for a moment": {
+			ports: http,
+			slices: []*discoveryv1.EndpointSlice{
+				testSlice("s", "web", podEndpoint("p1", "10.0.0.1", withConditions(false, false, false))),
+				testSlice("t", "web", podEndpoint("p1", "10.0.0.1"))},
+			want: []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}}},
+		},
+		"an address that another pod has now": {
+			ports: http,
+			slices: []*discoveryv1.EndpointSlice{
+				testSlice("s", "web", podEndpoint("z-old", "10.0.0.1", withConditions(false, false, true))),
+				testSlice("t", "web", podEndpoint("a-new", "10.0.0.1"))},
+			want: []endpointSummary{{ID: "a-new", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}}},
+		},
+		"a port that changes its number": {
+			ports: http,
+			slices: []*discoveryv1.EndpointSlice{
+				in(testSlice("a-new", "web", podEndpoint("p1", "10.0.0.1")), newer, withPorts("http", 9090)),
+				testSlice("z-old", "web", podEndpoint("p1", "10.0.0.1"))},
+			want: []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 9090}}},
+		},
+		"a pod whose ports are in two slices": {
+			ports: []corev1.ServicePort{{Name: "http", Port: 80}, {Name: "metrics", Port: 81}},
+			slices: []*discoveryv1.EndpointSlice{
+				testSlice("s", "web", podEndpoint("p1", "10.0.0.1")),
+				in(testSlice("t", "web", podEndpoint("p1", "10.0.0.1")), withPorts("metrics", 9090))},
+			want: []endpointSummary{{
+				ID:      "p1",
+				Address: "10.0.0.1",
+				Health:  catalog.Healthy,
+				Ports:   map[string]uint16{"http": 8080, "metrics": 9090},
+			}},
+		},
+		"one pod listed with two addresses": {
+			ports:  http,
+			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("p1", "10.0.0.2"), podEndpoint("p1", "10.0.0.1"))},
+			want: []endpointSummary{
+				{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
+				{ID: "10.0.0.2", Address: "10.0.0.2", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
+			},
+		},
+		"only the first address has a meaning": {
+			ports: http,
+			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("p1", "10.0.0.1", func(e *discoveryv1.Endpoint) {
+				e.Addresses = append(e.Addresses, "10.0.0.2")
+			}))},
+			want: []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}}},
+		},
+		"imported slices are not exported again": {
+			ports: http,
+			slices: []*discoveryv1.EndpointSlice{
+				in(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), func(s *discoveryv1.EndpointSlice) {
+					s.Labels[discoveryv1.LabelManagedBy] = "federator.dev"
+				}),
+				in(testSlice("t", "web", podEndpoint("p2", "10.0.0.2")), func(s *discoveryv1.EndpointSlice) {
+					s.Labels[mcs.LabelSourceCluster] = "other"
+				})},
+			want: nil,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for range 2 {
-				set, v := derive(serviceObjects{cluster: "west", export: testExport("web"), service: testService("web", c.ports...), slices: c.slices, zone: zones})
-				if diff := cmp.Diff(c.want, short(set.Endpoints)); diff != "" || !v.Valid || v.Reason != "Valid" {
+				set, v := derive(serviceObjects{
+					cluster: "west",
+					export:  testExport("web"),
+					service: testService("web", c.ports...),
+					slices:  c.slices,
+					zone:    zones,
+				})
+				if diff := cmp.Diff(c.want, summarize(set.Endpoints), cmpopts.EquateEmpty()); diff != "" || !v.Valid || v.Reason != "Valid" {
 					t.Errorf("%s%+v", diff, v)
 				}
 				c.slices = reversed(c.slices) // the order of the slices must not matter
@@ -172,10 +279,18 @@ func reversed[T any](s []T) (out []T) {
 }
 
 func TestPropertiesAreDerivedFromTheService(t *testing.T) {
-	ports := []corev1.ServicePort{{Name: "http", Port: 80, Protocol: corev1.ProtocolTCP, AppProtocol: to("kubernetes.io/h2c")}, {Name: "dns", Port: 53, Protocol: corev1.ProtocolUDP}, {Name: "old", Port: 90}}
+	ports := []corev1.ServicePort{
+		{Name: "http", Port: 80, Protocol: corev1.ProtocolTCP, AppProtocol: to("kubernetes.io/h2c")},
+		{Name: "dns", Port: 53, Protocol: corev1.ProtocolUDP},
+		{Name: "old", Port: 90},
+	}
 	base := catalog.EndpointSet{
 		SetKey: catalog.SetKey{Cluster: "west", Service: catalog.ServiceName{Namespace: "shop", Name: "web"}}, Source: "kube", CreatedAt: t0,
-		Ports: []catalog.Port{{Name: "http", Number: 80, Protocol: catalog.TCP, AppProtocol: "kubernetes.io/h2c"}, {Name: "dns", Number: 53, Protocol: catalog.UDP}, {Name: "old", Number: 90, Protocol: catalog.TCP}},
+		Ports: []catalog.Port{
+			{Name: "http", Number: 80, Protocol: catalog.TCP, AppProtocol: "kubernetes.io/h2c"},
+			{Name: "dns", Number: 53, Protocol: catalog.UDP},
+			{Name: "old", Number: 90, Protocol: catalog.TCP},
+		},
 	}
 	affine := func(seconds *int32) func(*corev1.Service) {
 		return func(s *corev1.Service) {
@@ -187,14 +302,29 @@ func TestPropertiesAreDerivedFromTheService(t *testing.T) {
 		edit func(*corev1.Service)
 		want func(*catalog.EndpointSet)
 	}{
-		"ports":                     {func(*corev1.Service) {}, func(*catalog.EndpointSet) {}},
-		"node ports":                {func(s *corev1.Service) { s.Spec.Type = corev1.ServiceTypeNodePort }, func(*catalog.EndpointSet) {}},
-		"load balancers":            {func(s *corev1.Service) { s.Spec.Type = corev1.ServiceTypeLoadBalancer }, func(*catalog.EndpointSet) {}},
-		"headless":                  {func(s *corev1.Service) { s.Spec.ClusterIP = corev1.ClusterIPNone }, func(e *catalog.EndpointSet) { e.Headless = true }},
-		"headless without any port": {func(s *corev1.Service) { s.Spec.ClusterIP, s.Spec.Ports = corev1.ClusterIPNone, nil }, func(e *catalog.EndpointSet) { e.Headless, e.Ports = true, nil }},
-		"affinity":                  {affine(to(int32(60))), func(e *catalog.EndpointSet) { e.AffinitySeconds = 60 }},
-		"affinity without a time":   {affine(nil), func(e *catalog.EndpointSet) { e.AffinitySeconds = 10800 }},
-		"affinity without bounds":   {affine(to(int32(1 << 30))), func(e *catalog.EndpointSet) { e.AffinitySeconds = 86400 }},
+		"ports": {edit: func(*corev1.Service) {}, want: func(*catalog.EndpointSet) {}},
+		"node ports": {
+			edit: func(s *corev1.Service) { s.Spec.Type = corev1.ServiceTypeNodePort },
+			want: func(*catalog.EndpointSet) {},
+		},
+		"load balancers": {
+			edit: func(s *corev1.Service) { s.Spec.Type = corev1.ServiceTypeLoadBalancer },
+			want: func(*catalog.EndpointSet) {},
+		},
+		"headless": {
+			edit: func(s *corev1.Service) { s.Spec.ClusterIP = corev1.ClusterIPNone },
+			want: func(e *catalog.EndpointSet) { e.Headless = true },
+		},
+		"headless without any port": {
+			edit: func(s *corev1.Service) { s.Spec.ClusterIP, s.Spec.Ports = corev1.ClusterIPNone, nil },
+			want: func(e *catalog.EndpointSet) { e.Headless, e.Ports = true, nil },
+		},
+		"affinity":                {edit: affine(to(int32(60))), want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 60 }},
+		"affinity without a time": {edit: affine(nil), want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 10800 }},
+		"affinity without bounds": {
+			edit: affine(to(int32(1 << 30))),
+			want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 86400 },
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			service, want := testService("web", ports...), base
@@ -210,7 +340,13 @@ func TestPropertiesAreDerivedFromTheService(t *testing.T) {
 
 func TestHeadlessEndpointsKeepTheirHostnames(t *testing.T) {
 	named := podEndpoint("p1", "10.0.0.1", func(e *discoveryv1.Endpoint) { e.Hostname = to("web-0") })
-	in := serviceObjects{cluster: "west", export: testExport("web"), service: testService("web"), slices: []*discoveryv1.EndpointSlice{testSlice("s", "web", named, podEndpoint("p2", "10.0.0.2"))}, zone: zones}
+	in := serviceObjects{
+		cluster: "west",
+		export:  testExport("web"),
+		service: testService("web"),
+		slices:  []*discoveryv1.EndpointSlice{testSlice("s", "web", named, podEndpoint("p2", "10.0.0.2"))},
+		zone:    zones,
+	}
 	if set, _ := derive(in); set.Endpoints[0].Hostname != "" {
 		t.Error("an endpoint behind a virtual address has a hostname")
 	}
@@ -226,7 +362,8 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 	for i := range many {
 		many[i] = testSlice(fmt.Sprint("s", i), "web")
 		for j := range 1000 {
-			many[i].Endpoints = append(many[i].Endpoints, podEndpoint(fmt.Sprint(i, "-", j), netip.AddrFrom4([4]byte{10, byte(i), byte(j >> 8), byte(j)}).String()))
+			many[i].Endpoints = append(many[i].Endpoints,
+				podEndpoint(fmt.Sprint(i, "-", j), netip.AddrFrom4([4]byte{10, byte(i), byte(j >> 8), byte(j)}).String()))
 		}
 	}
 	for name, c := range map[string]struct {
@@ -237,15 +374,62 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 		wantMessage string
 		count       int
 	}{
-		"no service":    {nil, nil, false, "NoService", "there is no Service shop/web", 0},
-		"external name": {&corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName}}, nil, false, "InvalidServiceType", "ExternalName", 0},
-		"many ports":    {testService("web", make([]corev1.ServicePort, 129)...), nil, false, "TooManyPorts", "129 ports, expected at most 128", 0},
-		"names": {testService("web"), []*discoveryv1.EndpointSlice{
-			in(testSlice("s", "web", podEndpoint("p1", "db.example")), func(s *discoveryv1.EndpointSlice) { s.AddressType = discoveryv1.AddressTypeFQDN }), testSlice("t", "web", podEndpoint("p2", "10.0.0.1"))}, true, "Valid", "FQDN", 1},
-		"addresses":      {testService("web"), []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("a", "0.0.0.0"), podEndpoint("b", "224.0.0.1"), podEndpoint("c", "fd00::1"), podEndpoint("d", "nonsense"), discoveryv1.Endpoint{})}, true, "Valid", "5 endpoint(s) are left out", 0},
-		"an absent port": {testService("web"), []*discoveryv1.EndpointSlice{in(testSlice("s", "web", podEndpoint("a", "10.0.0.1")), withPorts("other", 1))}, true, "Valid", "do not listen on every port", 1},
-		"too many":       {testService("web"), many, true, "Valid", "12000 endpoints, expected at most 10000", 10_000},
-		"nothing wrong":  {testService("web"), []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("a", "10.0.0.1"))}, true, "Valid", "is exported", 1},
+		"no service": {reason: "NoService", wantMessage: "there is no Service shop/web", count: 0},
+		"external name": {
+			service:     &corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName}},
+			reason:      "InvalidServiceType",
+			wantMessage: "ExternalName",
+			count:       0,
+		},
+		"many ports": {
+			service:     testService("web", make([]corev1.ServicePort, 129)...),
+			reason:      "TooManyPorts",
+			wantMessage: "129 ports, expected at most 128",
+			count:       0,
+		},
+		"names": {
+			service: testService("web"),
+			slices: []*discoveryv1.EndpointSlice{
+				in(testSlice("s", "web", podEndpoint("p1", "db.example")), func(s *discoveryv1.EndpointSlice) {
+					s.AddressType = discoveryv1.AddressTypeFQDN
+				}), testSlice("t", "web", podEndpoint("p2", "10.0.0.1"))},
+			valid:       true,
+			reason:      "Valid",
+			wantMessage: "FQDN",
+			count:       1,
+		},
+		"addresses": {
+			service:     testService("web"),
+			slices:      []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("a", "0.0.0.0"), podEndpoint("b", "224.0.0.1"), podEndpoint("c", "fd00::1"), podEndpoint("d", "nonsense"), discoveryv1.Endpoint{})},
+			valid:       true,
+			reason:      "Valid",
+			wantMessage: "5 endpoint(s) are left out",
+			count:       0,
+		},
+		"an absent port": {
+			service:     testService("web"),
+			slices:      []*discoveryv1.EndpointSlice{in(testSlice("s", "web", podEndpoint("a", "10.0.0.1")), withPorts("other", 1))},
+			valid:       true,
+			reason:      "Valid",
+			wantMessage: "do not listen on every port",
+			count:       1,
+		},
+		"too many": {
+			service:     testService("web"),
+			slices:      many,
+			valid:       true,
+			reason:      "Valid",
+			wantMessage: "12000 endpoints, expected at most 10000",
+			count:       10_000,
+		},
+		"nothing wrong": {
+			service:     testService("web"),
+			slices:      []*discoveryv1.EndpointSlice{testSlice("s", "web", podEndpoint("a", "10.0.0.1"))},
+			valid:       true,
+			reason:      "Valid",
+			wantMessage: "is exported",
+			count:       1,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			set, v := derive(serviceObjects{cluster: "west", export: testExport("web"), service: c.service, slices: c.slices, zone: zones})
@@ -253,7 +437,7 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 				t.Fatalf("got %+v, want valid=%v %s %q", v, c.valid, c.reason, c.wantMessage)
 			}
 			if v.UID != "export-web" || v.Generation != 3 || v.Service.String() != "shop/web" {
-				t.Errorf("it is about %+v", v)
+				t.Errorf("the verdict is about %+v", v)
 			}
 			if set != nil && len(set.Endpoints) != c.count {
 				t.Errorf("%d endpoints, want %d", len(set.Endpoints), c.count)
@@ -264,20 +448,44 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 
 func TestTopologyFromNodes(t *testing.T) {
 	node := func(name, zone string, cidrs ...string) *corev1.Node {
-		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelTopologyZone: zone}}, Spec: corev1.NodeSpec{PodCIDRs: cidrs}}
+		return &corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelTopologyZone: zone}},
+			Spec:       corev1.NodeSpec{PodCIDRs: cidrs},
+		}
 	}
-	old := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "old", Labels: map[string]string{corev1.LabelFailureDomainBetaZone: "Zone_A.1"}}, Spec: corev1.NodeSpec{PodCIDR: "10.9.0.0/24"}}
+	old := &corev1.Node{
+		ObjectMeta: metav1.ObjectMeta{Name: "old", Labels: map[string]string{corev1.LabelFailureDomainBetaZone: "Zone_A.1"}},
+		Spec:       corev1.NodeSpec{PodCIDR: "10.9.0.0/24"},
+	}
 	host := node("host", "b")
 	host.Status.Addresses = []corev1.NodeAddress{
-		{Type: corev1.NodeHostName, Address: "host"}, {Type: corev1.NodeInternalIP, Address: "192.168.1.7"}, {Type: corev1.NodeInternalIP, Address: "fd00:2::7"},
+		{Type: corev1.NodeHostName, Address: "host"}, {Type: corev1.NodeInternalIP, Address: "192.168.1.7"},
+		{Type: corev1.NodeInternalIP, Address: "fd00:2::7"},
 		{Type: corev1.NodeExternalIP, Address: "203.0.113.7"}, {Type: corev1.NodeInternalIP, Address: "fe80::1%eth0"},
 	}
-	p := topologyOf([]*corev1.Node{host, node("n1", "a", "10.1.0.0/24", "fd00:1::/64"), node("n2", "b", "10.2.0.7/24", "nonsense"), node("n3", "a", "10.3.0.0/24"), node("n4", "b", "10.3.0.0/24"), node("n5", ""), old})
-	var got []string
+	p := topologyOf([]*corev1.Node{
+		host,
+		node("n1", "a", "10.1.0.0/24", "fd00:1::/64"),
+		node("n2", "b", "10.2.0.7/24", "nonsense"),
+		node("n3", "a", "10.3.0.0/24"),
+		node("n4", "b", "10.3.0.0/24"),
+		node("n5", ""),
+		old,
+	})
+	type network struct{ Prefix, Zone string }
+	var got []network
 	for _, c := range p.prefixes {
-		got = append(got, fmt.Sprint(c.Prefix, " ", c.Zone))
+		got = append(got, network{c.Prefix.String(), c.Zone})
 	}
-	want := []string{"10.1.0.0/24 a", "10.2.0.0/24 b", "10.3.0.0/24 ", "10.9.0.0/24 zone-a-1", "192.168.1.7/32 b", "fd00:1::/64 a", "fd00:2::7/128 b"}
+	want := []network{
+		{Prefix: "10.1.0.0/24", Zone: "a"},
+		{Prefix: "10.2.0.0/24", Zone: "b"},
+		{Prefix: "10.3.0.0/24", Zone: ""},
+		{Prefix: "10.9.0.0/24", Zone: "zone-a-1"},
+		{Prefix: "192.168.1.7/32", Zone: "b"},
+		{Prefix: "fd00:1::/64", Zone: "a"},
+		{Prefix: "fd00:2::7/128", Zone: "b"},
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
@@ -291,7 +499,13 @@ func TestDeriveOmitsValuesThatOtherRegionsReject(t *testing.T) {
 	service := testService("web", corev1.ServicePort{Name: "http", Port: 80, Protocol: corev1.ProtocolTCP, AppProtocol: &long})
 	slice := testSlice("web-1", "web", podEndpoint("10.0.0.2", "10.0.0.1"), discoveryv1.Endpoint{Addresses: []string{"10.0.0.2"}},
 		podEndpoint(strings.Repeat("x", 600), "10.0.0.3"), podEndpoint("a\nb", "10.0.0.4"), podEndpoint("0fdb3ec1-7a", "10.0.0.5"))
-	set, v := derive(serviceObjects{cluster: "west", export: testExport("web"), service: service, slices: []*discoveryv1.EndpointSlice{slice}, zone: func(string) string { return "" }})
+	set, v := derive(serviceObjects{
+		cluster: "west",
+		export:  testExport("web"),
+		service: service,
+		slices:  []*discoveryv1.EndpointSlice{slice},
+		zone:    func(string) string { return "" },
+	})
 	var ids []string
 	for _, e := range set.Endpoints {
 		ids = append(ids, e.ID)

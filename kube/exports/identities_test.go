@@ -19,7 +19,8 @@ func TestExportNamesIdentitiesOfItsOwnNamespace(t *testing.T) {
 		here := strings.NewReplacer("NS", export.Namespace).Replace
 		export.Annotations = map[string]string{IdentitiesAnnotation: here(tt.annotation)}
 		set, v := derive(serviceObjects{cluster: "west", export: export, service: testService("web"), zone: zones})
-		if found := strings.Join(set.Identities, " "); found != here(tt.want) || !strings.Contains(v.Message, tt.message) || (tt.message == "") != (v.Message == Whole) {
+		if found := strings.Join(set.Identities, " "); found != here(tt.want) || !strings.Contains(v.Message, tt.message) ||
+			(tt.message == "") != (v.Message == Whole) {
 			t.Errorf("%q: expected %q and %q, found %q and %q", tt.annotation, tt.want, tt.message, found, v.Message)
 		}
 	}

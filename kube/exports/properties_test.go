@@ -55,21 +55,49 @@ func TestKEP1645TrafficPoliciesAndIPFamiliesComeFromTheService(t *testing.T) {
 		want        *catalog.Properties
 		wantMessage string
 	}{
-		"not said":     {func(*corev1.Service) {}, nil, "the Service is exported"},
-		"Cluster":      {policy(corev1.ServiceInternalTrafficPolicyCluster), nil, "the Service is exported"},
-		"Local":        {policy(corev1.ServiceInternalTrafficPolicyLocal), &catalog.Properties{NodeLocal: true}, "internalTrafficPolicy Local is recorded in the ServiceImports but not enforced"},
-		"distribution": {func(s *corev1.Service) { s.Spec.TrafficDistribution = to(corev1.ServiceTrafficDistributionPreferClose) }, &catalog.Properties{TrafficDistribution: "PreferClose"}, "the Service is exported"},
-		"IPv6":         {func(s *corev1.Service) { s.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv6Protocol} }, &catalog.Properties{IPv6: true}, "the Service is exported"},
-		"headless": {func(s *corev1.Service) {
-			s.Spec.ClusterIP, s.Spec.IPFamilies = corev1.ClusterIPNone, []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}
-		}, nil, "the Service is exported"},
-		"headless, of pods": {func(s *corev1.Service) {
-			s.Spec.ClusterIP, s.Spec.Selector, s.Spec.IPFamilies = corev1.ClusterIPNone, map[string]string{"app": "web"}, []corev1.IPFamily{corev1.IPv4Protocol}
-		}, &catalog.Properties{IPv4: true}, "the Service is exported"},
-		"both": {func(s *corev1.Service) {
-			s.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv6Protocol, corev1.IPv4Protocol}
-		}, &catalog.Properties{IPv4: true, IPv6: true}, "the Service is exported"},
-		"no word": {func(s *corev1.Service) { s.Spec.TrafficDistribution = to("\x1b[2J") }, nil, "the Service is exported"},
+		"unset":   {edit: func(*corev1.Service) {}, want: nil, wantMessage: "the Service is exported"},
+		"Cluster": {edit: policy(corev1.ServiceInternalTrafficPolicyCluster), want: nil, wantMessage: "the Service is exported"},
+		"Local": {
+			edit:        policy(corev1.ServiceInternalTrafficPolicyLocal),
+			want:        &catalog.Properties{NodeLocal: true},
+			wantMessage: "internalTrafficPolicy Local is recorded in the ServiceImports but not enforced",
+		},
+		"distribution": {
+			edit:        func(s *corev1.Service) { s.Spec.TrafficDistribution = to(corev1.ServiceTrafficDistributionPreferClose) },
+			want:        &catalog.Properties{TrafficDistribution: "PreferClose"},
+			wantMessage: "the Service is exported",
+		},
+		"IPv6": {
+			edit:        func(s *corev1.Service) { s.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv6Protocol} },
+			want:        &catalog.Properties{IPv6: true},
+			wantMessage: "the Service is exported",
+		},
+		"headless": {
+			edit: func(s *corev1.Service) {
+				s.Spec.ClusterIP, s.Spec.IPFamilies = corev1.ClusterIPNone, []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}
+			},
+			want:        nil,
+			wantMessage: "the Service is exported",
+		},
+		"headless, of pods": {
+			edit: func(s *corev1.Service) {
+				s.Spec.ClusterIP, s.Spec.Selector, s.Spec.IPFamilies = corev1.ClusterIPNone, map[string]string{"app": "web"}, []corev1.IPFamily{corev1.IPv4Protocol}
+			},
+			want:        &catalog.Properties{IPv4: true},
+			wantMessage: "the Service is exported",
+		},
+		"both": {
+			edit: func(s *corev1.Service) {
+				s.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv6Protocol, corev1.IPv4Protocol}
+			},
+			want:        &catalog.Properties{IPv4: true, IPv6: true},
+			wantMessage: "the Service is exported",
+		},
+		"no word": {
+			edit:        func(s *corev1.Service) { s.Spec.TrafficDistribution = to("\x1b[2J") },
+			want:        nil,
+			wantMessage: "the Service is exported",
+		},
 	} {
 		p, message := deriveWithMetadata(t, nil, nil, c.edit)
 		if diff := cmp.Diff(c.want, p); diff != "" || !strings.Contains(message, c.wantMessage) {
@@ -95,17 +123,47 @@ func TestInvalidPropertiesAreOmittedAndReported(t *testing.T) {
 		kept                [2]int
 		wantMessage         string
 	}{
-		"of Kubernetes":     {one("app.kubernetes.io/name", "web"), nil, [2]int{1, 0}, `not exported: label "app.kubernetes.io/name" (its domain is reserved)`},
-		"of kubectl":        {nil, one("kubectl.kubernetes.io/last-applied-configuration", "{}"), [2]int{0, 1}, `annotation "kubectl.kubernetes.io/last-applied-configuration" (its domain is reserved)`},
-		"of the API":        {one("multicluster.kubernetes.io/service-name", "web"), nil, [2]int{1, 0}, "reserved"},
-		"ours":              {one("federator.dev/import", "other"), one("federator.dev/planned-from", "-"), [2]int{1, 1}, `label "federator.dev/import" (its domain is reserved), annotation "federator.dev/planned-from"`},
-		"no key":            {one("a b", "c"), nil, [2]int{1, 0}, `label "a b" (invalid key`},
-		"no value":          {one("key", "a b"), nil, [2]int{1, 0}, `label "key" (its value is not a valid label value`},
-		"a long annotation": {nil, one("key", strings.Repeat("v", 2049)), [2]int{0, 1}, `annotation "key" (its value has 2049 bytes`},
-		"an escape in it":   {nil, one("key", "\x1b[2J"), [2]int{0, 1}, "control characters"},
-		"an escape as key":  {one("\x1b[2J", "v"), nil, [2]int{1, 0}, `label "\x1b[2J" (invalid key`},
-		"too many":          {pairs(40, 5), pairs(33, 5), [2]int{32, 32}, `label "k32" (there are more than 32), label "k33" (there are more than 32), label "k34" (there are more than 32), label "k35" (there are more than 32), label "k36" (there are more than 32) and 4 more`},
-		"too large":         {nil, pairs(6, 2000), [2]int{0, 4}, `annotation "k04" (the total size exceeds 8192 bytes)`},
+		"of Kubernetes": {
+			labels:      one("app.kubernetes.io/name", "web"),
+			kept:        [2]int{1, 0},
+			wantMessage: `not exported: label "app.kubernetes.io/name" (its domain is reserved)`,
+		},
+		"of kubectl": {
+			annotations: one("kubectl.kubernetes.io/last-applied-configuration", "{}"),
+			kept:        [2]int{0, 1},
+			wantMessage: `annotation "kubectl.kubernetes.io/last-applied-configuration" (its domain is reserved)`,
+		},
+		"of the API": {labels: one("multicluster.kubernetes.io/service-name", "web"), kept: [2]int{1, 0}, wantMessage: "reserved"},
+		"ours": {
+			labels:      one("federator.dev/import", "other"),
+			annotations: one("federator.dev/planned-from", "-"),
+			kept:        [2]int{1, 1},
+			wantMessage: `label "federator.dev/import" (its domain is reserved), annotation "federator.dev/planned-from"`,
+		},
+		"no key": {labels: one("a b", "c"), kept: [2]int{1, 0}, wantMessage: `label "a b" (invalid key`},
+		"no value": {
+			labels:      one("key", "a b"),
+			kept:        [2]int{1, 0},
+			wantMessage: `label "key" (its value is not a valid label value`,
+		},
+		"a long annotation": {
+			annotations: one("key", strings.Repeat("v", 2049)),
+			kept:        [2]int{0, 1},
+			wantMessage: `annotation "key" (its value has 2049 bytes`,
+		},
+		"an escape in it":  {annotations: one("key", "\x1b[2J"), kept: [2]int{0, 1}, wantMessage: "control characters"},
+		"an escape as key": {labels: one("\x1b[2J", "v"), kept: [2]int{1, 0}, wantMessage: `label "\x1b[2J" (invalid key`},
+		"too many": {
+			labels:      pairs(40, 5),
+			annotations: pairs(33, 5),
+			kept:        [2]int{32, 32},
+			wantMessage: `label "k32" (there are more than 32), label "k33" (there are more than 32), label "k34" (there are more than 32), label "k35" (there are more than 32), label "k36" (there are more than 32) and 4 more`,
+		},
+		"too large": {
+			annotations: pairs(6, 2000),
+			kept:        [2]int{0, 4},
+			wantMessage: `annotation "k04" (the total size exceeds 8192 bytes)`,
+		},
 	} {
 		p, message := deriveWithMetadata(t, c.labels, c.annotations)
 		if kept := [2]int{len(p.Labels), len(p.Annotations)}; kept != c.kept || !strings.Contains(message, c.wantMessage) {

@@ -1,11 +1,11 @@
 package exports
 
 import (
-	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -40,7 +40,7 @@ func TestEndpointsAreMarkedWithTheSidecarsOfTheirPods(t *testing.T) {
 				Status:     corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: address}}},
 			}, metav1.CreateOptions{}))
 		}
-		expect := func(want string) {
+		expect := func(want []string) {
 			t.Helper()
 			time.Sleep(time.Second)
 			synctest.Wait()
@@ -51,8 +51,8 @@ func TestEndpointsAreMarkedWithTheSidecarsOfTheirPods(t *testing.T) {
 					accounts = append(accounts, e.Sidecar)
 				}
 			}
-			if got := fmt.Sprintf("%q", accounts); got != want {
-				t.Errorf("got %s, want %s", got, want)
+			if diff := cmp.Diff(want, accounts); diff != "" {
+				t.Errorf("sidecar of each endpoint (-want +got):\n%s", diff)
 			}
 		}
 		createPod("shop", "plain", "10.0.0.1")
@@ -65,9 +65,9 @@ func TestEndpointsAreMarkedWithTheSidecarsOfTheirPods(t *testing.T) {
 		must(p.cluster.Core.CoreV1().Services("shop").Create(t.Context(), testService("web"), metav1.CreateOptions{}))
 		must(p.custom.MulticlusterV1beta1().ServiceExports("shop").Create(t.Context(), testExport("web"), metav1.CreateOptions{}))
 		start()
-		expect(`["" "" "" "manual" "before" ""]`)
+		expect([]string{"", "", "", "manual", "before", ""})
 		createPod("shop", "late", "10.0.0.6")
-		expect(`["" "" "" "manual" "before" "late"]`)
+		expect([]string{"", "", "", "manual", "before", "late"})
 	})
 }
 

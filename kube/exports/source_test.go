@@ -171,7 +171,8 @@ func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
 		t.Errorf("metrics %v, %v", families, err)
 	}
 
-	_, err = endpoints.Update(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1", withConditions(false, true, true))), metav1.UpdateOptions{})
+	_, err = endpoints.Update(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1", withConditions(false, true, true))),
+		metav1.UpdateOptions{})
 	must(t, err)
 	p.until(t, "the endpoint drains", func(u source.Update) bool {
 		return len(u.Sets) == 1 && u.Sets[0].Endpoints[0].Health == catalog.Draining

@@ -44,7 +44,8 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 	for _, name := range []string{"web", "old", "private"} {
 		_, err := p.cluster.Core.CoreV1().Services("shop").Create(ctx, testService(name), metav1.CreateOptions{})
 		must(t, err)
-		_, err = p.cluster.Core.DiscoveryV1().EndpointSlices("shop").Create(ctx, testSlice(name+"-1", name, podEndpoint("p1", "10.0.0.1")), metav1.CreateOptions{})
+		_, err = p.cluster.Core.DiscoveryV1().EndpointSlices("shop").Create(ctx,
+			testSlice(name+"-1", name, podEndpoint("p1", "10.0.0.1")), metav1.CreateOptions{})
 		must(t, err)
 	}
 	_, err := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, testExport("web"), metav1.CreateOptions{})
@@ -52,7 +53,7 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 	start()
 	u := p.until(t, "the published services are followed", func(u source.Update) bool { return len(u.Sets) == 2 })
 	if !strings.Contains(u.Unlisted, "ServiceExports") || u.Err != nil {
-		t.Errorf("expected it to be said that the exports are lacking, found %q, %v", u.Unlisted, u.Err)
+		t.Errorf("expected a report of the unreadable exports, found %q, %v", u.Unlisted, u.Err)
 	}
 	slices := p.cluster.Core.DiscoveryV1().EndpointSlices("shop")
 	dead := testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1"))

@@ -58,7 +58,14 @@ func (l *fakeLink) set(since time.Time, err error) {
 
 // sourceWithoutInformers is a source over stores that a test fills, without informers.
 func sourceWithoutInformers() *Source {
-	s := &Source{name: "west", link: newFakeLink(), log: slog.New(slog.DiscardHandler), dirty: newDirty(), verdicts: newVerdicts(), lacking: new(kube.Cluster).Lacking}
+	s := &Source{
+		name:     "west",
+		link:     newFakeLink(),
+		log:      slog.New(slog.DiscardHandler),
+		dirty:    newDirty(),
+		verdicts: newVerdicts(),
+		lacking:  new(kube.Cluster).Lacking,
+	}
 	s.metrics, _ = newMetrics(nil, s.verdicts)
 	store, listed := func() cache.Store { return cache.NewStore(cache.MetaNamespaceKeyFunc) }, func() bool { return true }
 	s.objects = objects{exports: store(), services: store(), nodes: store(), exportsListed: listed, nodesListed: listed,
@@ -66,7 +73,7 @@ func sourceWithoutInformers() *Source {
 	return s
 }
 
-// startedWorker returns a worker that has sent its first update, and the updates that it sends.
+// startedWorker returns a worker that has sent its first update, and a pointer to its latest update.
 func startedWorker(s *Source) (*worker, *source.Update) {
 	last := &source.Update{}
 	w := newWorker(s, func(u source.Update) { *last = u })
@@ -109,25 +116,25 @@ func TestWorkerSendsHealthAtOnceAndBatchesMembership(t *testing.T) {
 		_ = s.objects.services.Add(testService(name))
 		_ = s.objects.slices.Add(testSlice(name+"-1", name, podEndpoint("p1", "10.0.0.1")))
 	}
-	w, updates := startedWorker(s)
+	w, latest := startedWorker(s)
 	defer w.batchTimer.Stop()
-	first := *updates
+	first := *latest
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1"), podEndpoint("p2", "10.0.0.2")))
 	w.work()
-	if len(updates.Sets[0].Endpoints) != 1 || !w.due {
-		t.Fatalf("a new endpoint did not wait: %v", short(updates.Sets[0].Endpoints))
+	if len(latest.Sets[0].Endpoints) != 1 || !w.due {
+		t.Fatalf("a new endpoint did not wait: %v", summarize(latest.Sets[0].Endpoints))
 	}
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("b-1", "b", podEndpoint("p1", "10.0.0.1", withConditions(false, false, false))))
 	w.work()
-	if updates.Sets[1].Endpoints[0].Health != catalog.Unhealthy || len(updates.Sets[0].Endpoints) != 1 {
-		t.Fatalf("the flip of b waited, or a did not: %v %v", short(updates.Sets[0].Endpoints), short(updates.Sets[1].Endpoints))
+	if latest.Sets[1].Endpoints[0].Health != catalog.Unhealthy || len(latest.Sets[0].Endpoints) != 1 {
+		t.Fatalf("the health change of b was delayed, or the new endpoint of a was not: %v %v", summarize(latest.Sets[0].Endpoints), summarize(latest.Sets[1].Endpoints))
 	}
-	if &updates.Sets[0].Endpoints[0] != &first.Sets[0].Endpoints[0] {
-		t.Error("what did not change is another value")
+	if &latest.Sets[0].Endpoints[0] != &first.Sets[0].Endpoints[0] {
+		t.Error("an unchanged set was copied")
 	}
 	w.publish()
-	if len(updates.Sets[0].Endpoints) != 2 || &updates.Sets[1].Endpoints[0] == &first.Sets[1].Endpoints[0] {
-		t.Errorf("found %v", short(updates.Sets[0].Endpoints))
+	if len(latest.Sets[0].Endpoints) != 2 || &latest.Sets[1].Endpoints[0] == &first.Sets[1].Endpoints[0] {
+		t.Errorf("found %v", summarize(latest.Sets[0].Endpoints))
 	}
 }
 
@@ -136,15 +143,15 @@ func TestWorkerSkipsRevertedChange(t *testing.T) {
 	_ = s.objects.exports.Add(testExport("a"))
 	_ = s.objects.services.Add(testService("a"))
 	_ = s.objects.slices.Add(testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1")))
-	w, updates := startedWorker(s)
+	w, latest := startedWorker(s)
 	defer w.batchTimer.Stop()
-	before := &updates.Sets[0].Endpoints[0]
+	before := &latest.Sets[0].Endpoints[0]
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a"))
 	w.work()
 	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1")))
 	w.work()
 	w.publish()
-	if &updates.Sets[0].Endpoints[0] != before {
+	if &latest.Sets[0].Endpoints[0] != before {
 		t.Error("the set is another value")
 	}
 }
@@ -154,28 +161,28 @@ func TestWorkerKeepsStateDuringAPIServerOutage(t *testing.T) {
 	link := s.link.(*fakeLink)
 	_ = s.objects.exports.Add(testExport("a"))
 	_ = s.objects.services.Add(testService("a"))
-	w, updates := startedWorker(s)
+	w, latest := startedWorker(s)
 	defer w.batchTimer.Stop()
 	away := errors.New("away")
 	link.set(t0, away)
 	w.checkConnection()
-	if updates.Err != away || !updates.StaleSince.Equal(t0) || updates.Sets != nil {
-		t.Fatalf("got %+v, want the error and its time", updates)
+	if latest.Err != away || !latest.StaleSince.Equal(t0) || latest.Sets != nil {
+		t.Fatalf("got %+v, want the error and its time", latest)
 	}
-	*updates = source.Update{}
+	*latest = source.Update{}
 	w.checkConnection()
 	put(s.objects.exports, s.dirty.serviceHandler(), testExport("b"))
 	w.work()
 	w.publish()
-	if updates.Err != nil || updates.Sets != nil {
-		t.Fatalf("said %+v while it was away", updates)
+	if latest.Err != nil || latest.Sets != nil {
+		t.Fatalf("sent %+v during the outage", latest)
 	}
 	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("a"), true) // only a relist reveals this deletion
 	put(s.objects.services, s.dirty.serviceHandler(), testService("b"))
 	link.set(time.Time{}, nil)
 	w.checkConnection()
-	if len(updates.Sets) != 1 || updates.Sets[0].Service.Name != "b" || updates.Err != nil {
-		t.Fatalf("got %+v, want all that is there now", updates)
+	if len(latest.Sets) != 1 || latest.Sets[0].Service.Name != "b" || latest.Err != nil {
+		t.Fatalf("got %+v, want all that is there now", latest)
 	}
 }
 
@@ -197,10 +204,10 @@ func TestWorkerIgnoresExportBeingDeleted(t *testing.T) {
 	s := sourceWithoutInformers()
 	_ = s.objects.exports.Add(testExport("a"))
 	_ = s.objects.services.Add(testService("a"))
-	w, updates := startedWorker(s)
+	w, latest := startedWorker(s)
 	defer w.batchTimer.Stop()
-	if len(updates.Sets) != 1 || len(s.Exports()) != 1 {
-		t.Fatalf("got %+v", updates)
+	if len(latest.Sets) != 1 || len(s.Exports()) != 1 {
+		t.Fatalf("got %+v", latest)
 	}
 	changed := s.Changed()
 	going := testExport("a")
@@ -211,10 +218,10 @@ func TestWorkerIgnoresExportBeingDeleted(t *testing.T) {
 	select {
 	case <-changed:
 	default:
-		t.Error("nobody is told of the verdicts")
+		t.Error("the change of verdicts was not signaled")
 	}
-	if len(updates.Sets) != 0 || len(s.Exports()) != 0 {
-		t.Errorf("got %+v, %+v", updates, s.Exports())
+	if len(latest.Sets) != 0 || len(s.Exports()) != 0 {
+		t.Errorf("got %+v, %+v", latest, s.Exports())
 	}
 }
 
@@ -266,7 +273,10 @@ func genEvent(t *rapid.T, s *Source) {
 		service.Spec.ClusterIP = rapid.SampledFrom([]string{"10.96.0.1", "None"}).Draw(t, "ip")
 		store, handler, object = s.objects.services, s.dirty.serviceHandler(), service
 	case 2:
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, "node"), Labels: map[string]string{corev1.LabelTopologyZone: rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "zone")}}}
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{
+			Name:   rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, "node"),
+			Labels: map[string]string{corev1.LabelTopologyZone: rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "zone")},
+		}}
 		node.Spec.PodCIDR = rapid.SampledFrom([]string{"", "10.1.0.0/24", "10.2.0.0/24"}).Draw(t, "cidr")
 		store, handler, object = s.objects.nodes, s.dirty.nodeHandler(), node
 	default: // a slice may belong to any service, and change to another
@@ -289,7 +299,7 @@ func genEvent(t *rapid.T, s *Source) {
 func TestWorkerConvergesForAnyEventOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := sourceWithoutInformers()
-		w, updates := startedWorker(s)
+		w, latest := startedWorker(s)
 		defer w.batchTimer.Stop()
 		for range rapid.IntRange(1, 40).Draw(t, "events") {
 			genEvent(t, s)
@@ -307,7 +317,7 @@ func TestWorkerConvergesForAnyEventOrder(t *testing.T) {
 		fresh.objects = s.objects
 		other, want := startedWorker(fresh)
 		defer other.batchTimer.Stop()
-		if diff := cmp.Diff(want, updates, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}), cmpopts.EquateEmpty()); diff != "" {
+		if diff := cmp.Diff(want, latest, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}), cmpopts.EquateEmpty()); diff != "" {
 			t.Fatal(diff)
 		}
 		if diff := cmp.Diff(fresh.Exports(), s.Exports(), cmpopts.EquateEmpty()); diff != "" {
@@ -382,7 +392,8 @@ func BenchmarkFlip(b *testing.B) {
 	for k := range slices {
 		slices[k] = testSlice("s7-1", "s7")
 		for j := range 10 {
-			slices[k].Endpoints = append(slices[k].Endpoints, podEndpoint(fmt.Sprint("p", j), fmt.Sprintf("10.0.0.%d", j+1), withConditions(k == 0, k == 0, false)))
+			slices[k].Endpoints = append(slices[k].Endpoints,
+				podEndpoint(fmt.Sprint("p", j), fmt.Sprintf("10.0.0.%d", j+1), withConditions(k == 0, k == 0, false)))
 		}
 	}
 	put(s.objects.slices, handler, slices[0])

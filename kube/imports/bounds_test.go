@@ -43,7 +43,11 @@ func TestEventsAreRateLimited(t *testing.T) {
 		advance(5 * time.Second)
 		const many = 80
 		for n := range many {
-			r.notices <- Notice{Service: catalog.ServiceName{Namespace: "shop", Name: fmt.Sprintf("svc-%03d", n)}, Reason: "DrillStarted", Message: "us-east is drilled"}
+			r.notices <- Notice{
+				Service: catalog.ServiceName{Namespace: "shop", Name: fmt.Sprintf("svc-%03d", n)},
+				Reason:  "DrillStarted",
+				Message: "us-east is drilled",
+			}
 		}
 		written := func() int {
 			list, err := s.core.CoreV1().Events("").List(t.Context(), metav1.ListOptions{})

@@ -70,47 +70,82 @@ func TestContestedWritesBackOff(t *testing.T) {
 		most      int    // the maximum number of writes in three minutes
 		absent    bool   // the object does not exist, so it gets no Event
 	}{
-		"a webhook strips a field of the Service": {webhook(unstick), derived, 60, false},
-		"a webhook changes the ServiceImport": {webhook(func(o runtime.Object) {
-			if i, ok := o.(*mcsv1beta1.ServiceImport); ok {
-				i.Spec.Ports = nil
-			}
-		}), importObject, 150, false},
-		"a webhook changes its status": {webhook(func(o runtime.Object) {
-			if i, ok := o.(*mcsv1beta1.ServiceImport); ok {
-				i.Status.Clusters = nil
-			}
-		}), importObject, 3 * extraPasses, false},
-		"a webhook strips a label by which slices are known": {webhook(func(o runtime.Object) {
-			if s, ok := o.(*discoveryv1.EndpointSlice); ok {
-				delete(s.Labels, mcsv1beta1.LabelSourceCluster)
-			}
-		}), "EndpointSlice shop/", 150, false},
-		"a webhook takes an endpoint out, always another one": {webhook(func(o runtime.Object) {
-			if s, ok := o.(*discoveryv1.EndpointSlice); ok && len(s.Endpoints) > 1 {
-				s.Endpoints = s.Endpoints[1:]
-			}
-		}), "EndpointSlice shop/", 150, false},
-		"a controller deletes the Service": {controller(func(s *server) {
-			_ = s.core.Tracker().Delete(servicesResource, "shop", DerivedName(checkout))
-		}), derived, 150, false},
-		"a controller deletes the ServiceImport": {controller(func(s *server) {
-			_ = s.mcs.Tracker().Delete(importsResource, "shop", "checkout")
-		}), importObject, 150, true},
-		"a controller writes the conditions of the export": {controller(func(s *server) {
-			s.set(func(s *server) {
-				object, err := s.mcs.Tracker().Get(exportsResource, "shop", "checkout")
-				if err != nil {
-					return
+		"a webhook strips a field of the Service": {interfere: webhook(unstick), object: derived, most: 60, absent: false},
+		"a webhook changes the ServiceImport": {
+			interfere: webhook(func(o runtime.Object) {
+				if i, ok := o.(*mcsv1beta1.ServiceImport); ok {
+					i.Spec.Ports = nil
 				}
-				next := object.(*mcsv1beta1.ServiceExport).DeepCopy()
-				if meta.SetStatusCondition(&next.Status.Conditions, metav1.Condition{Type: "Ready", Status: "False", Reason: "Theirs"}) {
-					s.version++
-					next.ResourceVersion = strings.Repeat("9", 3) + next.ResourceVersion
-					_ = s.mcs.Tracker().Update(exportsResource, next, "shop")
+			}),
+			object: importObject,
+			most:   150,
+			absent: false,
+		},
+		"a webhook changes its status": {
+			interfere: webhook(func(o runtime.Object) {
+				if i, ok := o.(*mcsv1beta1.ServiceImport); ok {
+					i.Status.Clusters = nil
 				}
-			})
-		}), "ServiceExport shop/checkout", 3 * extraPasses, false},
+			}),
+			object: importObject,
+			most:   3 * extraPasses,
+			absent: false,
+		},
+		"a webhook strips a label by which slices are known": {
+			interfere: webhook(func(o runtime.Object) {
+				if s, ok := o.(*discoveryv1.EndpointSlice); ok {
+					delete(s.Labels, mcsv1beta1.LabelSourceCluster)
+				}
+			}),
+			object: "EndpointSlice shop/",
+			most:   150,
+			absent: false,
+		},
+		"a webhook takes an endpoint out, always another one": {
+			interfere: webhook(func(o runtime.Object) {
+				if s, ok := o.(*discoveryv1.EndpointSlice); ok && len(s.Endpoints) > 1 {
+					s.Endpoints = s.Endpoints[1:]
+				}
+			}),
+			object: "EndpointSlice shop/",
+			most:   150,
+			absent: false,
+		},
+		"a controller deletes the Service": {
+			interfere: controller(func(s *server) {
+				_ = s.core.Tracker().Delete(servicesResource, "shop", DerivedName(checkout))
+			}),
+			object: derived,
+			most:   150,
+			absent: false,
+		},
+		"a controller deletes the ServiceImport": {
+			interfere: controller(func(s *server) {
+				_ = s.mcs.Tracker().Delete(importsResource, "shop", "checkout")
+			}),
+			object: importObject,
+			most:   150,
+			absent: true,
+		},
+		"a controller writes the conditions of the export": {
+			interfere: controller(func(s *server) {
+				s.set(func(s *server) {
+					object, err := s.mcs.Tracker().Get(exportsResource, "shop", "checkout")
+					if err != nil {
+						return
+					}
+					next := object.(*mcsv1beta1.ServiceExport).DeepCopy()
+					if meta.SetStatusCondition(&next.Status.Conditions, metav1.Condition{Type: "Ready", Status: "False", Reason: "Theirs"}) {
+						s.version++
+						next.ResourceVersion = strings.Repeat("9", 3) + next.ResourceVersion
+						_ = s.mcs.Tracker().Update(exportsResource, next, "shop")
+					}
+				})
+			}),
+			object: "ServiceExport shop/checkout",
+			most:   3 * extraPasses,
+			absent: false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -127,7 +162,7 @@ func TestContestedWritesBackOff(t *testing.T) {
 					t.Errorf("expected some writes in three minutes, and not more than %d, found %d", tt.most, n)
 				}
 				if got := r.Status().Contested; !slices.ContainsFunc(got, func(o string) bool { return strings.HasPrefix(o, tt.object) }) {
-					t.Errorf("expected %q told as contested, found %q", tt.object, got)
+					t.Errorf("expected %q to be reported as contested, found %q", tt.object, got)
 				}
 				if got := gauges(t, r)["federator_kube_import_contested_services"]; got != 1 {
 					t.Errorf("expected one contested service in the metrics, found %v", got)
@@ -189,7 +224,7 @@ func TestCatalogChangesAreNotContested(t *testing.T) {
 		"exported labels change": func(t *testing.T, _ *server, w *world, even bool) {
 			w.export(t, withProperties(backend(west), catalog.Properties{Labels: map[string]string{"team": []string{"a", "b"}[btoi(even)]}}))
 		},
-		"a user makes the export anew": func(t *testing.T, s *server, _ *world, even bool) {
+		"a user recreates the export": func(t *testing.T, s *server, _ *world, even bool) {
 			export := &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
 			if !even {
 				if _, err := s.mcs.MulticlusterV1beta1().ServiceExports("shop").Create(t.Context(), export, metav1.CreateOptions{}); err != nil {
@@ -287,7 +322,8 @@ func TestThrottlePausesGrowDuringConflict(t *testing.T) {
 			for n := range 12 {
 				passes, pause := o.passUntilHeld(apart)
 				if passes != first || pause != min(want, longest) {
-					t.Errorf("%s every %v, bout %d: %d passes and a pause of %v, expected %d and %v", verb, apart, n, passes, pause, first, min(want, longest))
+					t.Errorf("%s every %v, bout %d: %d passes and a pause of %v, expected %d and %v",
+						verb, apart, n, passes, pause, first, min(want, longest))
 				}
 				if _, _, contested := o.pass(); (len(contested) == 1) != (n+1 >= reportAfterPauses) {
 					t.Errorf("bout %d: contested is %v", n, contested)
@@ -322,10 +358,10 @@ func TestThrottleForgetsResolvedConflict(t *testing.T) {
 	}
 	o.prune(o.now.Add(2 * resync))
 	if len(o.of) != 1 {
-		t.Error("what was looked at lately is forgotten")
+		t.Error("a recently planned service was pruned")
 	}
 	if o.prune(o.now.Add(2*resync + 1)); len(o.of) != 0 {
-		t.Error("what is not looked at any more is not forgotten")
+		t.Error("a service that is no longer planned was not pruned")
 	}
 }
 
@@ -389,7 +425,7 @@ func TestThrottlePausesDoNotGrowWithNewIntents(t *testing.T) {
 		o.now = o.now.Add(50 * time.Millisecond)
 	}
 	if _, pause, _ := o.pass(); pause > 4*time.Second {
-		t.Errorf("after five seconds in which every flip was contested: a pause of %v", pause)
+		t.Errorf("after five seconds of contested health changes: a pause of %v", pause)
 	}
 	for range 20 {
 		o.intent.service = &catalog.Service{}

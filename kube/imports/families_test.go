@@ -22,14 +22,23 @@ func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
 		exported []catalog.Backend
 		want     []corev1.IPFamily
 	}{
-		"IPv4, scaled to none":                      {[]catalog.Backend{none(ipv4)}, []corev1.IPFamily{"IPv4"}},
-		"IPv6, scaled to none":                      {[]catalog.Backend{none(six)}, []corev1.IPFamily{"IPv6"}},
-		"both":                                      {[]catalog.Backend{none(both)}, []corev1.IPFamily{"IPv4", "IPv6"}},
-		"one of each":                               {[]catalog.Backend{none(six), withProperties(backend("west-1@us-west/a h"), ipv4)}, []corev1.IPFamily{"IPv4", "IPv6"}},
-		"not said, with endpoints of IPv4":          {[]catalog.Backend{some()}, []corev1.IPFamily{"IPv4"}},
-		"not said, with endpoints of IPv6":          {[]catalog.Backend{withIPv6Addresses(some())}, []corev1.IPFamily{"IPv6"}},
-		"IPv4, with endpoints of IPv6 made by hand": {[]catalog.Backend{withProperties(withIPv6Addresses(some()), ipv4)}, []corev1.IPFamily{"IPv4", "IPv6"}},
-		"nothing known":                             {[]catalog.Backend{backend("east-1@us-east/a ")}, []corev1.IPFamily{"IPv4", "IPv6"}},
+		"IPv4, scaled to none": {exported: []catalog.Backend{none(ipv4)}, want: []corev1.IPFamily{"IPv4"}},
+		"IPv6, scaled to none": {exported: []catalog.Backend{none(six)}, want: []corev1.IPFamily{"IPv6"}},
+		"both":                 {exported: []catalog.Backend{none(both)}, want: []corev1.IPFamily{"IPv4", "IPv6"}},
+		"one of each": {
+			exported: []catalog.Backend{none(six), withProperties(backend("west-1@us-west/a h"), ipv4)},
+			want:     []corev1.IPFamily{"IPv4", "IPv6"},
+		},
+		"unset, with IPv4 endpoints": {exported: []catalog.Backend{some()}, want: []corev1.IPFamily{"IPv4"}},
+		"unset, with IPv6 endpoints": {
+			exported: []catalog.Backend{withIPv6Addresses(some())},
+			want:     []corev1.IPFamily{"IPv6"},
+		},
+		"IPv4, with endpoints of IPv6 made by hand": {
+			exported: []catalog.Backend{withProperties(withIPv6Addresses(some()), ipv4)},
+			want:     []corev1.IPFamily{"IPv4", "IPv6"},
+		},
+		"nothing known": {exported: []catalog.Backend{backend("east-1@us-east/a ")}, want: []corev1.IPFamily{"IPv4", "IPv6"}},
 	} {
 		s := newStore(t, tt.exported...)
 		s.dual = true

@@ -238,7 +238,10 @@ func (s *store) allocate(o *corev1.Service) {
 	}
 	for _, family := range o.Spec.IPFamilies[len(o.Spec.ClusterIPs):] {
 		s.ip++
-		o.Spec.ClusterIPs = append(o.Spec.ClusterIPs, fmt.Sprintf(map[corev1.IPFamily]string{corev1.IPv4Protocol: "172.20.0.%d", corev1.IPv6Protocol: "fd20::%d"}[family], s.ip))
+		o.Spec.ClusterIPs = append(o.Spec.ClusterIPs, fmt.Sprintf(map[corev1.IPFamily]string{
+			corev1.IPv4Protocol: "172.20.0.%d",
+			corev1.IPv6Protocol: "fd20::%d",
+		}[family], s.ip))
 	}
 	o.Spec.ClusterIP = o.Spec.ClusterIPs[0]
 }
@@ -258,7 +261,8 @@ func put[T interface {
 	case have == none:
 		t.Fatalf("%T %s does not exist", next, next.GetName())
 	case have.GetResourceVersion() != next.GetResourceVersion():
-		t.Fatalf("%T %s: expected a write at resourceVersion %s, found %s", next, next.GetName(), have.GetResourceVersion(), next.GetResourceVersion())
+		t.Fatalf("%T %s: expected a write at resourceVersion %s, found %s",
+			next, next.GetName(), have.GetResourceVersion(), next.GetResourceVersion())
 	}
 	next.SetResourceVersion(version)
 }

@@ -44,8 +44,9 @@ func (r *realFixture) start(name string) {
 	}
 	r.metrics = prometheus.NewRegistry()
 	r.writer, err = New(Config{
-		Kube: c, Catalog: r.world.Catalog, Cluster: "west-1", Region: "us-west", Replica: name, Namespace: "federator-system", Federation: func() string { return "acme" },
-		Logger: slog.New(slog.DiscardHandler), Metrics: r.metrics,
+		Kube: c, Catalog: r.world.Catalog, Cluster: "west-1", Region: "us-west", Replica: name, Namespace: "federator-system",
+		Federation: func() string { return "acme" },
+		Logger:     slog.New(slog.DiscardHandler), Metrics: r.metrics,
 		Verdict: func(catalog.ServiceName) *Verdict { return &Verdict{Valid: true} },
 	})
 	if err != nil {
@@ -77,7 +78,8 @@ func (r *realFixture) until(what string, ok func() (found any, yes bool)) {
 
 // ready returns the source cluster of every ready endpoint.
 func (r *realFixture) ready() (any, []string) {
-	list, err := r.cluster.Clients.Core.DiscoveryV1().EndpointSlices("shop").List(context.Background(), metav1.ListOptions{LabelSelector: LabelImport + "=checkout"})
+	list, err := r.cluster.Clients.Core.DiscoveryV1().EndpointSlices("shop").List(context.Background(),
+		metav1.ListOptions{LabelSelector: LabelImport + "=checkout"})
 	if err != nil {
 		return err, nil
 	}
@@ -157,19 +159,20 @@ func TestImportsOnARealAPIServer(t *testing.T) {
 		if err != nil || err2 != nil {
 			return []error{err, err2}, false
 		}
-		return []any{i.Status, x.Status}, len(i.Status.Conditions) == 1 && i.Status.Conditions[0].Status == metav1.ConditionTrue && len(x.Status.Conditions) == 3
+		return []any{i.Status, x.Status}, len(i.Status.Conditions) == 1 && i.Status.Conditions[0].Status == metav1.ConditionTrue &&
+			len(x.Status.Conditions) == 3
 	})
 
 	t.Run("users are shown what happened", func(t *testing.T) { r.checkDescribe(t, w) })
-	t.Run("what the API server would refuse is left out", func(t *testing.T) { r.checkInvalidValues(t, west, east) })
+	t.Run("invalid values are omitted", func(t *testing.T) { r.checkInvalidValues(t, west, east) })
 	t.Run("a failed region is left within moments", func(t *testing.T) { r.checkFailover(t, west, east) })
 	t.Run("a new writer writes nothing", func(t *testing.T) { r.checkWriterTakeover(t, west, east) })
 	t.Run("an API that drops fields is not sent them again and again", func(t *testing.T) { r.checkOlderCRD(t, west, east) })
-	t.Run("who always changes it back is not fought", func(t *testing.T) { r.checkContested(t, west, east) })
-	t.Run("an API server that was away is compared in full", func(t *testing.T) { r.checkOutage(t, west, east) })
-	t.Run("etcd goes back in time", func(t *testing.T) { r.checkRestore(t, west, east) })
-	t.Run("everything goes with the last export", func(t *testing.T) { r.checkWithdrawal(t) })
-	t.Run("what is not ours stays as it is", func(t *testing.T) { r.checkUnmanaged(t, west, east) })
+	t.Run("contested writes back off", func(t *testing.T) { r.checkContested(t, west, east) })
+	t.Run("full resync after an outage", func(t *testing.T) { r.checkOutage(t, west, east) })
+	t.Run("etcd is restored from a snapshot", func(t *testing.T) { r.checkRestore(t, west, east) })
+	t.Run("deleting the last export deletes the import", func(t *testing.T) { r.checkWithdrawal(t) })
+	t.Run("unmanaged objects are unchanged", func(t *testing.T) { r.checkUnmanaged(t, west, east) })
 }
 
 // checkDescribe checks the import and the export as users see them.
@@ -239,7 +242,7 @@ func (r *realFixture) checkContested(t *testing.T, west, east catalog.Backend) {
 	})
 	defer controller.Wait()
 	defer cancel()
-	r.until("the service to be told as contested", func() (any, bool) {
+	r.until("the service to be reported as contested", func() (any, bool) {
 		got := r.metric("federator_kube_import_contested_services")
 		return got, got == 1
 	})
@@ -268,7 +271,7 @@ func (r *realFixture) checkOutage(t *testing.T, west, east catalog.Backend) {
 	if err := r.cluster.StopAPIServer(); err != nil {
 		t.Fatal(err)
 	}
-	r.until("it to be missed", func() (any, bool) { return nil, !r.writer.StaleSince().IsZero() })
+	r.until("the outage to be noticed", func() (any, bool) { return nil, !r.writer.StaleSince().IsZero() })
 	r.world.export(t, backend("west-1@us-west/a hhhhh"), east)
 	if err := r.cluster.StartAPIServer(ctx); err != nil {
 		t.Fatal(err)
@@ -326,7 +329,8 @@ func (r *realFixture) checkUnmanaged(t *testing.T, west, east catalog.Backend) {
 		return i.Status, i.Status.Conditions[0].Reason == ReasonNameTaken
 	})
 	now, err := core.CoreV1().Services("shop").Get(ctx, theirs.Name, metav1.GetOptions{})
-	list, err2 := core.DiscoveryV1().EndpointSlices("shop").List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + theirs.Name})
+	list, err2 := core.DiscoveryV1().EndpointSlices("shop").List(ctx,
+		metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + theirs.Name})
 	if err != nil || err2 != nil || now.ResourceVersion != theirs.ResourceVersion || len(list.Items) != 0 {
 		t.Errorf("expected their Service unchanged and without slices, found %+v, %d slices, %v, %v", now, len(list.Items), err, err2)
 	}

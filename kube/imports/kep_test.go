@@ -126,12 +126,36 @@ func TestKEP1645PortIsServedByTheNearestClusterThatExposesIt(t *testing.T) {
 		mine, other catalog.Backend
 		want        map[string][]string // clusters by port
 	}{
-		"the same":                {backend("west-1@us-west/a h"), backend("east-1@us-east/a h"), map[string][]string{"http": {"west-1"}}},
-		"one more elsewhere":      {backend("west-1@us-west/a h"), withPorts(backend("east-1@us-east/a h"), http, metrics), map[string][]string{"http": {"west-1"}, "metrics": {"east-1"}}},
-		"one more here":           {withPorts(backend("west-1@us-west/a h"), http, metrics), backend("east-1@us-east/a h"), map[string][]string{"http": {"west-1"}, "metrics": {"west-1"}}},
-		"another number here":     {withPorts(backend("west-1@us-west/a h"), moved), older(backend("east-1@us-east/a h")), map[string][]string{"http": {"east-1"}}},
-		"another name here":       {withPorts(backend("west-1@us-west/a h"), renamed), older(backend("east-1@us-east/a h")), map[string][]string{"http": {"west-1"}}},
-		"the nearest is not well": {withPorts(backend("west-1@us-west/a u"), http, metrics), backend("east-1@us-east/a h"), map[string][]string{"http": {"east-1"}, "metrics": {"west-1"}}},
+		"the same": {
+			mine:  backend("west-1@us-west/a h"),
+			other: backend("east-1@us-east/a h"),
+			want:  map[string][]string{"http": {"west-1"}},
+		},
+		"one more elsewhere": {
+			mine:  backend("west-1@us-west/a h"),
+			other: withPorts(backend("east-1@us-east/a h"), http, metrics),
+			want:  map[string][]string{"http": {"west-1"}, "metrics": {"east-1"}},
+		},
+		"one more here": {
+			mine:  withPorts(backend("west-1@us-west/a h"), http, metrics),
+			other: backend("east-1@us-east/a h"),
+			want:  map[string][]string{"http": {"west-1"}, "metrics": {"west-1"}},
+		},
+		"another number here": {
+			mine:  withPorts(backend("west-1@us-west/a h"), moved),
+			other: older(backend("east-1@us-east/a h")),
+			want:  map[string][]string{"http": {"east-1"}},
+		},
+		"another name here": {
+			mine:  withPorts(backend("west-1@us-west/a h"), renamed),
+			other: older(backend("east-1@us-east/a h")),
+			want:  map[string][]string{"http": {"west-1"}},
+		},
+		"the nearest is not well": {
+			mine:  withPorts(backend("west-1@us-west/a u"), http, metrics),
+			other: backend("east-1@us-east/a h"),
+			want:  map[string][]string{"http": {"east-1"}, "metrics": {"west-1"}},
+		},
 	} {
 		s := newStore(t, tt.mine, tt.other)
 		s.settle(t)
@@ -174,21 +198,106 @@ func TestKEP1645ConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T)
 		reason      string
 		wantMessage string
 	}{
-		"none":             {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a h"), status: "False", reason: "NoConflicts"},
-		"a union":          {mine: older(backend("west-1@us-west/a h")), other: withPorts(backend("east-1@us-east/a h"), http, metrics), status: "True", reason: "PortConflict", wantMessage: "1 of 2"},
-		"app protocol":     {mine: older(backend("west-1@us-west/a h")), other: withPorts(backend("east-1@us-east/a h"), spoken), status: "True", reason: "PortConflict", wantMessage: "1 of 2"},
-		"port name":        {mine: older(backend("west-1@us-west/a h")), other: withPorts(backend("east-1@us-east/a h"), renamed), status: "True", reason: "PortConflict", wantMessage: "1 of 2"},
-		"port number":      {mine: backend("west-1@us-west/a h"), other: older(withPorts(backend("east-1@us-east/a h"), moved)), status: "True", reason: "PortConflict", wantMessage: "1 of 2"},
-		"type, we lose":    {mine: backend("west-1@us-west/a h"), other: older(headless(backend("east-1@us-east/a h"))), status: "True", reason: "TypeConflict", wantMessage: "Headless, from the oldest export, in cluster east-1; 1 of 2"},
-		"type, we win":     {mine: older(backend("west-1@us-west/a h")), other: headless(backend("east-1@us-east/a h")), status: "True", reason: "TypeConflict", wantMessage: "ClusterSetIP, from the oldest export, in cluster west-1"},
-		"session affinity": {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a h"), affinity: sticky, status: "True", reason: "SessionAffinityConflict", wantMessage: "ClientIP"},
-		"affinity config":  {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a h"), affinity: longer, status: "True", reason: "SessionAffinityConfigConflict", wantMessage: "60 s"},
-		"labels":           {mine: older(backend("west-1@us-west/a h")), other: withProperties(backend("east-1@us-east/a h"), catalog.Properties{Labels: map[string]string{"team": "pay"}}), status: "True", reason: "LabelsConflict", wantMessage: "exported labels: those of the oldest export, in cluster west-1; 1 of 2"},
-		"annotations":      {mine: older(backend("west-1@us-west/a h")), other: withProperties(backend("east-1@us-east/a h"), catalog.Properties{Annotations: map[string]string{"tier": "1"}}), status: "True", reason: "AnnotationsConflict", wantMessage: "1 of 2"},
-		"traffic policy":   {mine: backend("west-1@us-west/a h"), other: older(withProperties(backend("east-1@us-east/a h"), catalog.Properties{NodeLocal: true})), status: "True", reason: "InternalTrafficPolicyConflict", wantMessage: "internal traffic policy: Local, from the oldest export, in cluster east-1; 1 of 2"},
-		"distribution":     {mine: older(backend("west-1@us-west/a h")), other: withProperties(backend("east-1@us-east/a h"), catalog.Properties{TrafficDistribution: "PreferClose"}), status: "True", reason: "TrafficDistributionConflict", wantMessage: "traffic distribution: none, from the oldest export, in cluster west-1; 1 of 2"},
-		"families":         {mine: older(backend("west-1@us-west/a h")), other: addIPv6Endpoint(backend("east-1@us-east/a h")), status: "True", reason: "IPFamilyConflict", wantMessage: "1 of 2"},
-		"no endpoints":     {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a "), status: "False", reason: "NoConflicts"},
+		"none": {
+			mine:   older(backend("west-1@us-west/a h")),
+			other:  backend("east-1@us-east/a h"),
+			status: "False",
+			reason: "NoConflicts",
+		},
+		"a union": {
+			mine:        older(backend("west-1@us-west/a h")),
+			other:       withPorts(backend("east-1@us-east/a h"), http, metrics),
+			status:      "True",
+			reason:      "PortConflict",
+			wantMessage: "1 of 2",
+		},
+		"app protocol": {
+			mine:        older(backend("west-1@us-west/a h")),
+			other:       withPorts(backend("east-1@us-east/a h"), spoken),
+			status:      "True",
+			reason:      "PortConflict",
+			wantMessage: "1 of 2",
+		},
+		"port name": {
+			mine:        older(backend("west-1@us-west/a h")),
+			other:       withPorts(backend("east-1@us-east/a h"), renamed),
+			status:      "True",
+			reason:      "PortConflict",
+			wantMessage: "1 of 2",
+		},
+		"port number": {
+			mine:        backend("west-1@us-west/a h"),
+			other:       older(withPorts(backend("east-1@us-east/a h"), moved)),
+			status:      "True",
+			reason:      "PortConflict",
+			wantMessage: "1 of 2",
+		},
+		"type, we lose": {
+			mine:        backend("west-1@us-west/a h"),
+			other:       older(headless(backend("east-1@us-east/a h"))),
+			status:      "True",
+			reason:      "TypeConflict",
+			wantMessage: "Headless, from the oldest export, in cluster east-1; 1 of 2",
+		},
+		"type, we win": {
+			mine:        older(backend("west-1@us-west/a h")),
+			other:       headless(backend("east-1@us-east/a h")),
+			status:      "True",
+			reason:      "TypeConflict",
+			wantMessage: "ClusterSetIP, from the oldest export, in cluster west-1",
+		},
+		"session affinity": {
+			mine:        older(backend("west-1@us-west/a h")),
+			other:       backend("east-1@us-east/a h"),
+			affinity:    sticky,
+			status:      "True",
+			reason:      "SessionAffinityConflict",
+			wantMessage: "ClientIP",
+		},
+		"affinity config": {
+			mine:        older(backend("west-1@us-west/a h")),
+			other:       backend("east-1@us-east/a h"),
+			affinity:    longer,
+			status:      "True",
+			reason:      "SessionAffinityConfigConflict",
+			wantMessage: "60 s",
+		},
+		"labels": {
+			mine:        older(backend("west-1@us-west/a h")),
+			other:       withProperties(backend("east-1@us-east/a h"), catalog.Properties{Labels: map[string]string{"team": "pay"}}),
+			status:      "True",
+			reason:      "LabelsConflict",
+			wantMessage: "exported labels: those of the oldest export, in cluster west-1; 1 of 2",
+		},
+		"annotations": {
+			mine:        older(backend("west-1@us-west/a h")),
+			other:       withProperties(backend("east-1@us-east/a h"), catalog.Properties{Annotations: map[string]string{"tier": "1"}}),
+			status:      "True",
+			reason:      "AnnotationsConflict",
+			wantMessage: "1 of 2",
+		},
+		"traffic policy": {
+			mine:        backend("west-1@us-west/a h"),
+			other:       older(withProperties(backend("east-1@us-east/a h"), catalog.Properties{NodeLocal: true})),
+			status:      "True",
+			reason:      "InternalTrafficPolicyConflict",
+			wantMessage: "internal traffic policy: Local, from the oldest export, in cluster east-1; 1 of 2",
+		},
+		"distribution": {
+			mine:        older(backend("west-1@us-west/a h")),
+			other:       withProperties(backend("east-1@us-east/a h"), catalog.Properties{TrafficDistribution: "PreferClose"}),
+			status:      "True",
+			reason:      "TrafficDistributionConflict",
+			wantMessage: "traffic distribution: none, from the oldest export, in cluster west-1; 1 of 2",
+		},
+		"families": {
+			mine:        older(backend("west-1@us-west/a h")),
+			other:       addIPv6Endpoint(backend("east-1@us-east/a h")),
+			status:      "True",
+			reason:      "IPFamilyConflict",
+			wantMessage: "1 of 2",
+		},
+		"no endpoints": {mine: older(backend("west-1@us-west/a h")), other: backend("east-1@us-east/a "), status: "False", reason: "NoConflicts"},
 		"two": {
 			mine: older(backend("west-1@us-west/a h")), other: headless(withPorts(backend("east-1@us-east/a h"), renamed)),
 			status: "True", reason: "PortConflict,TypeConflict", wantMessage: "1 of 2",
@@ -196,7 +305,8 @@ func TestKEP1645ConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T)
 		"all but type": {
 			mine: older(backend("west-1@us-west/a h")), affinity: sticky, status: "True", wantMessage: "1 of 2",
 			other: withProperties(addIPv6Endpoint(withPorts(backend("east-1@us-east/a h"), renamed)), catalog.Properties{
-				Labels: map[string]string{"team": "pay"}, Annotations: map[string]string{"tier": "1"}, NodeLocal: true, TrafficDistribution: "PreferClose",
+				Labels: map[string]string{"team": "pay"}, Annotations: map[string]string{"tier": "1"}, NodeLocal: true,
+				TrafficDistribution: "PreferClose",
 			}),
 			reason: "PortConflict,SessionAffinityConflict,LabelsConflict,AnnotationsConflict,InternalTrafficPolicyConflict,TrafficDistributionConflict,IPFamilyConflict",
 		},
@@ -243,10 +353,28 @@ func TestKEP1645ServiceThatCannotBeExportedMakesTheExportInvalid(t *testing.T) {
 		valid, ready   metav1.ConditionStatus
 		reason, ready2 string
 	}{
-		"ExternalName": {Verdict{Reason: "InvalidServiceType", Message: "ExternalName"}, "False", "False", "InvalidServiceType", "Failed"},
-		"no Service":   {Verdict{Reason: "NoService", Message: "none"}, "False", "False", "NoService", "Failed"},
-		"by a rule":    {Verdict{Valid: true, Refused: "rule shops: only west-1"}, "True", "False", "Valid", "ExportRefused"},
-		"not yet":      {Verdict{Valid: true}, "True", "False", "Valid", "Pending"},
+		"ExternalName": {
+			verdict: Verdict{Reason: "InvalidServiceType", Message: "ExternalName"},
+			valid:   "False",
+			ready:   "False",
+			reason:  "InvalidServiceType",
+			ready2:  "Failed",
+		},
+		"no Service": {
+			verdict: Verdict{Reason: "NoService", Message: "none"},
+			valid:   "False",
+			ready:   "False",
+			reason:  "NoService",
+			ready2:  "Failed",
+		},
+		"by a rule": {
+			verdict: Verdict{Valid: true, Refused: "rule shops: only west-1"},
+			valid:   "True",
+			ready:   "False",
+			reason:  "Valid",
+			ready2:  "ExportRefused",
+		},
+		"not yet": {verdict: Verdict{Valid: true}, valid: "True", ready: "False", reason: "Valid", ready2: "Pending"},
 	} {
 		s := newStore(t)
 		s.in.Verdict = &tt.verdict

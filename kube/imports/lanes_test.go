@@ -1,13 +1,11 @@
 package imports
 
 import (
-	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"pgregory.net/rapid"
@@ -37,7 +35,10 @@ func (n *networked) gateways(addresses ...string) {
 		Pools: map[string]*catalog.GatewayPool{}, Health: map[string]catalog.GatewayHealth{},
 	}
 	for _, region := range []string{"us-east", "eu-central"} {
-		t.Pools[region] = &catalog.GatewayPool{Region: region, Gateways: []catalog.Gateway{{Name: "remote", Advertise: []string{region + ".example:7445"}}}}
+		t.Pools[region] = &catalog.GatewayPool{
+			Region:   region,
+			Gateways: []catalog.Gateway{{Name: "remote", Advertise: []string{region + ".example:7445"}}},
+		}
 	}
 	for _, a := range addresses {
 		if t.Pools["us-west"] == nil {
@@ -75,7 +76,11 @@ func (n *networked) openLanes(s *catalog.Service) {
 		for j := 0; b.Region != "us-west" && !b.Set.Headless && j < len(b.Set.Endpoints); j++ {
 			b.Set.Endpoints[j].Slot = uint8(j%catalog.MaxSlots + 1)
 			for _, p := range b.Set.Ports {
-				target := catalog.LaneTarget{SetKey: catalog.SetKey{Cluster: b.Set.Cluster, Service: s.Name}, Port: p.Number, Slot: b.Set.Endpoints[j].Slot}
+				target := catalog.LaneTarget{
+					SetKey: catalog.SetKey{Cluster: b.Set.Cluster, Service: s.Name},
+					Port:   p.Number,
+					Slot:   b.Set.Endpoints[j].Slot,
+				}
 				if p.Protocol != catalog.TCP {
 					continue
 				}
@@ -89,10 +94,19 @@ func (n *networked) openLanes(s *catalog.Service) {
 	}
 }
 
-// reached counts kube-proxy's distinct targets for a port name by where they lead: "local" for a pod,
-// or SERVICE@CLUSTER:PORT for a lane.
-func (n *networked) reached(port string) string {
-	seen, counts := map[netip.AddrPort]bool{}, map[string]int{}
+// destination is where an address in a slice leads. Service, Cluster and Port are set for a lane.
+type destination struct {
+	Local            bool // a pod in this network
+	Service, Cluster string
+	Port             uint16
+	Broken           string // why the address leads nowhere
+}
+
+type targetCounts map[destination]int
+
+// reached counts kube-proxy's distinct targets for a port name by their destination.
+func (n *networked) reached(port string) targetCounts {
+	seen, counts := map[netip.AddrPort]bool{}, targetCounts{}
 	for _, s := range n.in.Facts.Slices {
 		for _, p := range s.Ports {
 			for _, e := range s.Endpoints {
@@ -103,32 +117,28 @@ func (n *networked) reached(port string) string {
 			}
 		}
 	}
-	var words []string
-	for _, to := range slices.Sorted(maps.Keys(counts)) {
-		words = append(words, fmt.Sprint(counts[to], " ", to))
-	}
-	return strings.Join(words, ", ")
+	return counts
 }
 
-func (n *networked) destination(at netip.AddrPort) string {
+func (n *networked) destination(at netip.AddrPort) destination {
 	if _, isGateway := n.in.Conditions.Topology.Health[at.Addr().String()]; !isGateway && at.Port() < catalog.FirstLanePort {
-		return "local"
+		return destination{Local: true}
 	} else if !isGateway {
-		return "dead gateway"
+		return destination{Broken: "dead gateway"}
 	}
 	for target, number := range n.lanes {
 		if number == at.Port() {
-			return fmt.Sprintf("%s@%s:%d", target.Service.Name, target.Cluster, target.Port)
+			return destination{Service: target.Service.Name, Cluster: target.Cluster, Port: target.Port}
 		}
 	}
-	return "unknown lane"
+	return destination{Broken: "unknown lane"}
 }
 
-func (n *networked) expect(t *testing.T, port, want string) {
+func (n *networked) expect(t *testing.T, port string, want targetCounts) {
 	t.Helper()
 	n.settle(t)
-	if got := n.reached(port); got != want {
-		t.Errorf("port %s: expected %q, found %q", port, want, got)
+	if diff := cmp.Diff(want, n.reached(port)); diff != "" {
+		t.Errorf("port %s (-want +got):\n%s", port, diff)
 	}
 }
 
@@ -140,8 +150,8 @@ func remotePods(n int) catalog.Backend { return backend("east-1@us-east/a " + st
 
 func TestRemoteEndpointsAreListedAsLanes(t *testing.T) {
 	n := newNetworked(t, withPorts(remotePods(3), http, metrics))
-	n.expect(t, "http", "3 checkout@east-1:80")
-	n.expect(t, "metrics", "3 checkout@east-1:9090")
+	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3})
+	n.expect(t, "metrics", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 9090}: 3})
 	for _, s := range n.in.Facts.Slices {
 		if e := s.Endpoints[0]; s.Labels[LabelSourceNetwork] != "east" || e.Zone != nil || e.Hostname != nil || e.Hints != nil {
 			t.Errorf("expected the label of the network, and no zone, host name or hint, found %v", s)
@@ -159,16 +169,16 @@ func TestWeightsHoldAcrossNetworksWithTheSameAddresses(t *testing.T) {
 	}
 	n := newNetworked(t, local, remote)
 	n.weigh(map[string]uint32{"us-west": 75, "us-east": 25})
-	n.expect(t, "http", "3 checkout@east-1:80, 9 local")
+	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3, {Local: true}: 9})
 }
 
 func TestSharedSlotsKeepTheirWeight(t *testing.T) {
 	for _, c := range []struct {
 		pods int
-		want string
+		want targetCounts
 	}{
-		{50, "50 checkout@east-1:80, 50 local"},
-		{100, "64 checkout@east-1:80, 69 local"}, // 32 slots on two gateways, and an error below 2 %
+		{50, targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 50, {Local: true}: 50}},
+		{100, targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 64, {Local: true}: 69}}, // 32 slots on two gateways, and an error below 2 %
 	} {
 		n := newNetworked(t, backend(healthyPods(c.pods)), remotePods(c.pods))
 		n.weigh(map[string]uint32{"us-west": 50, "us-east": 50})
@@ -183,14 +193,17 @@ func TestSplitListsTheLanesOfEachVersion(t *testing.T) {
 	for _, version := range n.in.Service.Versions {
 		n.openLanes(version)
 	}
-	n.expect(t, "http", "9 checkout@east-1:80, 3 v2@east-1:80")
+	n.expect(t, "http", targetCounts{
+		{Service: "checkout", Cluster: "east-1", Port: 80}: 9,
+		{Service: "v2", Cluster: "east-1", Port: 80}:       3,
+	})
 }
 
 func TestUDPFailsOverOnlyWithinTheNetwork(t *testing.T) {
 	n := newNetworked(t, withPorts(backend("west-1@us-west/a hh"), http, udp), withPorts(remotePods(3), http, udp))
 	n.in.Conditions.Evacuations = map[string]catalog.Evacuation{"us-west": {Region: "us-west"}}
-	n.expect(t, "http", "3 checkout@east-1:80")
-	n.expect(t, "dns", "2 local")
+	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3})
+	n.expect(t, "dns", targetCounts{{Local: true}: 2})
 }
 
 func TestPortWithoutALaneDoesNotHoldBackTheOthers(t *testing.T) {
@@ -198,8 +211,8 @@ func TestPortWithoutALaneDoesNotHoldBackTheOthers(t *testing.T) {
 	lanes := n.in.Service.Backends[0].Lanes
 	n.exported(t, withPorts(remotePods(2), http, metrics))
 	n.in.Service.Backends[0].Lanes = lanes
-	n.expect(t, "metrics", "2 checkout@east-1:9090")
-	n.expect(t, "http", "")
+	n.expect(t, "metrics", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 9090}: 2})
+	n.expect(t, "http", targetCounts{})
 }
 
 func TestFamilyOfALaneIsThatOfTheGateway(t *testing.T) {
@@ -209,7 +222,7 @@ func TestFamilyOfALaneIsThatOfTheGateway(t *testing.T) {
 	}
 	n := newNetworked(t, remote)
 	n.dual = true
-	n.expect(t, "http", "2 checkout@east-1:80")
+	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 2})
 	if ips := n.in.Facts.Import.Spec.IPs; len(ips) != 1 || !netip.MustParseAddr(ips[0]).Is4() {
 		t.Errorf("expected only an IPv4 clusterset IP, found %v", ips)
 	}
@@ -221,17 +234,46 @@ func TestUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 		change  func(*networked)
 		urgency Urgency
 		writes  bool
-		want    string
+		want    targetCounts
 	}{
-		{"the generation rises", func(n *networked) {
-			n.change(func(t *catalog.Topology) {
-				t.Pools["us-east"].Generation = catalog.TunnelGeneration{Gateways: 1, Clients: 1}
-			})
-		}, Rest, false, "16 checkout@east-1:80"},
-		{"a gateway is added", func(n *networked) { n.gateways("192.0.2.1", "192.0.2.2", "192.0.2.3") }, Rest, true, "16 checkout@east-1:80"},
-		{"a gateway is lost", func(n *networked) { n.gateways("192.0.2.1") }, Flipped, true, "16 checkout@east-1:80"},
-		{"all gateways are replaced", func(n *networked) { n.gateways("192.0.2.3") }, Dead, true, "16 checkout@east-1:80"},
-		{"the path is cut", func(n *networked) { n.cut("us-east") }, Dead, true, "2 checkout@eu-1:80"},
+		{
+			name: "the generation rises",
+			change: func(n *networked) {
+				n.change(func(t *catalog.Topology) {
+					t.Pools["us-east"].Generation = catalog.TunnelGeneration{Gateways: 1, Clients: 1}
+				})
+			},
+			urgency: Rest,
+			want:    targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 16},
+		},
+		{
+			name:    "a gateway is added",
+			change:  func(n *networked) { n.gateways("192.0.2.1", "192.0.2.2", "192.0.2.3") },
+			urgency: Rest,
+			writes:  true,
+			want:    targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 16},
+		},
+		{
+			name:    "a gateway is lost",
+			change:  func(n *networked) { n.gateways("192.0.2.1") },
+			urgency: Flipped,
+			writes:  true,
+			want:    targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 16},
+		},
+		{
+			name:    "all gateways are replaced",
+			change:  func(n *networked) { n.gateways("192.0.2.3") },
+			urgency: Dead,
+			writes:  true,
+			want:    targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 16},
+		},
+		{
+			name:    "the path is cut",
+			change:  func(n *networked) { n.cut("us-east") },
+			urgency: Dead,
+			writes:  true,
+			want:    targetCounts{{Service: "checkout", Cluster: "eu-1", Port: 80}: 2},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := newNetworked(t, remotePods(16), backend("eu-1@eu-central/a hh"))
@@ -241,11 +283,12 @@ func TestUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 			if p.Urgency != c.urgency || c.writes != (len(p.Writes) > 0) {
 				t.Errorf("expected urgency %d and writes=%t, found %d and %q", c.urgency, c.writes, p.Urgency, describeWrites(p.Writes))
 			}
+			sameCluster := c.want[destination{Service: "checkout", Cluster: "east-1", Port: 80}] > 0
 			for _, w := range p.Writes {
-				if w.Verb != Update && strings.Contains(c.want, "east-1") {
+				if w.Verb != Update && sameCluster {
 					t.Errorf("expected the slices to be updated in place, found %q", describeWrites(p.Writes))
 				}
-				if n.apply(t, w); n.reached("http") == "" {
+				if n.apply(t, w); len(n.reached("http")) == 0 {
 					t.Fatalf("no endpoint is left after %s", describeWrites([]Write{w}))
 				}
 			}
@@ -256,19 +299,52 @@ func TestUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 
 func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 	for _, c := range []struct {
-		name                  string
-		remote                catalog.Backend
-		change                func(*networked)
-		reason, message, want string
+		name            string
+		remote          catalog.Backend
+		change          func(*networked)
+		reason, message string
+		want            targetCounts
 	}{
-		{"headless", headless(remotePods(2)), nil, "Headless", "cluster east-1: gateways cannot carry a headless service", ""},
-		{"UDP", withPorts(remotePods(2), udp), nil, "UnsupportedProtocol", "no TCP port", ""},
-		{"no local gateway", remotePods(2), func(n *networked) { n.gateways() }, "NoGateway", "network west has no ready gateway", ""},
-		{"no remote gateway", remotePods(2), func(n *networked) { n.change(func(t *catalog.Topology) { delete(t.Pools, "us-east") }) },
-			"NoGateway", "network east has no gateway", ""},
-		{"no lane", remotePods(2), func(n *networked) { n.in.Service.Backends[0].Lanes = nil }, "NoLane", "no open lane", ""},
-		{"a last resort without a path", withPorts(remotePods(2), http, udp), func(n *networked) { n.cut("us-east") },
-			"NoPath,UnsupportedProtocol", "not UDP or SCTP; cluster east-1: the gateways of network east do not answer", "2 checkout@east-1:80"},
+		{
+			name:    "headless",
+			remote:  headless(remotePods(2)),
+			reason:  "Headless",
+			message: "cluster east-1: gateways cannot carry a headless service",
+			want:    targetCounts{},
+		},
+		{name: "UDP", remote: withPorts(remotePods(2), udp), reason: "UnsupportedProtocol", message: "no TCP port", want: targetCounts{}},
+		{
+			name:    "no local gateway",
+			remote:  remotePods(2),
+			change:  func(n *networked) { n.gateways() },
+			reason:  "NoGateway",
+			message: "network west has no ready gateway",
+			want:    targetCounts{},
+		},
+		{
+			name:    "no remote gateway",
+			remote:  remotePods(2),
+			change:  func(n *networked) { n.change(func(t *catalog.Topology) { delete(t.Pools, "us-east") }) },
+			reason:  "NoGateway",
+			message: "network east has no gateway",
+			want:    targetCounts{},
+		},
+		{
+			name:    "no lane",
+			remote:  remotePods(2),
+			change:  func(n *networked) { n.in.Service.Backends[0].Lanes = nil },
+			reason:  "NoLane",
+			message: "no open lane",
+			want:    targetCounts{},
+		},
+		{
+			name:    "a last resort without a path",
+			remote:  withPorts(remotePods(2), http, udp),
+			change:  func(n *networked) { n.cut("us-east") },
+			reason:  "NoPath,UnsupportedProtocol",
+			message: "not UDP or SCTP; cluster east-1: the gateways of network east do not answer",
+			want:    targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 2},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := newNetworked(t, c.remote)
@@ -276,9 +352,10 @@ func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 				c.change(n)
 			}
 			n.expect(t, "http", c.want)
-			n.expect(t, "dns", "")
+			n.expect(t, "dns", targetCounts{})
 			conditions := n.in.Facts.Import.Status.Conditions
-			if got := find(t, conditions, conditionReachable); got.Status != metav1.ConditionFalse || got.Reason != c.reason || !strings.Contains(got.Message, c.message) {
+			if got := find(t, conditions, conditionReachable); got.Status != metav1.ConditionFalse || got.Reason != c.reason ||
+				!strings.Contains(got.Message, c.message) {
 				t.Errorf("expected the reason %s and %q, found %v", c.reason, c.message, got)
 			}
 			if ready := find(t, conditions, "Ready"); ready.Status != metav1.ConditionTrue {
@@ -303,10 +380,12 @@ func TestPlansWithLanesSettleAndListOnlyWorkingGateways(t *testing.T) {
 		n.weigh(map[string]uint32{"us-west": rapid.Uint32Range(1, 9).Draw(rt, "weight"), "us-east": 5})
 		for range 2 {
 			n.gateways([]string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}[rapid.IntRange(0, 2).Draw(rt, "lost"):]...)
-			n.exported(t, backend("west-1@us-west/a "+pods.Draw(rt, "local")), backend("east-1@us-east/a "+pods.Draw(rt, "a")+" /b "+pods.Draw(rt, "b")))
+			n.exported(t, backend("west-1@us-west/a "+pods.Draw(rt, "local")),
+				backend("east-1@us-east/a "+pods.Draw(rt, "a")+" /b "+pods.Draw(rt, "b")))
 			n.settle(t)
-			if got := n.reached("http"); got == "" || strings.Contains(got, "dead") || strings.Contains(got, "unknown") {
-				rt.Fatalf("expected working targets, found %q", got)
+			got := n.reached("http")
+			if len(got) == 0 || got[destination{Broken: "dead gateway"}] > 0 || got[destination{Broken: "unknown lane"}] > 0 {
+				rt.Fatalf("expected working targets, found %+v", got)
 			}
 		}
 	})

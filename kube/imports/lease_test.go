@@ -99,8 +99,10 @@ func TestLeaseRequestTimeoutCountsAsOutageButCancellationDoesNot(t *testing.T) {
 			t.Errorf("called off: expected nothing missed, found %v since %v", err, c.since())
 		}
 		begun := time.Now()
-		if _, err := l.Get(context.Background(), LeaseName, metav1.GetOptions{}); err == nil || !c.since().Equal(begun) || time.Since(begun) > leaseTimeout {
-			t.Errorf("hanging: expected the API server missed since %v within %v, found %v since %v at %v", begun, leaseTimeout, err, c.since(), time.Now())
+		if _, err := l.Get(context.Background(), LeaseName, metav1.GetOptions{}); err == nil || !c.since().Equal(begun) ||
+			time.Since(begun) > leaseTimeout {
+			t.Errorf("hanging: expected the API server missed since %v within %v, found %v since %v at %v",
+				begun, leaseTimeout, err, c.since(), time.Now())
 		}
 	})
 }
@@ -148,14 +150,15 @@ func TestLeaseIsReleasedWhenReplicaMayNoLongerWrite(t *testing.T) {
 		may.Store(false)
 		advance(eligibilityInterval + 10*time.Millisecond)
 		if first.Leading() {
-			t.Error("it may not write any more: expected that it stops, found that it writes")
+			t.Error("the replica still writes after losing the permission")
 		}
 		advance(leaseDuration + retryPeriod)
 		s.forget()
 		w.export(t, backend("west-1@us-west/a h"))
 		advance(time.Second)
 		if status := first.Status(); !second.Leading() || len(s.written()) == 0 || status.Holder != "replica-1" {
-			t.Errorf("expected the second to write, found %v and the writes %v; the first sees the holder %q", second.Leading(), s.written(), status.Holder)
+			t.Errorf("expected the second to write, found %v and the writes %v; the first sees the holder %q",
+				second.Leading(), s.written(), status.Holder)
 		}
 		second.stop()
 		advance(time.Minute)
@@ -165,7 +168,7 @@ func TestLeaseIsReleasedWhenReplicaMayNoLongerWrite(t *testing.T) {
 		may.Store(true)
 		advance(eligibilityInterval + 2*retryPeriod)
 		if status := first.Status(); !status.Writer || status.Holder != "replica-0" {
-			t.Errorf("it may write again: expected it to, found %+v", status)
+			t.Errorf("expected the replica to write again, found %+v", status)
 		}
 	})
 }
@@ -187,7 +190,7 @@ func TestAPIServerIsMonitoredWithoutWritePermission(t *testing.T) {
 		s.set(func(s *server) { s.away = true })
 		advance(2 * retryPeriod)
 		if r.StaleSince().IsZero() {
-			t.Error("the API server is away: expected that it is missed")
+			t.Error("the outage of the API server was not noticed")
 		}
 		s.set(func(s *server) { s.away = false })
 		advance(2 * retryPeriod)

@@ -66,7 +66,8 @@ func (r *realFixture) define(t *testing.T, older bool) {
 	r.until("the API server to follow", func() (any, bool) {
 		probe := &mcsv1beta1.ServiceImport{ObjectMeta: metav1.ObjectMeta{Name: "probe"}}
 		probe.Spec.Type, probe.Spec.Ports, probe.Spec.TrafficDistribution = mcsv1beta1.Headless, []mcsv1beta1.ServicePort{}, new("PreferClose")
-		got, err := r.cluster.Clients.MCS.MulticlusterV1beta1().ServiceImports("shop").Create(ctx, probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		got, err := r.cluster.Clients.MCS.MulticlusterV1beta1().ServiceImports("shop").Create(ctx, probe,
+			metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 		return err, err == nil && (got.Spec.TrafficDistribution == nil) == older
 	})
 }
@@ -119,7 +120,8 @@ func (r *realFixture) checkOlderCRD(t *testing.T, west, east catalog.Backend) {
 	near.Labels = map[string]string{"team": "pay"}
 	export(near, "hh")
 	awaitImport("the labels to be there, and none of the fields", func(i *mcsv1beta1.ServiceImport) bool {
-		return i.Spec.InternalTrafficPolicy == nil && i.Spec.TrafficDistribution == nil && i.Labels["team"] == "pay" && i.Status.EndpointSliceObjects == ""
+		return i.Spec.InternalTrafficPolicy == nil && i.Spec.TrafficDistribution == nil && i.Labels["team"] == "pay" &&
+			i.Status.EndpointSliceObjects == ""
 	})
 	r.expectNoWrites(t, "replica-3")
 
@@ -127,11 +129,13 @@ func (r *realFixture) checkOlderCRD(t *testing.T, west, east catalog.Backend) {
 	near.Labels = map[string]string{"team": "checkout"}
 	export(near, "hh")
 	awaitImport("the fields to be there again", func(i *mcsv1beta1.ServiceImport) bool {
-		return value(i.Spec.InternalTrafficPolicy) == "Local" && value(i.Spec.TrafficDistribution) == "PreferSameNode" && i.Labels["team"] == "checkout"
+		return value(i.Spec.InternalTrafficPolicy) == "Local" && value(i.Spec.TrafficDistribution) == "PreferSameNode" &&
+			i.Labels["team"] == "checkout"
 	})
 	derived, err := r.cluster.Clients.Core.CoreV1().Services("shop").Get(context.Background(), DerivedName(checkout), metav1.GetOptions{})
-	if err != nil || value(derived.Spec.InternalTrafficPolicy) != "Cluster" || derived.Spec.TrafficDistribution != nil || derived.Labels["team"] != "" {
-		t.Errorf("expected a derived Service of which nothing is said but where it leads, found %+v, %v", derived, err)
+	if err != nil || value(derived.Spec.InternalTrafficPolicy) != "Cluster" || derived.Spec.TrafficDistribution != nil ||
+		derived.Labels["team"] != "" {
+		t.Errorf("expected a derived Service without exported properties, found %+v, %v", derived, err)
 	}
 	r.world.export(t, west, east)
 	awaitImport("nothing to be said", func(i *mcsv1beta1.ServiceImport) bool {

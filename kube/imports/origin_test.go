@@ -44,7 +44,7 @@ func TestStaleWriterDoesNotRestoreRemovedCluster(t *testing.T) {
 	s.in.Knowledge = knowledgeAt(1)
 	s.exported(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/a hh"))
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind == "" {
-		t.Errorf("expected a writer that has not heard of it to wait, found %s", describeWrites(p.Writes))
+		t.Errorf("expected a stale writer to wait, found %s", describeWrites(p.Writes))
 	}
 }
 

@@ -1,13 +1,13 @@
 package imports
 
 import (
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
@@ -26,16 +26,20 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 		condition func(*catalog.Conditions)
 		want      map[string]int
 	}{
-		"the own region first":       {backends: []string{"west-1@us-west/a hh", "east-1@us-east/a hh"}, want: map[string]int{"west-1": 2}},
-		"all clusters of the region": {backends: []string{"west-1@us-west/a hh", "west-2@us-west/b hhh"}, want: map[string]int{"west-1": 2, "west-2": 3}},
-		"then the nearest":           {backends: []string{"east-1@us-east/a hh", "eu-1@eu-central/a hh"}, want: map[string]int{"east-1": 2}},
+		"the own region first": {backends: []string{"west-1@us-west/a hh", "east-1@us-east/a hh"}, want: map[string]int{"west-1": 2}},
+		"all clusters of the region": {
+			backends: []string{"west-1@us-west/a hh", "west-2@us-west/b hhh"},
+			want:     map[string]int{"west-1": 2, "west-2": 3},
+		},
+		"then the nearest": {backends: []string{"east-1@us-east/a hh", "eu-1@eu-central/a hh"}, want: map[string]int{"east-1": 2}},
 		// Half of the region is healthy: 70 % of the traffic stays, 30 % goes on.
 		"spill-over by the share of endpoints": {
 			backends: []string{"west-1@us-west/a hhhhhhhuuuuuuu", "east-1@us-east/a hhhhhhhhhh"}, want: map[string]int{"west-1": 7, "east-1": 3},
 		},
 		"weights by the share of endpoints": {
-			backends: []string{"west-1@us-west/a hhhhhhhhh", "east-1@us-east/a hhhhhhhhh"}, condition: weights(map[string]uint32{"us-west": 75, "us-east": 25}),
-			want: map[string]int{"west-1": 9, "east-1": 3},
+			backends:  []string{"west-1@us-west/a hhhhhhhhh", "east-1@us-east/a hhhhhhhhh"},
+			condition: weights(map[string]uint32{"us-west": 75, "us-east": 25}),
+			want:      map[string]int{"west-1": 9, "east-1": 3},
 		},
 		"what exceeds the capacity goes to the next region": {
 			backends: []string{"west-1@us-west/a hhhhhh", "east-1@us-east/a hhhhhh"},
@@ -45,7 +49,7 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 			},
 			want: map[string]int{"west-1": 6, "east-1": 2},
 		},
-		"nobody is well: everybody serves": {
+		"all endpoints serve in panic mode": {
 			backends: []string{"west-1@us-west/a uu", "east-1@us-east/a uu"}, want: map[string]int{"west-1": 2, "east-1": 2},
 		},
 		"an evacuated region is left out": {
@@ -122,15 +126,21 @@ func TestSharesComeFromAFamilyWithEndpoints(t *testing.T) {
 
 func TestImportReportsShareError(t *testing.T) {
 	for _, tt := range []struct{ name, west, east, want string }{
-		{"all of one locality", "hhh", "h", "imported"},
-		{"half and half of as many", "hhhhhuuuuu", "hhhhh", "imported"}, // 70 % and 30 %, of 5 and 2 endpoints
-		{"46 % and 54 % of one endpoint each", "huu", "h", "imported; 4 % of the traffic goes elsewhere than wanted"},
+		{name: "all of one locality", west: "hhh", east: "h", want: "imported"},
+		{name: "half and half of as many", west: "hhhhhuuuuu", east: "hhhhh", want: "imported"}, // 70 % and 30 %, of 5 and 2 endpoints
+		{
+			name: "46 % and 54 % of one endpoint each",
+			west: "huu",
+			east: "h",
+			want: "imported; 4 % of the traffic goes elsewhere than wanted",
+		},
 	} {
 		s := newStore(t, backend("west-1@us-west/a "+tt.west), backend("east-1@us-east/a "+tt.east))
 		p := s.settle(t)
 		found := find(t, s.in.Facts.Import.Status.Conditions, "Ready")
 		summary, why, _ := strings.Cut(found.Message, ":")
-		if found.Status != metav1.ConditionTrue || summary != tt.want || (why != "") != (summary != "imported") || why != "" && !strings.Contains(why, AnnotationShares) {
+		if found.Status != metav1.ConditionTrue || summary != tt.want || (why != "") != (summary != "imported") ||
+			why != "" && !strings.Contains(why, AnnotationShares) {
 			t.Errorf("%s: expected it Ready and %q, found %s %q with an error of %d", tt.name, tt.want, found.Status, found.Message, p.Err)
 		}
 	}
@@ -150,16 +160,20 @@ func TestUnhealthyEndpointStaysInItsSliceAndIsNotReady(t *testing.T) {
 	if slice.Name != before || len(slice.Endpoints) != 5 {
 		t.Fatalf("expected the same slice with all five, found %s with %d", slice.Name, len(slice.Endpoints))
 	}
-	var states []string
+	type state struct{ Ready, Serving, Terminating bool }
+	got := map[state]int{}
 	for _, e := range slice.Endpoints {
-		states = append(states, fmt.Sprint(*e.Conditions.Ready, *e.Conditions.Serving, *e.Conditions.Terminating))
+		got[state{*e.Conditions.Ready, *e.Conditions.Serving, *e.Conditions.Terminating}]++
 	}
-	if want := []string{"true true false", "true true false", "true true false", "false false false", "false true true"}; !slices.Equal(sorted(states), sorted(want)) {
-		t.Errorf("expected ready, serving, terminating %v, found %v", want, states)
+	want := map[state]int{
+		{Ready: true, Serving: true}:       3,
+		{Ready: false, Serving: false}:     1,
+		{Serving: true, Terminating: true}: 1,
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("endpoints in each state (-want +got):\n%s", diff)
 	}
 }
-
-func sorted(s []string) []string { return slices.Sorted(slices.Values(s)) }
 
 func TestServiceWithoutALiveEndpointIsMostUrgent(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hh"), backend("east-1@us-east/a hh"))
@@ -222,7 +236,8 @@ func TestZoneHintsAreGivenToAllEndpointsOrNone(t *testing.T) {
 func TestZoneHintsOfAPortAreByTheClustersThatExposeIt(t *testing.T) {
 	// The cluster that exposes only one port could serve all clients of zone b. For the other port, only one of the zone's
 	// three endpoints is healthy.
-	s := newStore(t, older(withPorts(backend("west-1@us-west/a hhh /b huu"), http, metrics)), withPorts(backend("west-2@us-west/b hhhhhhhhhhhh"), http))
+	s := newStore(t, older(withPorts(backend("west-1@us-west/a hhh /b huu"), http, metrics)),
+		withPorts(backend("west-2@us-west/b hhhhhhhhhhhh"), http))
 	s.in.Zones = map[string]int{"a": 3, "b": 1}
 	s.settle(t)
 	for _, slice := range s.in.Facts.Slices {
@@ -252,7 +267,8 @@ func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
 	s.in.Facts.Service.Labels = nil
 	before := s.in.Facts.Service.ResourceVersion
 	p = s.settle(t)
-	if s.in.Facts.Service.ResourceVersion != before || len(s.in.Facts.Slices) != 0 || !slices.Equal(p.Foreign, []string{"Service shop/" + DerivedName(checkout)}) {
+	if s.in.Facts.Service.ResourceVersion != before || len(s.in.Facts.Slices) != 0 ||
+		!slices.Equal(p.Foreign, []string{"Service shop/" + DerivedName(checkout)}) {
 		t.Errorf("a foreign derived Service: expected it unchanged and without our slices, found %d slices, %v", len(s.in.Facts.Slices), p.Foreign)
 	}
 	if c := find(t, s.in.Facts.Import.Status.Conditions, "Ready"); c.Status != metav1.ConditionFalse || c.Reason != ReasonNameTaken {
@@ -340,7 +356,8 @@ func TestPlanOmitsValuesThatTheAPIServerRejects(t *testing.T) {
 		t.Errorf("expected the one endpoint that other hosts can reach, found %v", got)
 	}
 	for what, p := range map[string]*string{
-		"import": s.in.Facts.Import.Spec.Ports[0].AppProtocol, "Service": s.in.Facts.Service.Spec.Ports[0].AppProtocol, "slice": s.in.Facts.Slices[0].Ports[0].AppProtocol,
+		"import": s.in.Facts.Import.Spec.Ports[0].AppProtocol, "Service": s.in.Facts.Service.Spec.Ports[0].AppProtocol,
+		"slice": s.in.Facts.Slices[0].Ports[0].AppProtocol,
 	} {
 		if p != nil {
 			t.Errorf("%s: expected no appProtocol, found %q", what, *p)
@@ -373,12 +390,19 @@ func TestEventsReportLossAndReturnOfEndpoints(t *testing.T) {
 		}
 		return out
 	}
-	for _, c := range []struct{ endpoints, want string }{
-		{"hh", "[Imported]"}, {"h", "[]"}, {"", "[NoEndpoints]"}, {"h", "[Endpoints]"}, {"hhh", "[]"},
+	for _, c := range []struct {
+		endpoints string
+		want      []string
+	}{
+		{endpoints: "hh", want: []string{"Imported"}},
+		{endpoints: "h", want: nil},
+		{endpoints: "", want: []string{"NoEndpoints"}},
+		{endpoints: "h", want: []string{"Endpoints"}},
+		{endpoints: "hhh", want: nil},
 	} {
 		s.exported(t, backend("east-1@us-east/a "+c.endpoints))
-		if got := fmt.Sprint(eventReasons()); got != c.want {
-			t.Errorf("with the endpoints %q: told %s, expected %s", c.endpoints, got, c.want)
+		if diff := cmp.Diff(c.want, eventReasons()); diff != "" {
+			t.Errorf("Events with the endpoints %q (-want +got):\n%s", c.endpoints, diff)
 		}
 	}
 }

@@ -87,7 +87,8 @@ func TestKEP1645OldestExportDecidesTheTrafficPoliciesOfTheImport(t *testing.T) {
 		s.settle(t)
 		spec := s.in.Facts.Import.Spec
 		if string(value(spec.InternalTrafficPolicy)) != policy || value(spec.TrafficDistribution) != distribution {
-			t.Errorf("%s: expected %q and %q, found %q and %q", when, policy, distribution, value(spec.InternalTrafficPolicy), value(spec.TrafficDistribution))
+			t.Errorf("%s: expected %q and %q, found %q and %q",
+				when, policy, distribution, value(spec.InternalTrafficPolicy), value(spec.TrafficDistribution))
 		}
 		derived := s.in.Facts.Service.Spec
 		if value(derived.InternalTrafficPolicy) == corev1.ServiceInternalTrafficPolicyLocal || derived.TrafficDistribution != nil {
@@ -125,7 +126,8 @@ func TestImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
 	s.exported(t, older(withProperties(backend("west-1@us-west/a hh"), near)), backend("east-1@us-east/a h"))
 	s.settle(t)
 	i := s.in.Facts.Import
-	if value(i.Spec.InternalTrafficPolicy) != "Local" || value(i.Spec.TrafficDistribution) != "PreferClose" || i.Status.EndpointSliceObjects != mcsv1beta1.EndpointSliceObjectsPresent {
+	if value(i.Spec.InternalTrafficPolicy) != "Local" || value(i.Spec.TrafficDistribution) != "PreferClose" ||
+		i.Status.EndpointSliceObjects != mcsv1beta1.EndpointSliceObjectsPresent {
 		t.Errorf("expected the fields with the next write, found %+v %+v", i.Spec, i.Status)
 	}
 }
@@ -150,6 +152,6 @@ func TestImportFromOlderReleaseIsUpdated(t *testing.T) {
 	s.in.Facts.Import = i
 	s.settle(t)
 	if got := value(s.in.Facts.Import.Spec.TrafficDistribution); got != "PreferClose" {
-		t.Errorf("somebody changed it: expected PreferClose again, found %s", got)
+		t.Errorf("after a manual edit: expected PreferClose again, found %s", got)
 	}
 }

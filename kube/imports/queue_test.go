@@ -2,10 +2,11 @@ package imports
 
 import (
 	"context"
-	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/federation/catalog"
 )
@@ -14,14 +15,19 @@ func named(n string) catalog.ServiceName {
 	return catalog.ServiceName{Namespace: "shop", Name: n}
 }
 
-// order takes everything that is ready and returns it in order.
-func order(q *queue) (out string) {
+type queued struct {
+	Name    string
+	Urgency Urgency
+}
+
+// takeAll removes all ready services from the queue, and returns them in order.
+func takeAll(q *queue) (out []queued) {
 	for {
 		name, urgency, _, ok := q.take()
 		if !ok {
 			return out
 		}
-		out += fmt.Sprint(name.Name, urgency, " ")
+		out = append(out, queued{name.Name, urgency})
 		q.finish(name, time.Time{})
 	}
 }
@@ -42,10 +48,16 @@ func TestQueueOrdersUnplannedFirstThenByUrgency(t *testing.T) {
 		t.Error("expected a dead service to outrank all others and nothing else to outrank it")
 	}
 	if q.other != 1 {
-		t.Errorf("expected one that nobody has looked at, found %d", q.other)
+		t.Errorf("expected one unplanned service, found %d", q.other)
 	}
-	if got, want := order(q), "d-1 b0 c1 a2 "; got != want {
-		t.Errorf("expected %q, found %q", want, got)
+	want := []queued{
+		{Name: "d", Urgency: unplanned},
+		{Name: "b", Urgency: Dead},
+		{Name: "c", Urgency: Flipped},
+		{Name: "a", Urgency: Rest},
+	}
+	if diff := cmp.Diff(want, takeAll(q)); diff != "" {
+		t.Errorf("order (-want +got):\n%s", diff)
 	}
 	if q.hasMoreUrgent(Rest) || q.depth() != [3]int{} {
 		t.Errorf("once it is empty: expected nothing to outrank anything, found %v", q.depth())
@@ -61,8 +73,8 @@ func TestQueueRepeatsServiceChangedDuringProcessing(t *testing.T) {
 		t.Fatal("expected it not to be handed out twice")
 	}
 	q.finish(name, time.Time{})
-	if got, want := order(q), "a-1 "; got != want {
-		t.Errorf("expected %q, found %q", want, got)
+	if diff := cmp.Diff([]queued{{Name: "a", Urgency: unplanned}}, takeAll(q)); diff != "" {
+		t.Errorf("ready services (-want +got):\n%s", diff)
 	}
 }
 
@@ -70,9 +82,9 @@ func TestQueueDefersLowUrgencyUntilAllArePlanned(t *testing.T) {
 	q := newQueue()
 	q.add(named("a"))
 	if q.hasMoreUrgent(Dead) || q.hasMoreUrgent(Flipped) || !q.hasMoreUrgent(Rest) {
-		t.Error("expected a service that nobody has looked at to outrank nothing but what can wait")
+		t.Error("expected an unplanned service to outrank only the urgency Rest")
 	}
-	if order(q); q.hasMoreUrgent(Rest) {
+	if takeAll(q); q.hasMoreUrgent(Rest) {
 		t.Error("expected nothing to outrank anything in an empty queue")
 	}
 }
@@ -87,15 +99,15 @@ func TestQueueEndsBackoffOfRejectedWriteOnChange(t *testing.T) {
 			t.Errorf("unchanged: expected it to wait, found %v, %v", ok, pause)
 		}
 		q.add(name)
-		if got, want := order(q), "a-1 "; got != want {
-			t.Errorf("changed while it waits: expected %q, found %q", want, got)
+		if diff := cmp.Diff([]queued{{Name: "a", Urgency: unplanned}}, takeAll(q)); diff != "" {
+			t.Errorf("changed while it waits (-want +got):\n%s", diff)
 		}
 		q.add(name)
 		name, _, _ = q.next(context.Background())
 		q.add(name)
 		q.retry(name, false)
-		if got, want := order(q), "a-1 "; got != want {
-			t.Errorf("changed before it was refused: expected %q, found %q", want, got)
+		if diff := cmp.Diff([]queued{{Name: "a", Urgency: unplanned}}, takeAll(q)); diff != "" {
+			t.Errorf("changed before it was refused (-want +got):\n%s", diff)
 		}
 	})
 }
@@ -124,8 +136,8 @@ func TestQueueKeepsOutageBackoffDespiteChanges(t *testing.T) {
 		name, _, _ := q.next(context.Background())
 		q.retry(name, true)
 		q.retryAll()
-		if got, want := order(q), "a-1 "; got != want {
-			t.Errorf("once the API server is back: expected %q at once, found %q", want, got)
+		if diff := cmp.Diff([]queued{{Name: "a", Urgency: unplanned}}, takeAll(q)); diff != "" {
+			t.Errorf("once the API server is back (-want +got):\n%s", diff)
 		}
 	})
 }

@@ -123,7 +123,7 @@ func TestRefusedWriteDoesNotKeepDeadEndpoints(t *testing.T) {
 				}
 				advance(10 * time.Minute)
 				if !r.StaleSince().IsZero() {
-					t.Error("the API server answers, and counts as away")
+					t.Error("the API server responds, but is reported as down")
 				}
 				if found := s.written(); len(found) > 5 || slices.ContainsFunc(found, func(w string) bool { return strings.Contains(w, "services ") }) {
 					t.Errorf("expected few writes, none of a Service, found %v", found)

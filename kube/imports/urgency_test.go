@@ -79,7 +79,8 @@ func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 			name, urgency, _ := term.queue.next(t.Context())
 			idle.handle(t.Context(), term, name, urgency)
 			if got := s.written(); len(got) > 0 != tt.writes || term.queue.other != 9 {
-				t.Errorf("%s, and 9 of 10 services not looked at yet: expected writes %v, found %v, and %d not looked at", tt.states, tt.writes, got, term.queue.other)
+				t.Errorf("%s, and 9 of 10 services not looked at yet: expected writes %v, found %v, and %d not looked at",
+					tt.states, tt.writes, got, term.queue.other)
 			}
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/federation/catalog"
@@ -34,7 +35,8 @@ func (s *store) split(cluster string, weight int, canary ...string) {
 	}
 	routed.Versions = map[traffic.Target]*catalog.Service{{Service: stable, Cluster: cluster}: &own, {Service: v2, Cluster: cluster}: version}
 	routed.Traffic = &traffic.Config{Splits: []traffic.Split{{Port: 80, Cluster: cluster, Backends: []traffic.Backend{
-		{Service: stable, Cluster: cluster, Port: 80, Weight: uint32(100 - weight)}, {Service: v2, Cluster: cluster, Port: 80, Weight: uint32(weight)},
+		{Service: stable, Cluster: cluster, Port: 80, Weight: uint32(100 - weight)},
+		{Service: v2, Cluster: cluster, Port: 80, Weight: uint32(weight)},
 	}}}}
 	s.in.Service = &routed
 }
@@ -56,15 +58,15 @@ func healthyPods(n int) string { return "west-1@us-west/a " + strings.Repeat("h"
 
 func TestEndpointSlicesRoundTheSmallerShareDown(t *testing.T) {
 	for _, tt := range []struct{ stable, canary, weight, wantStable, wantCanary int }{
-		{9, 5, 10, 9, 1},
-		{3, 3, 10, 3, 0},
-		{3, 3, 25, 3, 1},
-		{3, 3, 30, 3, 1},
-		{3, 3, 50, 3, 3},
-		{3, 3, 90, 0, 3},
-		{3, 3, 100, 0, 3},
-		{20, 1, 10, 11, 1},
-		{3, 0, 50, 3, 0},
+		{stable: 9, canary: 5, weight: 10, wantStable: 9, wantCanary: 1},
+		{stable: 3, canary: 3, weight: 10, wantStable: 3, wantCanary: 0},
+		{stable: 3, canary: 3, weight: 25, wantStable: 3, wantCanary: 1},
+		{stable: 3, canary: 3, weight: 30, wantStable: 3, wantCanary: 1},
+		{stable: 3, canary: 3, weight: 50, wantStable: 3, wantCanary: 3},
+		{stable: 3, canary: 3, weight: 90, wantStable: 0, wantCanary: 3},
+		{stable: 3, canary: 3, weight: 100, wantStable: 0, wantCanary: 3},
+		{stable: 20, canary: 1, weight: 10, wantStable: 11, wantCanary: 1},
+		{stable: 3, canary: 0, weight: 50, wantStable: 3, wantCanary: 0},
 	} {
 		s := newStore(t, backend(healthyPods(tt.stable)))
 		s.settle(t)
@@ -137,13 +139,13 @@ func TestZoneHintsAreLeftOutWhileTrafficIsDivided(t *testing.T) {
 }
 
 func TestEndpointSlicesPreferTheOwnCluster(t *testing.T) {
-	for own, want := range map[string]string{"hh": "map[west-1:2]", "uu": "map[west-2:3]"} {
+	for own, want := range map[string]map[string]int{"hh": {"west-1": 2}, "uu": {"west-2": 3}} {
 		s := newStore(t, backend("west-1@us-west/a "+own), backend("west-2@us-west/a hhh"))
 		s.in.Service.Traffic = &traffic.Config{}
 		s.in.Service.Traffic.Policy.LoadBalancer = &traffic.LoadBalancer{PreferLocalCluster: true}
 		s.settle(t)
-		if got := fmt.Sprint(s.perCluster()); got != want {
-			t.Errorf("got %s, want %s", got, want)
+		if diff := cmp.Diff(want, s.perCluster()); diff != "" {
+			t.Errorf("ready endpoints by cluster (-want +got):\n%s", diff)
 		}
 	}
 }

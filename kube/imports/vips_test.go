@@ -1,10 +1,10 @@
 package imports
 
 import (
-	"fmt"
 	"net/netip"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
@@ -15,7 +15,11 @@ import (
 func TestVIPsOmitUnusableAddresses(t *testing.T) {
 	v := &VIPs{ips: map[catalog.ServiceName][]netip.Addr{}, pending: map[catalog.ServiceName]struct{}{}, ready: make(chan struct{}, 1)}
 	imported := func(change func(*mcsv1beta1.ServiceImport)) *mcsv1beta1.ServiceImport {
-		i := &mcsv1beta1.ServiceImport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout", Labels: map[string]string{LabelImport: "checkout"}}}
+		i := &mcsv1beta1.ServiceImport{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "shop",
+			Name:      "checkout",
+			Labels:    map[string]string{LabelImport: "checkout"},
+		}}
 		i.Spec.Type, i.Spec.IPs = mcsv1beta1.ClusterSetIP, []string{"10.96.0.7", "fd96::7"}
 		change(i)
 		return i
@@ -28,21 +32,37 @@ func TestVIPsOmitUnusableAddresses(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*mcsv1beta1.ServiceImport)
-		want   string
+		want   []string
 	}{
-		{"new", func(*mcsv1beta1.ServiceImport) {}, "[10.96.0.7 fd96::7]"},
-		{"ready", withCondition(metav1.ConditionTrue, "Ready"), "[10.96.0.7 fd96::7]"},
-		{"its Service is made anew", withCondition(metav1.ConditionFalse, string(mcsv1beta1.ServiceImportReasonPending)), "[10.96.0.7 fd96::7]"},
-		{"its Service is somebody else's", withCondition(metav1.ConditionFalse, ReasonNameTaken), "[]"},
-		{"ready again", withCondition(metav1.ConditionTrue, "Ready"), "[10.96.0.7 fd96::7]"},
-		{"no endpoint is of its family", withCondition(metav1.ConditionFalse, string(mcsv1beta1.ServiceImportReasonIPFamilyNotSupported)), "[]"},
-		{"another address", func(i *mcsv1beta1.ServiceImport) { i.Spec.IPs = []string{"10.96.0.8"} }, "[10.96.0.8]"},
-		{"headless", func(i *mcsv1beta1.ServiceImport) { i.Spec.Type = mcsv1beta1.Headless }, "[]"},
-		{"not ours", func(i *mcsv1beta1.ServiceImport) { i.Labels = nil }, "[]"},
+		{name: "new", change: func(*mcsv1beta1.ServiceImport) {}, want: []string{"10.96.0.7", "fd96::7"}},
+		{name: "ready", change: withCondition(metav1.ConditionTrue, "Ready"), want: []string{"10.96.0.7", "fd96::7"}},
+		{
+			name:   "its Service is recreated",
+			change: withCondition(metav1.ConditionFalse, string(mcsv1beta1.ServiceImportReasonPending)),
+			want:   []string{"10.96.0.7", "fd96::7"},
+		},
+		{name: "its Service is unmanaged", change: withCondition(metav1.ConditionFalse, ReasonNameTaken), want: nil},
+		{name: "ready again", change: withCondition(metav1.ConditionTrue, "Ready"), want: []string{"10.96.0.7", "fd96::7"}},
+		{
+			name:   "no endpoint is of its family",
+			change: withCondition(metav1.ConditionFalse, string(mcsv1beta1.ServiceImportReasonIPFamilyNotSupported)),
+			want:   nil,
+		},
+		{
+			name:   "another address",
+			change: func(i *mcsv1beta1.ServiceImport) { i.Spec.IPs = []string{"10.96.0.8"} },
+			want:   []string{"10.96.0.8"},
+		},
+		{name: "headless", change: func(i *mcsv1beta1.ServiceImport) { i.Spec.Type = mcsv1beta1.Headless }, want: nil},
+		{name: "unmanaged import", change: func(i *mcsv1beta1.ServiceImport) { i.Labels = nil }, want: nil},
 	} {
 		v.put(imported(c.change))
-		if got := fmt.Sprint(v.Lookup(checkout)); got != c.want {
-			t.Errorf("%s: found %s, expected %s", c.name, got, c.want)
+		var got []string
+		for _, ip := range v.Lookup(checkout) {
+			got = append(got, ip.String())
+		}
+		if diff := cmp.Diff(c.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", c.name, diff)
 		}
 	}
 	v.put(imported(func(*mcsv1beta1.ServiceImport) {}))

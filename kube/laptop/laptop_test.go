@@ -79,7 +79,8 @@ func TestAgentTunnelsToBestPod(t *testing.T) {
 		defer conn.Close()
 		return Greet(stdio.In, stdio.Out, conn)
 	}, podOf("federator-0", corev1.PodRunning, corev1.ConditionFalse), podOf("federator-1", corev1.PodPending, corev1.ConditionTrue),
-		podOf("federator-10", corev1.PodRunning, corev1.ConditionTrue), podOf("federator-2", corev1.PodRunning, corev1.ConditionTrue), podOf("other-0", corev1.PodRunning, corev1.ConditionTrue))
+		podOf("federator-10", corev1.PodRunning, corev1.ConditionTrue), podOf("federator-2", corev1.PodRunning, corev1.ConditionTrue),
+		podOf("other-0", corev1.PodRunning, corev1.ConditionTrue))
 	agent, err := c.Agent(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -185,7 +186,8 @@ func TestTunnelReportsWhyItFailed(t *testing.T) {
 		}
 		cancel()
 	}
-	if _, err := clusterOf(nil).Agent(t.Context()); err == nil || !strings.Contains(err.Error(), "no pod of federator runs in namespace federator-system") {
+	if _, err := clusterOf(nil).Agent(t.Context()); err == nil ||
+		!strings.Contains(err.Error(), "no pod of federator runs in namespace federator-system") {
 		t.Errorf("found %v", err)
 	}
 }

@@ -31,10 +31,14 @@ const changing = `{apiVersion: v1, kind: ConfigMap, metadata: {name: stays, name
 func TestDryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 	is := func(name string) runtime.Object {
 		return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "ConfigMap",
-			"metadata": map[string]any{"name": name, "namespace": "shop", "resourceVersion": "7"}, "data": map[string]any{"a": "1", "somebody": "else"}}}
+			"metadata": map[string]any{"name": name, "namespace": "shop", "resourceVersion": "7"},
+			"data":     map[string]any{"a": "1", "somebody": "else"}}}
 	}
 	core := fake.NewClientset()
-	core.Resources = []*metav1.APIResourceList{{GroupVersion: "v1", APIResources: []metav1.APIResource{{Name: "configmaps", Kind: "ConfigMap", Namespaced: true}}}}
+	core.Resources = []*metav1.APIResourceList{{
+		GroupVersion: "v1",
+		APIResources: []metav1.APIResource{{Name: "configmaps", Kind: "ConfigMap", Namespaced: true}},
+	}}
 	kinds := dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), is("stays"), is("busy"), is("changes"))
 	// Like an API server, respond to an apply with the existing object merged with the patch.
 	kinds.PrependReactor("patch", "configmaps", func(a clienttesting.Action) (bool, runtime.Object, error) {

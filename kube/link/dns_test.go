@@ -14,45 +14,96 @@ func TestPlanDNS(t *testing.T) {
 	here := []netip.Addr{netip.MustParseAddr("10.96.0.9"), netip.MustParseAddr("fd00::9")}
 	provider := plainCorefile + "import custom/*.server\n"
 	for name, test := range map[string]struct {
-		f            DNSFacts
-		where        string // CONFIGMAP/KEY, and + if it is made
-		err, warning string
-		port         string
+		facts          DNSFacts
+		configMap, key string
+		create         bool
+		err, warning   string
+		port           string
 	}{
-		"CoreDNS":                            {DNSFacts{Corefile: plainCorefile}, "coredns/Corefile", "", "", ""},
-		"a provider's CoreDNS":               {DNSFacts{Corefile: provider, Includes: "custom/*.server", HasCustom: true, Custom: map[string]string{"x.override": "clusterset.local"}}, "coredns-custom/federator.server", "", "", ""},
-		"a provider's, with nothing of ours": {DNSFacts{Corefile: provider, Includes: "custom/*.server"}, "coredns-custom/federator.server+", "", "", ""},
-		"somebody's in the provider's":       {DNSFacts{Corefile: provider, Includes: "custom/*.server", HasCustom: true, Custom: map[string]string{"mine.server": "clusterset.local {\n errors\n}\n"}}, "", "key mine.server: line 1: the zone is already configured", "", ""},
-		"somebody's in the Corefile":         {DNSFacts{Corefile: "clusterset.local {\n errors\n}\n" + provider, Includes: "custom/*.server"}, "", "kube-system/coredns: line 1: the zone is already configured", "", ""},
-		"a Corefile that is cut short":       {DNSFacts{Corefile: ".:53 {\n"}, "", "is not closed; nothing was changed", "", ""},
-		"CoreDNS at another port":            {DNSFacts{Corefile: ".:1053 {\n    errors\n    reload\n}\n"}, "coredns/Corefile", "", "", "1053"},
-		"a provider's, at another port":      {DNSFacts{Corefile: ".:1053 {\n    errors\n    reload\n}\nimport custom/*.server\n", Includes: "custom/*.server"}, "coredns-custom/federator.server+", "", "", "1053"},
-		"a cache on the nodes":               {DNSFacts{Corefile: plainCorefile, NodeLocal: true}, "coredns/Corefile", "", "NodeLocal DNSCache", ""},
-		"no reload":                          {DNSFacts{Corefile: ".:53 {\n errors\n}\n"}, "coredns/Corefile", "", "kubectl --context west -n kube-system rollout restart deployment coredns", ""},
-		"an old CoreDNS":                     {DNSFacts{Corefile: plainCorefile, oldCoreDNS: "1.8.4"}, "coredns/Corefile", "", "without a cache", ""},
-		"something else":                     {DNSFacts{Missing: true}, "", "no ConfigMap kube-system/coredns", "", ""},
-		"not to be seen":                     {DNSFacts{Problem: "forbidden"}, "", "forbidden", "", ""},
+		"CoreDNS": {facts: DNSFacts{Corefile: plainCorefile}, configMap: "coredns", key: "Corefile"},
+		"a provider's CoreDNS": {
+			facts: DNSFacts{
+				Corefile:  provider,
+				Includes:  "custom/*.server",
+				HasCustom: true,
+				Custom:    map[string]string{"x.override": "clusterset.local"},
+			},
+			configMap: "coredns-custom",
+			key:       "federator.server",
+		},
+		"a provider's CoreDNS without coredns-custom": {
+			facts:     DNSFacts{Corefile: provider, Includes: "custom/*.server"},
+			configMap: "coredns-custom",
+			key:       "federator.server",
+			create:    true,
+		},
+		"another rule in coredns-custom": {
+			facts: DNSFacts{
+				Corefile:  provider,
+				Includes:  "custom/*.server",
+				HasCustom: true,
+				Custom:    map[string]string{"mine.server": "clusterset.local {\n errors\n}\n"},
+			},
+			err: "key mine.server: line 1: the zone is already configured",
+		},
+		"another rule in the Corefile": {
+			facts: DNSFacts{Corefile: "clusterset.local {\n errors\n}\n" + provider, Includes: "custom/*.server"},
+			err:   "kube-system/coredns: line 1: the zone is already configured",
+		},
+		"a Corefile that is cut short": {facts: DNSFacts{Corefile: ".:53 {\n"}, err: "is not closed; nothing was changed"},
+		"CoreDNS at another port": {
+			facts:     DNSFacts{Corefile: ".:1053 {\n    errors\n    reload\n}\n"},
+			configMap: "coredns",
+			key:       "Corefile",
+			port:      "1053",
+		},
+		"a provider's, at another port": {
+			facts:     DNSFacts{Corefile: ".:1053 {\n    errors\n    reload\n}\nimport custom/*.server\n", Includes: "custom/*.server"},
+			configMap: "coredns-custom",
+			key:       "federator.server",
+			create:    true,
+			port:      "1053",
+		},
+		"a cache on the nodes": {
+			facts:     DNSFacts{Corefile: plainCorefile, NodeLocal: true},
+			configMap: "coredns",
+			key:       "Corefile",
+			warning:   "NodeLocal DNSCache",
+		},
+		"no reload": {
+			facts:     DNSFacts{Corefile: ".:53 {\n errors\n}\n"},
+			configMap: "coredns",
+			key:       "Corefile",
+			warning:   "kubectl --context west -n kube-system rollout restart deployment coredns",
+		},
+		"an old CoreDNS": {
+			facts:     DNSFacts{Corefile: plainCorefile, oldCoreDNS: "1.8.4"},
+			configMap: "coredns",
+			key:       "Corefile",
+			warning:   "without a cache",
+		},
+		"something else": {facts: DNSFacts{Missing: true}, err: "no ConfigMap kube-system/coredns"},
+		"unreadable":     {facts: DNSFacts{Problem: "forbidden"}, err: "forbidden"},
 	} {
-		test.f.Service, test.f.at = here, installed.Target{Context: "west", Namespace: "fed"}
-		c, err := PlanDNS(test.f, DefaultZone)
+		test.facts.Service, test.facts.at = here, installed.Target{Context: "west", Namespace: "fed"}
+		c, err := PlanDNS(test.facts, DefaultZone)
 		if test.err != "" {
 			if err == nil || !strings.Contains(err.Error(), test.err) {
 				t.Errorf("%s: expected %q, found %v", name, test.err, err)
 			}
 			continue
 		}
-		where := c.ConfigMap + "/" + c.Key
-		if c.Create {
-			where += "+"
-		}
+
 		if test.port != "" && !strings.Contains(c.After, "clusterset.local:"+test.port+" {") {
 			t.Errorf("%s: expected the port %s, found\n%s", name, test.port, c.After)
 		}
-		if err != nil || where != test.where || !strings.Contains(c.Diff(), "+     forward . 10.96.0.9 fd00::9\n") || !strings.Contains(strings.Join(c.Warnings, "\n"), test.warning) || (len(c.Warnings) > 0) != (test.warning != "") {
-			t.Errorf("%s: expected %s, %q, found %v, %+v", name, test.where, test.warning, err, c)
+		if err != nil || c.ConfigMap != test.configMap || c.Key != test.key || c.Create != test.create ||
+			!strings.Contains(c.Diff(), "+     forward . 10.96.0.9 fd00::9\n") ||
+			!strings.Contains(strings.Join(c.Warnings, "\n"), test.warning) || (len(c.Warnings) > 0) != (test.warning != "") {
+			t.Errorf("%s: expected %s/%s, create %v, warning %q, found %v, %+v", name, test.configMap, test.key, test.create, test.warning, err, c)
 			continue
 		}
-		done := test.f
+		done := test.facts
 		if c.ConfigMap == customName {
 			done.HasCustom, done.Custom = true, map[string]string{c.Key: c.After}
 		} else {

@@ -97,7 +97,8 @@ func TestAdviceOfReplicasIsAdaptedToHelm(t *testing.T) {
 			t.Errorf("without Helm, found %q", problems[0].GetAction())
 		}
 		withHelm(member("west")).AdaptAdvice(problems)
-		if found := problems[0].GetAction(); !strings.Contains(found, want) || strings.Contains(found, "kubectl") || strings.Contains(found, "CLUSTER") {
+		if found := problems[0].GetAction(); !strings.Contains(found, want) || strings.Contains(found, "kubectl") ||
+			strings.Contains(found, "CLUSTER") {
 			t.Errorf("expected %q, found %q", want, found)
 		}
 	}

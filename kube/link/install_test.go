@@ -17,16 +17,16 @@ func TestInstallationProgress(t *testing.T) {
 		change func(*Facts)
 		want   string
 	}{
-		"it runs":                     {func(*Facts) {}, ""},
-		"it waits for a token":        {func(f *Facts) { *f = *waitingCluster("b") }, ""},
-		"it is paused":                {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Ready = 0, 0 }, ""},
-		"its pods end":                {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Pods = 0, []Pod{{Trouble: installed.Terminating}} }, ""},
-		"it is not there any more":    {func(f *Facts) { *f = Facts{} }, "replicas to be ready"},
-		"its API server is away":      {func(f *Facts) { *f = Facts{Unreachable: "refused"} }, "the API server: refused"},
-		"a pod is missing":            {func(f *Facts) { f.Ready = 2 }, "2 are"},
-		"a pod is as it was before":   {func(f *Facts) { f.Current, f.Revision = 2, "r2" }, "1 still have the previous configuration"},
-		"no replica is ready":         {func(f *Facts) { f.Agent.Ready = false }, "replicas to be ready"},
-		"it is to found, and has not": {func(f *Facts) { *f = *waitingCluster("b"); f.Founding = "acme.example" }, "replicas to be ready"},
+		"running":                      {func(*Facts) {}, ""},
+		"waiting for a token":          {func(f *Facts) { *f = *waitingCluster("b") }, ""},
+		"paused":                       {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Ready = 0, 0 }, ""},
+		"its pods end":                 {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Pods = 0, []Pod{{Trouble: installed.Terminating}} }, ""},
+		"deleted":                      {func(f *Facts) { *f = Facts{} }, "replicas to be ready"},
+		"API server unreachable":       {func(f *Facts) { *f = Facts{Unreachable: "refused"} }, "the API server: refused"},
+		"a pod is missing":             {func(f *Facts) { f.Ready = 2 }, "2 are"},
+		"a pod is as it was before":    {func(f *Facts) { f.Current, f.Revision = 2, "r2" }, "1 still have the previous configuration"},
+		"no replica is ready":          {func(f *Facts) { f.Agent.Ready = false }, "replicas to be ready"},
+		"trust domain not created yet": {func(f *Facts) { *f = *waitingCluster("b"); f.Founding = "acme.example" }, "replicas to be ready"},
 	} {
 		f := member("b")
 		f.Current = 3
@@ -52,13 +52,17 @@ func TestInstallForcesOnlyExplicitFields(t *testing.T) {
 		explicit []string
 		want     bool
 	}{
-		"the replicas were said":         {conflict(replicas), []string{replicas}, true},
-		"by two others":                  {conflict(replicas, replicas), []string{replicas}, true},
-		"something else was not":         {conflict(replicas, image), []string{replicas}, false},
-		"nothing was said":               {conflict(replicas), nil, false},
-		"it does not say what is":        {conflict(), []string{replicas}, false},
-		"another error":                  {errors.New("x"), []string{replicas}, false},
-		"an update that came in between": {apierrors.NewConflict(appsv1.Resource("statefulsets"), "federator", errors.New("x")), []string{replicas}, false},
+		"replicas passed explicitly": {conflict(replicas), []string{replicas}, true},
+		"by two others":              {conflict(replicas, replicas), []string{replicas}, true},
+		"something else was not":     {conflict(replicas, image), []string{replicas}, false},
+		"no explicit fields":         {conflict(replicas), nil, false},
+		"it does not say what is":    {conflict(), []string{replicas}, false},
+		"another error":              {errors.New("x"), []string{replicas}, false},
+		"an update that came in between": {
+			apierrors.NewConflict(appsv1.Resource("statefulsets"), "federator", errors.New("x")),
+			[]string{replicas},
+			false,
+		},
 	} {
 		if found := conflictsOnlyOn(test.err, test.explicit); found != test.want {
 			t.Errorf("%s: expected %v", name, test.want)

@@ -14,7 +14,10 @@ import (
 func afterHelmUninstall(t *testing.T) *Facts {
 	c, core := fakeCluster(t)
 	in := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name, Namespace: c.Namespace} }
-	add(t, core, &corev1.PersistentVolumeClaim{ObjectMeta: in("data-federator-0"), Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: new("slow")}},
+	add(t, core, &corev1.PersistentVolumeClaim{
+		ObjectMeta: in("data-federator-0"),
+		Spec:       corev1.PersistentVolumeClaimSpec{StorageClassName: new("slow")},
+	},
 		&corev1.PersistentVolumeClaim{ObjectMeta: in("data-other-0")}, lease(c.Namespace))
 	if err := core.AppsV1().StatefulSets(c.Namespace).Delete(t.Context(), "federator", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
@@ -36,7 +39,12 @@ func TestKeptVolumesAreNotTakenForANewInstallation(t *testing.T) {
 	for name, tt := range map[string]struct {
 		claims  []corev1.PersistentVolumeClaim
 		refused bool
-	}{"the default class": {claims(nil), false}, "the same": {claims(new("slow")), false}, "another": {claims(new("fast")), true}, "--ephemeral": {nil, true}} {
+	}{
+		"the default class": {claims(nil), false},
+		"the same":          {claims(new("slow")), false},
+		"another":           {claims(new("fast")), true},
+		"--ephemeral":       {nil, true},
+	} {
 		var l problemList
 		if f.examineKeptVolumes(&l, tt.claims); (len(l.problems) > 0) != tt.refused {
 			t.Errorf("%s: found %v", name, l.problems)
@@ -62,7 +70,8 @@ func TestSettingsThatVolumesOverrideAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		change(f)
-		if err := f.overriddenByVolumes(); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(strings.Join(codes(Examine(f)), ","), "kept-volumes") {
+		if err := f.overriddenByVolumes(); err == nil || !strings.Contains(err.Error(), want) ||
+			!strings.Contains(strings.Join(codes(Examine(f)), ","), "kept-volumes") {
 			t.Errorf("expected %q, found %v and the problems %q", want, err, codes(Examine(f)))
 		}
 		if err := MayInstall(f, "a", "a-1", "", ""); err != nil {

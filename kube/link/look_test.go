@@ -41,7 +41,10 @@ func installedIn(namespace string) (*laptop.Cluster, *fake.Clientset) {
 			VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &fast}}},
 		}, Status: appsv1.StatefulSetStatus{ReadyReplicas: 4, UpdateRevision: "r2", UpdatedReplicas: 2}},
 		&corev1.ConfigMap{ObjectMeta: named, Data: map[string]string{"region": "us-west", "cluster": "west-1", "expose": "hostport"}},
-		&rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "federator"}, Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Name: "federator", Namespace: namespace}}},
+		&rbacv1.ClusterRoleBinding{
+			ObjectMeta: metav1.ObjectMeta{Name: "federator"},
+			Subjects:   []rbacv1.Subject{{Kind: "ServiceAccount", Name: "federator", Namespace: namespace}},
+		},
 	)
 	return &laptop.Cluster{Context: "c", Namespace: laptop.DefaultNamespace, Core: core}, core
 }
@@ -49,7 +52,8 @@ func installedIn(namespace string) (*laptop.Cluster, *fake.Clientset) {
 func TestLookFindsInstallation(t *testing.T) {
 	c, _ := installedIn(laptop.DefaultNamespace)
 	f := Installed(t.Context(), c)
-	if !f.Installed || f.Image != "registry.example/federator:1" || f.Replicas != 5 || f.Ready != 4 || f.Revision != "r2" || f.Current != 2 || f.StorageClass != "fast" || f.Ephemeral || f.Monitored || f.Region != "us-west" || f.Expose != "hostport" {
+	if !f.Installed || f.Image != "registry.example/federator:1" || f.Replicas != 5 || f.Ready != 4 || f.Revision != "r2" ||
+		f.Current != 2 || f.StorageClass != "fast" || f.Ephemeral || f.Monitored || f.Region != "us-west" || f.Expose != "hostport" {
 		t.Errorf("found %+v", f)
 	}
 	if found := elsewhere(t.Context(), c); found != "" {
@@ -104,7 +108,8 @@ func TestLookFindsLoadBalancersOfEachPod(t *testing.T) {
 		t.Errorf("a Service for gossip is missing: found %q", message)
 	}
 	add("federator-2-gossip", "", corev1.ProtocolUDP)
-	if message := problems(); !strings.HasPrefix(message, "balancer-pending: Service federator-2-gossip") || !strings.Contains(message, "get an address (LoadBalancerPortsError NoPool)") {
+	if message := problems(); !strings.HasPrefix(message, "balancer-pending: Service federator-2-gossip") ||
+		!strings.Contains(message, "get an address (LoadBalancerPortsError NoPool)") {
 		t.Errorf("a Service without an address: found %q", message)
 	}
 }
@@ -116,8 +121,8 @@ func TestLookDoesNotTreatErrorsAsAbsence(t *testing.T) {
 	}{
 		"the API server is overloaded": {apierrors.NewServerTimeout(appsv1.Resource("statefulsets"), "get", 1), true},
 		"the way to it is cut":         {errors.New("connection reset by peer"), true},
-		"it may not be looked at":      {apierrors.NewForbidden(appsv1.Resource("statefulsets"), "federator", nil), false},
-		"it is not there":              {apierrors.NewNotFound(appsv1.Resource("statefulsets"), "federator"), false},
+		"forbidden":                    {apierrors.NewForbidden(appsv1.Resource("statefulsets"), "federator", nil), false},
+		"not found":                    {apierrors.NewNotFound(appsv1.Resource("statefulsets"), "federator"), false},
 	} {
 		c, core := installedIn(laptop.DefaultNamespace)
 		core.PrependReactor("get", "statefulsets", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, test.err })
@@ -148,7 +153,7 @@ func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 		return true, nil, apierrors.NewForbidden(coordinationv1.Resource("leases"), "federator-imports", nil)
 	})
 	if !ran() {
-		t.Error("what may not be looked at was taken for nothing")
+		t.Error("an unreadable object was treated as missing")
 	}
 	for name, uid := range map[string]types.UID{"federator-1": "uid of federator-1", "federator-2": "uid of an earlier pod"} {
 		if err := core.Tracker().Add(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
@@ -158,7 +163,10 @@ func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 		}
 	}
 	for name, waits := range map[string]bool{"federator-0": false, "federator-1": true, "federator-2": false} {
-		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: c.Namespace, UID: types.UID("uid of " + name)}, Status: corev1.PodStatus{Phase: corev1.PodRunning}}
+		p := &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: c.Namespace, UID: types.UID("uid of " + name)},
+			Status:     corev1.PodStatus{Phase: corev1.PodRunning},
+		}
 		if found := podOf(t.Context(), c, p); found.Waits != waits || !found.Running {
 			t.Errorf("found %+v", found)
 		}
@@ -210,8 +218,11 @@ func TestClockSkewIgnoresSlowFirstRequest(t *testing.T) {
 
 func TestStalePodsAreReplaced(t *testing.T) {
 	f := &Facts{Revision: "r2", Pods: []Pod{
-		{Name: "federator-0", Revision: "r1", Trouble: "ImagePullBackOff"}, {Name: "federator-1", Revision: "r1", Running: true, Says: "it waits for a token"},
-		{Name: "federator-2", Revision: "r2", Trouble: "ImagePullBackOff"}, {Name: "federator-3", Revision: "r1", Trouble: installed.Terminating}, {Name: "federator-4", Revision: "r1", Ready: true, Trouble: "CrashLoopBackOff"},
+		{Name: "federator-0", Revision: "r1", Trouble: "ImagePullBackOff"},
+		{Name: "federator-1", Revision: "r1", Running: true, Says: "it waits for a token"},
+		{Name: "federator-2", Revision: "r2", Trouble: "ImagePullBackOff"},
+		{Name: "federator-3", Revision: "r1", Trouble: installed.Terminating},
+		{Name: "federator-4", Revision: "r1", Ready: true, Trouble: "CrashLoopBackOff"},
 	}}
 	if found := f.stalePods(); len(found) != 1 || found[0].Name != "federator-0" {
 		t.Errorf("expected federator-0, found %+v", found)
@@ -237,19 +248,22 @@ func TestStalePodsAreReplaced(t *testing.T) {
 		t.Errorf("found %v, %v", left, err)
 	}
 	if !slices.Contains(Needs("n", ToInstall), Right{Verb: "delete", Resource: "pods", Namespace: "n"}) {
-		t.Error("it is not said that this takes a right")
+		t.Error("the missing permission is not reported")
 	}
 }
 
 func TestLookFindsServedCRDs(t *testing.T) {
 	crd := func(name string, versions ...any) *unstructured.Unstructured {
 		return &unstructured.Unstructured{Object: map[string]any{
-			"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": map[string]any{"name": name}, "spec": map[string]any{"versions": versions},
+			"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": map[string]any{"name": name},
+			"spec": map[string]any{"versions": versions},
 		}}
 	}
 	version := func(name string, served bool) any { return map[string]any{"name": name, "served": served} }
-	kinds := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{installed.Definitions(): "CustomResourceDefinitionList"},
-		crd("serviceexports.multicluster.x-k8s.io", version("v1alpha1", true), version("v1beta1", true)), crd("drills.federator.dev", version("v1alpha0", true), version("v1alpha1", false)))
+	kinds := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(),
+		map[schema.GroupVersionResource]string{installed.Definitions(): "CustomResourceDefinitionList"},
+		crd("serviceexports.multicluster.x-k8s.io", version("v1alpha1", true), version("v1beta1", true)), crd("drills.federator.dev",
+			version("v1alpha0", true), version("v1alpha1", false)))
 	kinds.PrependReactor("get", "customresourcedefinitions", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		if name := a.(clienttesting.GetAction).GetName(); name == "resolutionpolicies.federator.dev" {
 			return true, nil, apierrors.NewForbidden(installed.Definitions().GroupResource(), name, nil)

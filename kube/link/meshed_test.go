@@ -55,14 +55,20 @@ func TestPlanOfUninstallNamesMeshedWorkloadsAndTheCA(t *testing.T) {
 	in := func(namespace, name string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Namespace: namespace, Name: name}
 	}
-	volume := corev1.Volume{Name: "federator", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: podsigner.Sources()}}}
+	volume := corev1.Volume{
+		Name:         "federator",
+		VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: podsigner.Sources()}},
+	}
 	meshed := corev1.PodTemplateSpec{Spec: corev1.PodSpec{Volumes: []corev1.Volume{volume}}}
 	fetching := corev1.PodTemplateSpec{Spec: corev1.PodSpec{InitContainers: []corev1.Container{{Args: []string{"svid", "fetch"}}}}}
 	add(t, core, lease(c.Namespace),
 		&appsv1.Deployment{ObjectMeta: in("shop", "web"), Spec: appsv1.DeploymentSpec{Template: meshed, Replicas: new(int32(0))}},
 		&appsv1.StatefulSet{ObjectMeta: in("shop", "db"), Spec: appsv1.StatefulSetSpec{Template: meshed}},
 		&appsv1.DaemonSet{ObjectMeta: in("ops", "logs"), Spec: appsv1.DaemonSetSpec{Template: fetching}},
-		&batchv1.CronJob{ObjectMeta: in("ops", "report"), Spec: batchv1.CronJobSpec{JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: meshed}}}},
+		&batchv1.CronJob{
+			ObjectMeta: in("ops", "report"),
+			Spec:       batchv1.CronJobSpec{JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: meshed}}},
+		},
 		&appsv1.Deployment{ObjectMeta: in("shop", "plain")},
 		&appsv1.Deployment{ObjectMeta: in(c.Namespace, gatewayName), Spec: appsv1.DeploymentSpec{Template: fetching}})
 	problems, steps, err := (&Uninstall{Cluster: c, Force: true}).Plan(t.Context())

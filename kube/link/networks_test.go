@@ -35,24 +35,63 @@ func TestPreflightOfNetworks(t *testing.T) {
 		want   []string
 		action string
 	}{
-		"two networks with one pod CIDR": {func(j, to *Facts, _ *Wanted) { j.Networks, to.Networks = podCIDR, podCIDR }, nil, ""},
-		"one network with one pod CIDR": {func(j, to *Facts, _ *Wanted) { inNetwork(j, "aws").Networks, to.Networks = podCIDR, podCIDR },
-			[]string{"warning pods-overlap"}, "federator join --context b --to a --install --network NAME"},
-		"the first network has no gateway": {func(_, to *Facts, _ *Wanted) {
-			*to = *member("a")
-			to.Agent.Build.MaxProtocol = catalog.NetworkProtocol
-		}, []string{"error no-gateway"}, "federator install --context a --network default"},
-		"it uses another region's gateways": {func(_, to *Facts, _ *Wanted) { to.gateway, to.NoGateway = gatewayFacts{}, true }, nil, ""},
-		"the new network has no gateway":    {func(j, _ *Facts, _ *Wanted) { j.NoGateway = true }, []string{"error no-gateway"}, "--gateway-replicas 2"},
-		"the member is too old":             {func(_, to *Facts, _ *Wanted) { to.Agent.Build.MaxProtocol-- }, []string{"error protocol"}, "--image IMAGE"},
-		"pod addresses":                     {func(_, to *Facts, _ *Wanted) { to.Expose = "pod" }, []string{"warning pod-addresses"}, "--expose shared-loadbalancer"},
-		"a pending load balancer":           {func(_, to *Facts, _ *Wanted) { to.gateway.balancerLacks = "get an address" }, []string{"error balancer-pending"}, "federator-gateway"},
-		"another network":                   {func(_, _ *Facts, w *Wanted) { w.Network = "other" }, []string{"error network"}, "add --install"},
-		"another network, with --install":   {func(_, _ *Facts, w *Wanted) { *w = Wanted{true, "", "hostport", "b", "b-1", "other", false} }, nil, ""},
-		"another network, after joining": {func(j, _ *Facts, w *Wanted) {
-			*j, w.Network, w.Install = *inNetwork(member("b", "a"), "gcp"), "other", true
+		"two networks with one pod CIDR": {
+			change: func(j, to *Facts, _ *Wanted) { j.Networks, to.Networks = podCIDR, podCIDR },
+			want:   nil,
 		},
-			[]string{"error network"}, "cannot change its network"},
+		"one network with one pod CIDR": {
+			change: func(j, to *Facts, _ *Wanted) { inNetwork(j, "aws").Networks, to.Networks = podCIDR, podCIDR },
+			want:   []string{"warning pods-overlap"},
+			action: "federator join --context b --to a --install --network NAME",
+		},
+		"the first network has no gateway": {
+			change: func(_, to *Facts, _ *Wanted) {
+				*to = *member("a")
+				to.Agent.Build.MaxProtocol = catalog.NetworkProtocol
+			},
+			want:   []string{"error no-gateway"},
+			action: "federator install --context a --network default",
+		},
+		"it uses another region's gateways": {
+			change: func(_, to *Facts, _ *Wanted) { to.gateway, to.NoGateway = gatewayFacts{}, true },
+			want:   nil,
+		},
+		"the new network has no gateway": {
+			change: func(j, _ *Facts, _ *Wanted) { j.NoGateway = true },
+			want:   []string{"error no-gateway"},
+			action: "--gateway-replicas 2",
+		},
+		"the member is too old": {
+			change: func(_, to *Facts, _ *Wanted) { to.Agent.Build.MaxProtocol-- },
+			want:   []string{"error protocol"},
+			action: "--image IMAGE",
+		},
+		"pod addresses": {
+			change: func(_, to *Facts, _ *Wanted) { to.Expose = "pod" },
+			want:   []string{"warning pod-addresses"},
+			action: "--expose shared-loadbalancer",
+		},
+		"a pending load balancer": {
+			change: func(_, to *Facts, _ *Wanted) { to.gateway.balancerLacks = "get an address" },
+			want:   []string{"error balancer-pending"},
+			action: "federator-gateway",
+		},
+		"another network": {
+			change: func(_, _ *Facts, w *Wanted) { w.Network = "other" },
+			want:   []string{"error network"},
+			action: "add --install",
+		},
+		"another network, with --install": {
+			change: func(_, _ *Facts, w *Wanted) { *w = Wanted{true, "", "hostport", "b", "b-1", "other", false} },
+			want:   nil,
+		},
+		"another network, after joining": {
+			change: func(j, _ *Facts, w *Wanted) {
+				*j, w.Network, w.Install = *inNetwork(member("b", "a"), "gcp"), "other", true
+			},
+			want:   []string{"error network"},
+			action: "cannot change its network",
+		},
 	} {
 		joining, to, w := inNetwork(waitingCluster("b"), "gcp"), inNetwork(member("a"), "aws"), Wanted{}
 		to.Agent.Build.MaxProtocol = catalog.NetworkProtocol
@@ -111,10 +150,23 @@ func TestBlockedPodsStopOnlyJoinsThatCouldNotSucceedBefore(t *testing.T) {
 		network, peer string
 		want          []string
 	}{
-		"connected":                     {podTraffic{}, "aws", "10.0.0.1:7443", nil},
-		"replicas behind load balancer": {podTraffic{"timeout", "timeout"}, "", "192.0.2.1:7443", []string{"warning pods-unreachable"}},
-		"replicas at pod addresses":     {podTraffic{outbound: "timeout"}, "", "10.0.0.1:7443", []string{"error pods-unreachable"}},
-		"a named network":               {podTraffic{inbound: "timeout"}, "aws", "192.0.2.1:7443", []string{"error pods-unreachable"}},
+		"connected": {traffic: podTraffic{}, network: "aws", peer: "10.0.0.1:7443", want: nil},
+		"replicas behind load balancer": {
+			traffic: podTraffic{"timeout", "timeout"},
+			peer:    "192.0.2.1:7443",
+			want:    []string{"warning pods-unreachable"},
+		},
+		"replicas at pod addresses": {
+			traffic: podTraffic{outbound: "timeout"},
+			peer:    "10.0.0.1:7443",
+			want:    []string{"error pods-unreachable"},
+		},
+		"a named network": {
+			traffic: podTraffic{inbound: "timeout"},
+			network: "aws",
+			peer:    "192.0.2.1:7443",
+			want:    []string{"error pods-unreachable"},
+		},
 	} {
 		joining, to, l := waitingCluster("b"), member("a"), &problemList{}
 		joining.Network, to.Agent.Self.PeerAddress, to.Pods = test.network, test.peer, []Pod{{Address: netip.MustParseAddr("10.0.0.1")}}
@@ -130,11 +182,11 @@ func TestNetworkOfAMemberCannotChange(t *testing.T) {
 		f                    *Facts
 		network, image, want string
 	}{
-		{member("a"), "default", "federator:2", "<nil>"},
-		{member("a"), "default", "federator:1", "does not support networks"},
-		{member("a"), "aws", "federator:2", "pass --network default"},
-		{inNetwork(member("a"), "aws"), "default", "federator:2", "pass --network aws"},
-		{inNetwork(waitingCluster("a"), "aws"), "gcp", "federator:1", "<nil>"},
+		{f: member("a"), network: "default", image: "federator:2", want: "<nil>"},
+		{f: member("a"), network: "default", image: "federator:1", want: "does not support networks"},
+		{f: member("a"), network: "aws", image: "federator:2", want: "pass --network default"},
+		{f: inNetwork(member("a"), "aws"), network: "default", image: "federator:2", want: "pass --network aws"},
+		{f: inNetwork(waitingCluster("a"), "aws"), network: "gcp", image: "federator:1", want: "<nil>"},
 	} {
 		if got := fmt.Sprint(MayInstallNetwork(test.f, test.network, test.image)); !strings.Contains(got, test.want) {
 			t.Errorf("%q to %q: got %s, want %q", test.f.Network, test.network, got, test.want)
@@ -144,11 +196,17 @@ func TestNetworkOfAMemberCannotChange(t *testing.T) {
 
 func TestCheckExplainsWhyAGatewayIsNotReady(t *testing.T) {
 	waits := func(name, reason, message string) []corev1.ContainerStatus {
-		return []corev1.ContainerStatus{{Name: name, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}}}
+		return []corev1.ContainerStatus{{
+			Name:  name,
+			State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}},
+		}}
 	}
 	for want, status := range map[string]corev1.PodStatus{
-		"with --gateway-image":              {ContainerStatuses: waits("envoy", "ImagePullBackOff", "")},
-		"with --image":                      {InitContainerStatuses: waits("bootstrap", "ErrImagePull", ""), ContainerStatuses: waits("envoy", "PodInitializing", "")},
+		"with --gateway-image": {ContainerStatuses: waits("envoy", "ImagePullBackOff", "")},
+		"with --image": {
+			InitContainerStatuses: waits("bootstrap", "ErrImagePull", ""),
+			ContainerStatuses:     waits("envoy", "PodInitializing", ""),
+		},
 		"logs gw -c envoy --previous":       {ContainerStatuses: waits("envoy", "CrashLoopBackOff", "")},
 		"it waits for the replicas to join": {InitContainerStatuses: waits("bootstrap", "CreateContainerConfigError", `configmap "federator-gateway-trust" not found`)},
 		"waits for its configuration":       {Phase: corev1.PodRunning},

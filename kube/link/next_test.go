@@ -28,60 +28,190 @@ func TestJoinNextStep(t *testing.T) {
 		want        step
 		why         string
 	}{
-		"nothing is installed":     {&Facts{Context: "b"}, member("a"), Wanted{Install: true}, stepInstall, "not installed"},
-		"it was deleted meanwhile": {&Facts{Context: "b"}, member("a"), Wanted{}, stepWait, "the pod does not exist"},
-		"the pod has not started": {func() *Facts {
-			f := waitingCluster("b")
-			f.Waits, f.Pods[0].Says = false, ""
-			f.Pods[0].Trouble = "ImagePullBackOff"
-			return f
-		}(), member("a"), Wanted{}, stepWait, "ImagePullBackOff"},
-		"the pod waits before its kubelet has reported it": {func() *Facts {
-			f := waitingCluster("b")
-			f.Pods[0] = Pod{Name: firstPod, Trouble: "ContainerCreating"}
-			return f
-		}(), member("a"), Wanted{}, stepWait, "ContainerCreating"},
-		"the pod waits":                    {waitingCluster("b"), member("a"), Wanted{}, stepInvite, "waits for a token"},
-		"the pod waits, nobody can invite": {waitingCluster("b"), func() *Facts { f := cluster("a"); f.Silent = "gone"; return f }(), Wanted{}, stepWait, "a: a replica that answers: gone"},
-		"the pod has a token": {func() *Facts {
-			f := waitingCluster("b")
-			f.Secret = ours(time.Hour)
-			f.Pods[0].Says = "another try: refused"
-			return f
-		}(), member("a"), Wanted{}, stepWait, "another try: refused"},
-		"the token is good no more": {func() *Facts { f := waitingCluster("b"); f.Secret = ours(30 * time.Second); return f }(), member("a"), Wanted{}, stepReplace, "no longer valid"},
-		"it ends while it is used":  {func() *Facts { f := waitingCluster("b"); f.Secret, f.Waits = ours(0), false; return f }(), member("a"), Wanted{}, stepWait, "to join"},
-		"it cannot reach the address": {func() *Facts {
-			f := waitingCluster("b")
-			f.Secret, f.Pods[0].Says = ours(time.Hour), "could not become a member; trying again: "+enroll.ErrUnreachable.Error()+" (timeout)"
-			return f
-		}(), member("a"), Wanted{}, stepWait, "the replicas of a use --expose hostport; if b cannot reach those addresses, run federator install --context a --expose hostport (or loadbalancer)"},
-		"the token has addresses of before": {func() *Facts { f := waitingCluster("b"); f.Secret = ours(time.Hour); f.Secret.Expose = "pod"; return f }(), member("a"), Wanted{}, stepReplace, "no longer valid"},
-		"the token is of another federation": {func() *Facts {
-			f := waitingCluster("b")
-			f.Secret = &JoinSecret{TrustDomain: "other", Expires: now.Add(time.Hour)}
-			return f
-		}(), member("a"), Wanted{}, stepReplace, ""},
-		"the token is somebody else's": {func() *Facts { f := waitingCluster("b"); f.Secret = &JoinSecret{}; return f }(), member("a"), Wanted{}, stepWait, ""},
-		"it does not know the other":   {member("b"), member("a", "b"), Wanted{}, stepWait, "b: the record of region a"},
-		"the other does not know it":   {member("b", "a"), member("a"), Wanted{}, stepWait, "a: the record of region b"},
-		"its data has not arrived":     {member("b", "a"), func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Freshness = "lost"; return f }(), Wanted{}, stepWait, "a: region b: its data to arrive (lost)"},
-		"the stream fails": {member("b", "a"), func() *Facts {
-			f := member("a", "b")
-			f.Agent.Regions[1].Freshness, f.Agent.Regions[1].StreamError = "lost", "connection refused"
-			return f
-		}(), Wanted{}, stepWait, "connection refused"},
-		"it is not reachable": {member("b", "a"), func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Reach = "silent"; return f }(), Wanted{}, stepWait, "to be reachable (silent)"},
-		"it is not ready": {func() *Facts {
-			f := member("b", "a")
-			f.Agent.Ready = false
-			f.Agent.WaitingFor = []string{"raft"}
-			return f
-		}(), member("a", "b"), Wanted{}, stepWait, "raft"},
-		"one replica is missing":       {func() *Facts { f := member("b", "a"); f.Ready = 2; return f }(), member("a", "b"), Wanted{}, stepWait, "2 of 3"},
-		"they are linked":              {member("b", "a"), member("a", "b"), Wanted{}, stepDone, ""},
-		"an API server is away":        {&Facts{Context: "b", Unreachable: "timeout"}, member("a"), Wanted{Install: true}, stepWait, "timeout"},
-		"the other API server is away": {member("b", "a"), &Facts{Context: "a", Unreachable: "timeout"}, Wanted{}, stepWait, "timeout"},
+		"nothing is installed": {
+			joining: &Facts{Context: "b"},
+			to:      member("a"),
+			wanted:  Wanted{Install: true},
+			want:    stepInstall,
+			why:     "not installed",
+		},
+		"it was deleted meanwhile": {
+			joining: &Facts{Context: "b"},
+			to:      member("a"),
+			wanted:  Wanted{},
+			want:    stepWait,
+			why:     "the pod does not exist",
+		},
+		"the pod has not started": {
+			joining: func() *Facts {
+				f := waitingCluster("b")
+				f.Waits, f.Pods[0].Says = false, ""
+				f.Pods[0].Trouble = "ImagePullBackOff"
+				return f
+			}(),
+			to:     member("a"),
+			wanted: Wanted{},
+			want:   stepWait,
+			why:    "ImagePullBackOff",
+		},
+		"the pod waits before its kubelet has reported it": {
+			joining: func() *Facts {
+				f := waitingCluster("b")
+				f.Pods[0] = Pod{Name: firstPod, Trouble: "ContainerCreating"}
+				return f
+			}(),
+			to:     member("a"),
+			wanted: Wanted{},
+			want:   stepWait,
+			why:    "ContainerCreating",
+		},
+		"the pod waits": {
+			joining: waitingCluster("b"),
+			to:      member("a"),
+			wanted:  Wanted{},
+			want:    stepInvite,
+			why:     "waits for a token",
+		},
+		"the pod waits, but no replica can invite it": {
+			joining: waitingCluster("b"),
+			to:      func() *Facts { f := cluster("a"); f.Silent = "gone"; return f }(),
+			wanted:  Wanted{},
+			want:    stepWait,
+			why:     "a: a replica that answers: gone",
+		},
+		"the pod has a token": {
+			joining: func() *Facts {
+				f := waitingCluster("b")
+				f.Secret = ours(time.Hour)
+				f.Pods[0].Says = "another try: refused"
+				return f
+			}(),
+			to:     member("a"),
+			wanted: Wanted{},
+			want:   stepWait,
+			why:    "another try: refused",
+		},
+		"the token is good no more": {
+			joining: func() *Facts { f := waitingCluster("b"); f.Secret = ours(30 * time.Second); return f }(),
+			to:      member("a"),
+			wanted:  Wanted{},
+			want:    stepReplace,
+			why:     "no longer valid",
+		},
+		"the token expires while it is used": {
+			joining: func() *Facts { f := waitingCluster("b"); f.Secret, f.Waits = ours(0), false; return f }(),
+			to:      member("a"),
+			wanted:  Wanted{},
+			want:    stepWait,
+			why:     "to join",
+		},
+		"it cannot reach the address": {
+			joining: func() *Facts {
+				f := waitingCluster("b")
+				f.Secret, f.Pods[0].Says = ours(time.Hour), "could not become a member; trying again: "+enroll.ErrUnreachable.Error()+" (timeout)"
+				return f
+			}(),
+			to:     member("a"),
+			wanted: Wanted{},
+			want:   stepWait,
+			why:    "the replicas of a use --expose hostport; if b cannot reach those addresses, run federator install --context a --expose hostport (or loadbalancer)",
+		},
+		"the token has addresses of before": {
+			joining: func() *Facts { f := waitingCluster("b"); f.Secret = ours(time.Hour); f.Secret.Expose = "pod"; return f }(),
+			to:      member("a"),
+			wanted:  Wanted{},
+			want:    stepReplace,
+			why:     "no longer valid",
+		},
+		"the token is of another federation": {
+			joining: func() *Facts {
+				f := waitingCluster("b")
+				f.Secret = &JoinSecret{TrustDomain: "other", Expires: now.Add(time.Hour)}
+				return f
+			}(),
+			to:     member("a"),
+			wanted: Wanted{},
+			want:   stepReplace,
+		},
+		"a token from another source": {
+			joining: func() *Facts { f := waitingCluster("b"); f.Secret = &JoinSecret{}; return f }(),
+			to:      member("a"),
+			wanted:  Wanted{},
+			want:    stepWait,
+		},
+		"it does not know the other": {
+			joining: member("b"),
+			to:      member("a", "b"),
+			wanted:  Wanted{},
+			want:    stepWait,
+			why:     "b: the record of region a",
+		},
+		"the other does not know it": {
+			joining: member("b", "a"),
+			to:      member("a"),
+			wanted:  Wanted{},
+			want:    stepWait,
+			why:     "a: the record of region b",
+		},
+		"its data has not arrived": {
+			joining: member("b", "a"),
+			to:      func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Freshness = "lost"; return f }(),
+			wanted:  Wanted{},
+			want:    stepWait,
+			why:     "a: region b: its data to arrive (lost)",
+		},
+		"the stream fails": {
+			joining: member("b", "a"),
+			to: func() *Facts {
+				f := member("a", "b")
+				f.Agent.Regions[1].Freshness, f.Agent.Regions[1].StreamError = "lost", "connection refused"
+				return f
+			}(),
+			wanted: Wanted{},
+			want:   stepWait,
+			why:    "connection refused",
+		},
+		"it is not reachable": {
+			joining: member("b", "a"),
+			to:      func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Reach = "silent"; return f }(),
+			wanted:  Wanted{},
+			want:    stepWait,
+			why:     "to be reachable (silent)",
+		},
+		"it is not ready": {
+			joining: func() *Facts {
+				f := member("b", "a")
+				f.Agent.Ready = false
+				f.Agent.WaitingFor = []string{"raft"}
+				return f
+			}(),
+			to:     member("a", "b"),
+			wanted: Wanted{},
+			want:   stepWait,
+			why:    "raft",
+		},
+		"one replica is missing": {
+			joining: func() *Facts { f := member("b", "a"); f.Ready = 2; return f }(),
+			to:      member("a", "b"),
+			wanted:  Wanted{},
+			want:    stepWait,
+			why:     "2 of 3",
+		},
+		"they are linked": {joining: member("b", "a"), to: member("a", "b"), wanted: Wanted{}, want: stepDone},
+		"an API server is unreachable": {
+			joining: &Facts{Context: "b", Unreachable: "timeout"},
+			to:      member("a"),
+			wanted:  Wanted{Install: true},
+			want:    stepWait,
+			why:     "timeout",
+		},
+		"the other API server is unreachable": {
+			joining: member("b", "a"),
+			to:      &Facts{Context: "a", Unreachable: "timeout"},
+			wanted:  Wanted{},
+			want:    stepWait,
+			why:     "timeout",
+		},
 	} {
 		what, why := next(test.joining, test.to, test.wanted, now)
 		if what != test.want || !strings.Contains(why, test.why) || what == stepDone && why != "" {
@@ -103,34 +233,68 @@ func TestUnlinkNextStep(t *testing.T) {
 	}
 	stopped := func() *Facts { f := cluster("b"); f.Replicas, f.Ready = 0, 0; return f }
 	for name, test := range map[string]struct {
-		l    unlinkState
-		want unlinkStep
+		state unlinkState
+		want  unlinkStep
 	}{
-		"clients are there":                {unlinkState{from: member("a", "b"), cluster: member("b", "a")}, unlinkDrain},
-		"they are on their way":            {unlinkState{from: evacuated(member("a", "b"), 29*time.Second), cluster: member("b", "a")}, unlinkWait},
-		"they are gone":                    {unlinkState{from: evacuated(member("a", "b"), 30*time.Second), cluster: member("b", "a")}, unlinkStop},
-		"no time for that":                 {unlinkState{from: member("a", "b"), cluster: member("b", "a"), force: true}, unlinkStop},
-		"the pods are ending":              {unlinkState{from: evacuated(member("a", "b"), time.Minute), cluster: func() *Facts { f := stopped(); f.Pods = []Pod{{}}; return f }()}, unlinkWait},
-		"they have ended, and still count": {unlinkState{from: evacuated(member("a", "b"), time.Minute), cluster: stopped()}, unlinkWait},
-		"it is silent":                     {unlinkState{from: silent(evacuated(member("a", "b"), time.Minute)), cluster: stopped()}, unlinkRemove},
-		"the cluster is gone":              {unlinkState{from: silent(member("a", "b"))}, unlinkRemove},
-		"the cluster is gone, it answers":  {unlinkState{from: evacuated(member("a", "b"), time.Minute)}, unlinkWait},
-		"its evacuation goes on":           {unlinkState{from: evacuated(removed(), time.Minute), cluster: stopped()}, unlinkEndEvacuation},
-		"it is out":                        {unlinkState{from: removed(), cluster: stopped()}, unlinkDone},
-		"it is out, and runs":              {unlinkState{from: removed(), cluster: cluster("b")}, unlinkStop},
-		"it never was in":                  {unlinkState{from: member("a"), cluster: cluster("b")}, unlinkDone},
-		"to be uninstalled":                {unlinkState{from: removed(), cluster: stopped(), uninstall: true, left: []string{"x"}}, unlinkUninstall},
-		"it is being uninstalled":          {unlinkState{from: removed(), cluster: &Facts{Ending: true}, uninstall: true}, unlinkWait},
-		"it is uninstalled":                {unlinkState{from: removed(), cluster: &Facts{}, uninstall: true}, unlinkDone},
-		"its API server is away":           {unlinkState{from: silent(member("a", "b")), cluster: &Facts{Context: "b", Unreachable: "timeout"}}, unlinkWait},
-		"it is out, its API server away":   {unlinkState{from: removed(), cluster: &Facts{Context: "b", Unreachable: "timeout"}, uninstall: true}, unlinkWait},
-		"nobody answers":                   {unlinkState{from: cluster("a"), cluster: stopped()}, unlinkWait},
+		"clients are there": {state: unlinkState{from: member("a", "b"), cluster: member("b", "a")}, want: unlinkDrain},
+		"they are on their way": {
+			state: unlinkState{from: evacuated(member("a", "b"), 29*time.Second), cluster: member("b", "a")},
+			want:  unlinkWait,
+		},
+		"they are gone": {
+			state: unlinkState{from: evacuated(member("a", "b"), 30*time.Second), cluster: member("b", "a")},
+			want:  unlinkStop,
+		},
+		"no time for that": {state: unlinkState{from: member("a", "b"), cluster: member("b", "a"), force: true}, want: unlinkStop},
+		"the pods are ending": {
+			state: unlinkState{
+				from:    evacuated(member("a", "b"), time.Minute),
+				cluster: func() *Facts { f := stopped(); f.Pods = []Pod{{}}; return f }(),
+			},
+			want: unlinkWait,
+		},
+		"they have ended, and still count": {
+			state: unlinkState{from: evacuated(member("a", "b"), time.Minute), cluster: stopped()},
+			want:  unlinkWait,
+		},
+		"it is silent": {
+			state: unlinkState{from: silent(evacuated(member("a", "b"), time.Minute)), cluster: stopped()},
+			want:  unlinkRemove,
+		},
+		"the cluster is gone":             {state: unlinkState{from: silent(member("a", "b"))}, want: unlinkRemove},
+		"the cluster is gone, it answers": {state: unlinkState{from: evacuated(member("a", "b"), time.Minute)}, want: unlinkWait},
+		"its evacuation goes on": {
+			state: unlinkState{from: evacuated(removed(), time.Minute), cluster: stopped()},
+			want:  unlinkEndEvacuation,
+		},
+		"removed":                    {state: unlinkState{from: removed(), cluster: stopped()}, want: unlinkDone},
+		"removed, but still running": {state: unlinkState{from: removed(), cluster: cluster("b")}, want: unlinkStop},
+		"never a member":             {state: unlinkState{from: member("a"), cluster: cluster("b")}, want: unlinkDone},
+		"to be uninstalled": {
+			state: unlinkState{from: removed(), cluster: stopped(), uninstall: true, left: []string{"x"}},
+			want:  unlinkUninstall,
+		},
+		"it is being uninstalled": {
+			state: unlinkState{from: removed(), cluster: &Facts{Ending: true}, uninstall: true},
+			want:  unlinkWait,
+		},
+		"it is uninstalled": {state: unlinkState{from: removed(), cluster: &Facts{}, uninstall: true}, want: unlinkDone},
+		"its API server is unreachable": {
+			state: unlinkState{from: silent(member("a", "b")), cluster: &Facts{Context: "b", Unreachable: "timeout"}},
+			want:  unlinkWait,
+		},
+		"removed, with an unreachable API server": {
+			state: unlinkState{from: removed(), cluster: &Facts{Context: "b", Unreachable: "timeout"}, uninstall: true},
+			want:  unlinkWait,
+		},
+		"no replica responds": {state: unlinkState{from: cluster("a"), cluster: stopped()}, want: unlinkWait},
 	} {
-		test.l.region, test.l.drain, test.l.now = "b", 30*time.Second, now
-		if what, why := test.l.next(); what != test.want {
+		test.state.region, test.state.drain, test.state.now = "b", 30*time.Second, now
+		if what, why := test.state.next(); what != test.want {
 			t.Errorf("%s: expected %d, found %d, %q", name, test.want, what, why)
 		}
-		if steps := strings.Join(test.l.steps(), "; "); test.want == unlinkStop && !strings.Contains(steps, "scale the StatefulSet") || test.want == unlinkDone && steps != "" {
+		if steps := strings.Join(test.state.steps(), "; "); test.want == unlinkStop && !strings.Contains(steps, "scale the StatefulSet") ||
+			test.want == unlinkDone && steps != "" {
 			t.Errorf("%s: what is announced is not what is done: %q", name, steps)
 		}
 	}
@@ -141,17 +305,48 @@ func TestUnlinkProblems(t *testing.T) {
 		l    unlinkState
 		want []string
 	}{
-		"nothing":             {unlinkState{from: member("a", "b"), cluster: member("b", "a")}, nil},
-		"nothing is known":    {unlinkState{from: cluster("a")}, []string{"error agent-silent"}},
-		"it is the same":      {unlinkState{from: member("a", "b"), cluster: func() *Facts { f := member("b", "a"); f.ID = "id-a"; return f }()}, []string{"error same-cluster"}},
-		"another federation":  {unlinkState{from: member("a", "b"), cluster: func() *Facts { f := member("b"); f.Agent.TrustDomain = "other"; return f }()}, []string{"error other-federation"}},
-		"the authority":       {unlinkState{from: func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Authority = true; return f }()}, []string{"error authority"}},
-		"its own region":      {unlinkState{from: member("b", "a")}, []string{"error own-region"}},
-		"it is another's":     {unlinkState{from: member("a", "b"), cluster: waitingCluster("b")}, []string{"error region-taken"}},
-		"it has lost all":     {unlinkState{from: func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Reach = "silent"; return f }(), cluster: waitingCluster("b")}, nil},
-		"a foreign namespace": {unlinkState{from: member("a"), uninstall: true, cluster: func() *Facts { f := cluster("b"); f.HasNamespace, f.Installed = true, false; return f }()}, []string{"error not-installed"}},
-		"others are in it":    {unlinkState{from: member("a", "b"), others: []string{"x of cluster y"}}, []string{"error others"}},
-		"services only there": {unlinkState{from: member("a", "b"), only: []string{"shop/checkout"}}, []string{"warning only-there"}},
+		"nothing":          {l: unlinkState{from: member("a", "b"), cluster: member("b", "a")}, want: nil},
+		"nothing is known": {l: unlinkState{from: cluster("a")}, want: []string{"error agent-silent"}},
+		"it is the same": {
+			l:    unlinkState{from: member("a", "b"), cluster: func() *Facts { f := member("b", "a"); f.ID = "id-a"; return f }()},
+			want: []string{"error same-cluster"},
+		},
+		"another federation": {
+			l:    unlinkState{from: member("a", "b"), cluster: func() *Facts { f := member("b"); f.Agent.TrustDomain = "other"; return f }()},
+			want: []string{"error other-federation"},
+		},
+		"the authority": {
+			l:    unlinkState{from: func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Authority = true; return f }()},
+			want: []string{"error authority"},
+		},
+		"its own region": {l: unlinkState{from: member("b", "a")}, want: []string{"error own-region"}},
+		"it is another's": {
+			l:    unlinkState{from: member("a", "b"), cluster: waitingCluster("b")},
+			want: []string{"error region-taken"},
+		},
+		"it has lost all": {
+			l: unlinkState{
+				from:    func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Reach = "silent"; return f }(),
+				cluster: waitingCluster("b"),
+			},
+			want: nil,
+		},
+		"a foreign namespace": {
+			l: unlinkState{
+				from:      member("a"),
+				uninstall: true,
+				cluster:   func() *Facts { f := cluster("b"); f.HasNamespace, f.Installed = true, false; return f }(),
+			},
+			want: []string{"error not-installed"},
+		},
+		"others are in it": {
+			l:    unlinkState{from: member("a", "b"), others: []string{"x of cluster y"}},
+			want: []string{"error others"},
+		},
+		"services only there": {
+			l:    unlinkState{from: member("a", "b"), only: []string{"shop/checkout"}},
+			want: []string{"warning only-there"},
+		},
 	} {
 		test.l.region = "b"
 		if found := codes(test.l.problems()); !slices.Equal(found, test.want) {
@@ -178,25 +373,45 @@ func TestExportProgress(t *testing.T) {
 		conditions   []metav1.Condition
 		waiting, err string
 	}{
-		"nobody has looked": {nil, "to process", ""},
-		"it is pending":     {[]metav1.Condition{valid, condition(mcsv1beta1.ServiceExportConditionReady, metav1.ConditionFalse, "Pending", "")}, "accept the export", ""},
-		"it is refused":     {[]metav1.Condition{valid, condition(mcsv1beta1.ServiceExportConditionReady, metav1.ConditionFalse, "ExportRefused", "rule shop refuses it")}, "", "rule shop refuses it (ExportRefused)"},
-		"it is not valid":   {[]metav1.Condition{condition(mcsv1beta1.ServiceExportConditionValid, metav1.ConditionFalse, "NoService", "there is none")}, "", "there is none (NoService)"},
-		"it counts":         {[]metav1.Condition{valid, condition(mcsv1beta1.ServiceExportConditionReady, metav1.ConditionTrue, "Exported", "")}, "", ""},
+		"no status yet": {waiting: "to process"},
+		"pending": {
+			conditions: []metav1.Condition{valid, condition(mcsv1beta1.ServiceExportConditionReady, metav1.ConditionFalse, "Pending", "")},
+			waiting:    "accept the export",
+		},
+		"refused": {
+			conditions: []metav1.Condition{
+				valid,
+				condition(mcsv1beta1.ServiceExportConditionReady, metav1.ConditionFalse, "ExportRefused", "rule shop refuses it"),
+			},
+			err: "rule shop refuses it (ExportRefused)",
+		},
+		"invalid": {
+			conditions: []metav1.Condition{condition(mcsv1beta1.ServiceExportConditionValid, metav1.ConditionFalse, "NoService", "there is none")},
+			err:        "there is none (NoService)",
+		},
+		"accepted": {
+			conditions: []metav1.Condition{valid, condition(mcsv1beta1.ServiceExportConditionReady, metav1.ConditionTrue, "Exported", "")},
+		},
 	} {
 		waiting, err := exportProgress(&mcsv1beta1.ServiceExport{Status: mcsv1beta1.ServiceExportStatus{Conditions: test.conditions}})
 		text := ""
 		if err != nil {
 			text = err.Error()
 		}
-		if !strings.Contains(waiting, test.waiting) || (waiting == "") != (test.waiting == "") || !strings.Contains(text, test.err) || (text == "") != (test.err == "") {
+		if !strings.Contains(waiting, test.waiting) || (waiting == "") != (test.waiting == "") || !strings.Contains(text, test.err) ||
+			(text == "") != (test.err == "") {
 			t.Errorf("%s: expected %q, %q, found %q, %q", name, test.waiting, test.err, waiting, text)
 		}
 	}
 }
 
 func TestExportNotes(t *testing.T) {
-	conflict := metav1.Condition{Type: string(mcsv1beta1.ServiceExportConditionConflict), Status: metav1.ConditionTrue, Reason: "PortConflict", Message: "the oldest decides"}
+	conflict := metav1.Condition{
+		Type:    string(mcsv1beta1.ServiceExportConditionConflict),
+		Status:  metav1.ConditionTrue,
+		Reason:  "PortConflict",
+		Message: "the oldest decides",
+	}
 	for message, noted := range map[string]bool{
 		"":                            false,
 		"the Service is exported":     false,
@@ -210,7 +425,12 @@ func TestExportNotes(t *testing.T) {
 		"the Service is exported; internalTrafficPolicy Local is recorded in the ServiceImports but not enforced: the clusterset IP also routes to endpoints on other nodes": true,
 		"what a later build has to say": true,
 	} {
-		valid := metav1.Condition{Type: string(mcsv1beta1.ServiceExportConditionValid), Status: metav1.ConditionTrue, Reason: "Valid", Message: message}
+		valid := metav1.Condition{
+			Type:    string(mcsv1beta1.ServiceExportConditionValid),
+			Status:  metav1.ConditionTrue,
+			Reason:  "Valid",
+			Message: message,
+		}
 		want := []string{"conflict: the oldest decides"}
 		if noted {
 			want = append(want, message)
@@ -231,9 +451,13 @@ func TestPodFailureReasons(t *testing.T) {
 		"put the image on the nodes":                                waiting("ImagePullBackOff", "no such host"),
 		"kubectl --context west -n fed logs federator-1 --previous": waiting("CrashLoopBackOff", ""),
 		"ContainerCreating":                                         waiting("ContainerCreating", ""),
-		"no nodes":                                                  {Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "no nodes"}}},
-		"exit code 3":                                               {ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3}}}}},
-		"no node has started it":                                    {Phase: corev1.PodPending},
+		"no nodes": {Conditions: []corev1.PodCondition{{
+			Type:    corev1.PodScheduled,
+			Status:  corev1.ConditionFalse,
+			Message: "no nodes",
+		}}},
+		"exit code 3":            {ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3}}}}},
+		"no node has started it": {Phase: corev1.PodPending},
 	} {
 		if found := installed.PodTrouble(west, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "federator-1"}, Status: status}); !strings.Contains(found, want) {
 			t.Errorf("expected %q, found %q", want, found)
@@ -263,11 +487,11 @@ func TestTokenIsRevokedOnlyIfItsSecretWasDefinitelyRejected(t *testing.T) {
 		err  error
 		want bool
 	}{
-		"it is there":         {apierrors.NewAlreadyExists(secrets, "x"), true},
-		"it is not allowed":   {apierrors.NewForbidden(secrets, "x", nil), true},
+		"already exists":      {apierrors.NewAlreadyExists(secrets, "x"), true},
+		"forbidden":           {apierrors.NewForbidden(secrets, "x", nil), true},
 		"the answer was lost": {io.ErrUnexpectedEOF, false},
-		"it took too long":    {apierrors.NewTimeoutError("x", 1), false},
-		"it was made":         {nil, false},
+		"timeout":             {apierrors.NewTimeoutError("x", 1), false},
+		"created":             {nil, false},
 	} {
 		if found := refused(test.err); found != test.want {
 			t.Errorf("%s: found %v", name, found)

@@ -51,7 +51,7 @@ func TestUninstallChecksDNSPermissionsFirst(t *testing.T) {
 		"others have something there, too":     {mixed, []string{"get", "update", "delete"}},
 		"the zone is not there":                {DNSFacts{Corefile: plainCorefile}, []string{"get"}},
 		"the cluster's DNS is none that we do": {DNSFacts{Missing: true, Other: "kube-dns"}, []string{"get"}},
-		"it cannot be looked at":               {DNSFacts{Problem: "forbidden"}, []string{"get"}},
+		"unreadable":                           {DNSFacts{Problem: "forbidden"}, []string{"get"}},
 	} {
 		verbs := func(purposes ...Purpose) []string {
 			var out []string
@@ -75,7 +75,10 @@ func TestUninstallChecksDNSPermissionsFirst(t *testing.T) {
 func TestDNSChangeNeedsExactlyTheListedPermissions(t *testing.T) {
 	provider := DNSFacts{Corefile: plainCorefile + "import custom/*.server\n", Includes: "custom/*.server"}
 	for name, f := range map[string]DNSFacts{"in the Corefile": {Corefile: plainCorefile}, "in the provider's ConfigMap": provider} {
-		core := fake.NewClientset(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: dnsName, Namespace: metav1.NamespaceSystem}, Data: map[string]string{dnsKey: f.Corefile}})
+		core := fake.NewClientset(&corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: dnsName, Namespace: metav1.NamespaceSystem},
+			Data:       map[string]string{dnsKey: f.Corefile},
+		})
 		c := &laptop.Cluster{Context: "c", Namespace: laptop.DefaultNamespace, Core: core}
 		done := dnsWithRule(t, f)
 		f.Service = done.Service
@@ -148,22 +151,49 @@ func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 		do             func(context.Context, *laptop.Cluster) error
 		right          string
 	}{
-		"to look at the DNS":              {"get", "configmaps", plan, "get " + system},
-		"to look at it, to take it out":   {"get", "configmaps", unplan, "get " + system},
-		"to look where the zone is to go": {"get", "services", plan, "get services -n fed"},
-		"to write it":                     {"update", "configmaps", change(Change{ConfigMap: dnsName, Key: dnsKey, Before: plainCorefile, After: "x"}), "update " + system},
-		"to read it before":               {"get", "configmaps", change(Change{ConfigMap: dnsName, Key: dnsKey}), "get " + system},
-		"to make it":                      {"create", "configmaps", change(Change{ConfigMap: customName, Key: customKey, Create: true}), "create " + system},
-		"to delete it":                    {"delete", "configmaps", change(Change{ConfigMap: customName, Key: customKey, Delete: true}), "delete " + system},
-		"to look at the Service":          {"get", "services", export, "get services -n shop"},
-		"to export":                       {"create", "serviceexports", export, "create " + exports},
-		"to see what becomes of it":       {"get", "serviceexports", export, "get " + exports},
-		"to take it out again":            {"delete", "serviceexports", unexport, "delete " + exports},
-		"to see that it is gone":          {"get", "serviceexports", unexport, "get " + exports},
+		"to look at the DNS":              {verb: "get", resource: "configmaps", do: plan, right: "get " + system},
+		"to look at it, to take it out":   {verb: "get", resource: "configmaps", do: unplan, right: "get " + system},
+		"to look where the zone is to go": {verb: "get", resource: "services", do: plan, right: "get services -n fed"},
+		"to write it": {
+			verb:     "update",
+			resource: "configmaps",
+			do:       change(Change{ConfigMap: dnsName, Key: dnsKey, Before: plainCorefile, After: "x"}),
+			right:    "update " + system,
+		},
+		"to read it before": {
+			verb:     "get",
+			resource: "configmaps",
+			do:       change(Change{ConfigMap: dnsName, Key: dnsKey}),
+			right:    "get " + system,
+		},
+		"to make it": {
+			verb:     "create",
+			resource: "configmaps",
+			do:       change(Change{ConfigMap: customName, Key: customKey, Create: true}),
+			right:    "create " + system,
+		},
+		"to delete it": {
+			verb:     "delete",
+			resource: "configmaps",
+			do:       change(Change{ConfigMap: customName, Key: customKey, Delete: true}),
+			right:    "delete " + system,
+		},
+		"to look at the Service":    {verb: "get", resource: "services", do: export, right: "get services -n shop"},
+		"to export":                 {verb: "create", resource: "serviceexports", do: export, right: "create " + exports},
+		"to see what becomes of it": {verb: "get", resource: "serviceexports", do: export, right: "get " + exports},
+		"to take it out again":      {verb: "delete", resource: "serviceexports", do: unexport, right: "delete " + exports},
+		"to see that it is gone":    {verb: "get", resource: "serviceexports", do: unexport, right: "get " + exports},
 	} {
 		core := fake.NewClientset(
-			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: dnsName, Namespace: metav1.NamespaceSystem}, Data: map[string]string{dnsKey: plainCorefile}},
-			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: customName, Namespace: metav1.NamespaceSystem, Labels: map[string]string{managedBy: "federator"}}},
+			&corev1.ConfigMap{
+				ObjectMeta: metav1.ObjectMeta{Name: dnsName, Namespace: metav1.NamespaceSystem},
+				Data:       map[string]string{dnsKey: plainCorefile},
+			},
+			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+				Name:      customName,
+				Namespace: metav1.NamespaceSystem,
+				Labels:    map[string]string{managedBy: "federator"},
+			}},
 			&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "checkout", Namespace: "shop"}},
 		)
 		custom := mcsfake.NewSimpleClientset()
@@ -176,7 +206,11 @@ func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 			forbid(&core.Fake, test.verb, "", test.resource)
 		}
 		err := test.do(t.Context(), &laptop.Cluster{Context: "west", Namespace: "fed", Core: core, MCS: custom})
-		for _, want := range []string{"expected to be allowed to " + test.right + ", found", `User "vera" cannot ` + test.verb, "kubectl --context west auth can-i " + test.right} {
+		for _, want := range []string{
+			"expected to be allowed to " + test.right + ", found",
+			`User "vera" cannot ` + test.verb,
+			"kubectl --context west auth can-i " + test.right,
+		} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: expected %q, found %v", name, want, err)
 			}
@@ -184,6 +218,6 @@ func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 	}
 	quota := apierrors.NewForbidden(corev1.Resource("configmaps"), "x", errors.New("exceeded quota"))
 	if found := refusal(installed.Target{}, quota, Right{}); found != error(quota) {
-		t.Errorf("a quota is no missing right, found %v", found)
+		t.Errorf("a quota error must not be reported as a missing permission, found %v", found)
 	}
 }

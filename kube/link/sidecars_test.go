@@ -33,7 +33,8 @@ func TestSidecarThatDoesNotRunIsReported(t *testing.T) {
 			cluster.Context = f.Context
 			f.features = []installed.Snapshot{sidecarcheck.LookAtMeshed(t.Context(), cluster, time.Now())}
 			problems := Examine(f)
-			if found := summary(problems); !strings.Contains(found, want) || len(problems) != min(1, len(want)) || want != "" && !strings.Contains(found, "pod web-1 of namespace shop") {
+			if found := summary(problems); !strings.Contains(found, want) || len(problems) != min(1, len(want)) ||
+				want != "" && !strings.Contains(found, "pod web-1 of namespace shop") {
 				t.Errorf("%s: expected %q, found %q", status, want, found)
 			}
 		}

@@ -27,7 +27,11 @@ func TestUninstallRefusesAClusterThatMayBeLinked(t *testing.T) {
 		"no replica answers":         {facts: cluster("west"), want: "error linked"},
 		"no answer, with --force":    {facts: cluster("west"), force: true},
 		"another app's namespace":    {facts: with(cluster("west"), func(f *Facts) { f.Installed = false }), want: "error not-installed"},
-		"in another namespace":       {facts: with(cluster("west"), func(f *Facts) { f.Elsewhere = "fed" }), force: true, want: "error other-namespace"},
+		"in another namespace": {
+			facts: with(cluster("west"), func(f *Facts) { f.Elsewhere = "fed" }),
+			force: true,
+			want:  "error other-namespace",
+		},
 	} {
 		u := Uninstall{Force: test.force}
 		if got := strings.Join(codes(u.blockers(test.facts, test.outside)), ", "); got != test.want {

@@ -47,24 +47,86 @@ func TestInviterPlan(t *testing.T) {
 		seen planInput
 		want []step
 	}{
-		"all are members": {planInput{replicas: 3, members: alive("federator-0", "federator-1", "federator-2")}, nil},
-		"two wait":        {planInput{replicas: 3, waiting: []waiter{w(1), w(2)}, members: alive("federator-0")}, []step{{what: invite, pod: "federator-1", uid: "u"}, {what: invite, pod: "federator-2", uid: "u"}}},
-		"one has a token": {planInput{replicas: 3, waiting: []waiter{invited(1, noon.Add(time.Second)), w(2)}, members: alive("federator-0")}, []step{{what: invite, pod: "federator-2", uid: "u"}}},
-		"its token has expired": {planInput{replicas: 3, waiting: []waiter{invited(1, noon)}, members: alive("federator-0")},
-			[]step{{what: withdraw, pod: "federator-1", secret: "s"}}},
-		"a token of somebody else is left alone": {planInput{replicas: 3, waiting: []waiter{invited(1, time.Time{})}, members: alive("federator-0")}, nil},
-		"a pod that is being scaled away":        {planInput{replicas: 1, waiting: []waiter{w(1)}, members: alive("federator-0")}, nil},
-		"how many there are to be is not known":  {planInput{replicas: -1, waiting: []waiter{w(1)}, members: append(alive("federator-0"), dead("federator-7")...), unreachableSince: since("federator-7")}, []step{{what: invite, pod: "federator-1", uid: "u"}}},
-		"a lost disk": {planInput{replicas: 3, waiting: []waiter{w(1)}, members: append(alive("federator-0", "federator-2"), dead("federator-1")...), unreachableSince: since("federator-1")},
-			[]step{{what: remove, pod: "federator-1", why: "its pod has an empty disk and is waiting to join again"}}},
-		"a lost disk, heard of a moment ago": {planInput{replicas: 3, waiting: []waiter{w(1)}, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: map[string]time.Time{"federator-1": noon}}, nil},
-		"a lost disk of one that lives":      {planInput{replicas: 3, waiting: []waiter{w(1)}, members: alive("federator-0", "federator-1")}, nil},
-		"scaled down by two that died": {planInput{replicas: 1, members: append(alive("federator-0"), dead("federator-1", "federator-2")...), unreachableSince: since("federator-1", "federator-2")},
-			[]step{{what: remove, pod: "federator-1", why: "StatefulSet federator was scaled to 1 pods"}}},
-		"scaled to none, and started again": {planInput{replicas: 0, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: since("federator-1")}, nil},
-		"scaled down, and they are leaving": {planInput{replicas: 1, members: alive("federator-0", "federator-1", "federator-2")}, nil},
-		"a member that is no pod":           {planInput{replicas: 1, members: append(alive("federator-0"), dead("host-7", "other-3")...), unreachableSince: since("host-7", "other-3")}, nil},
-		"a pod that died and comes back":    {planInput{replicas: 3, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: since("federator-1")}, nil},
+		"all are members": {seen: planInput{replicas: 3, members: alive("federator-0", "federator-1", "federator-2")}, want: nil},
+		"two wait": {
+			seen: planInput{replicas: 3, waiting: []waiter{w(1), w(2)}, members: alive("federator-0")},
+			want: []step{{what: invite, pod: "federator-1", uid: "u"}, {what: invite, pod: "federator-2", uid: "u"}},
+		},
+		"a pod has a token": {
+			seen: planInput{replicas: 3, waiting: []waiter{invited(1, noon.Add(time.Second)), w(2)}, members: alive("federator-0")},
+			want: []step{{what: invite, pod: "federator-2", uid: "u"}},
+		},
+		"its token has expired": {
+			seen: planInput{replicas: 3, waiting: []waiter{invited(1, noon)}, members: alive("federator-0")},
+			want: []step{{what: withdraw, pod: "federator-1", secret: "s"}},
+		},
+		"a token from another source is kept": {
+			seen: planInput{replicas: 3, waiting: []waiter{invited(1, time.Time{})}, members: alive("federator-0")},
+			want: nil,
+		},
+		"a pod that is being scaled away": {
+			seen: planInput{replicas: 1, waiting: []waiter{w(1)}, members: alive("federator-0")},
+			want: nil,
+		},
+		"how many there are to be is not known": {
+			seen: planInput{
+				replicas:         -1,
+				waiting:          []waiter{w(1)},
+				members:          append(alive("federator-0"), dead("federator-7")...),
+				unreachableSince: since("federator-7"),
+			},
+			want: []step{{what: invite, pod: "federator-1", uid: "u"}},
+		},
+		"a lost disk": {
+			seen: planInput{
+				replicas:         3,
+				waiting:          []waiter{w(1)},
+				members:          append(alive("federator-0", "federator-2"), dead("federator-1")...),
+				unreachableSince: since("federator-1"),
+			},
+			want: []step{{what: remove, pod: "federator-1", why: "its pod has an empty disk and is waiting to join again"}},
+		},
+		"a lost disk, unreachable only briefly": {
+			seen: planInput{
+				replicas:         3,
+				waiting:          []waiter{w(1)},
+				members:          append(alive("federator-0"), dead("federator-1")...),
+				unreachableSince: map[string]time.Time{"federator-1": noon},
+			},
+			want: nil,
+		},
+		"a lost disk of a member that is still alive": {
+			seen: planInput{replicas: 3, waiting: []waiter{w(1)}, members: alive("federator-0", "federator-1")},
+			want: nil,
+		},
+		"scaled down by two that died": {
+			seen: planInput{
+				replicas:         1,
+				members:          append(alive("federator-0"), dead("federator-1", "federator-2")...),
+				unreachableSince: since("federator-1", "federator-2"),
+			},
+			want: []step{{what: remove, pod: "federator-1", why: "StatefulSet federator was scaled to 1 pods"}},
+		},
+		"scaled to none, and started again": {
+			seen: planInput{replicas: 0, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: since("federator-1")},
+			want: nil,
+		},
+		"scaled down, and they are leaving": {
+			seen: planInput{replicas: 1, members: alive("federator-0", "federator-1", "federator-2")},
+			want: nil,
+		},
+		"a member without a pod": {
+			seen: planInput{
+				replicas:         1,
+				members:          append(alive("federator-0"), dead("host-7", "other-3")...),
+				unreachableSince: since("host-7", "other-3"),
+			},
+			want: nil,
+		},
+		"a pod that died and comes back": {
+			seen: planInput{replicas: 3, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: since("federator-1")},
+			want: nil,
+		},
 	} {
 		test.seen.set, test.seen.now, test.seen.removeAfter = "federator", noon, time.Minute
 		if found := plan(test.seen); !reflect.DeepEqual(found, test.want) {
@@ -113,7 +175,13 @@ func (r *fakeMembership) Remove(_ context.Context, name string) error {
 
 // inviterOf returns the inviter that runs in a pod.
 func inviterOf(core kubernetes.Interface, pod string, r *fakeMembership, now *time.Time) *Inviter {
-	return &Inviter{Core: core, Self: Self{Name: pod, Namespace: space}, Membership: r, Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return *now }}
+	return &Inviter{
+		Core:       core,
+		Self:       Self{Name: pod, Namespace: space},
+		Membership: r,
+		Log:        slog.New(slog.DiscardHandler),
+		Now:        func() time.Time { return *now },
+	}
 }
 
 func TestInviterInvitesOnceAndAgainAfterExpiry(t *testing.T) {
@@ -141,7 +209,7 @@ func TestInviterInvitesOnceAndAgainAfterExpiry(t *testing.T) {
 	}
 	both()
 	if r.tokens != 0 {
-		t.Fatalf("nobody waits, and %d tokens were made", r.tokens)
+		t.Fatalf("no pod waits, but %d tokens were created", r.tokens)
 	}
 	if err := p.Waiting(ctx); err != nil {
 		t.Fatal(err)
@@ -198,7 +266,7 @@ func TestInviterRemovesLostMemberUnlessRegionRefuses(t *testing.T) {
 	}
 	r.members[1].Alive, r.refuses = false, nil
 	if err := i.reconcile(t.Context()); err != nil || len(r.removed) > 0 {
-		t.Errorf("expected its time to begin anew, found %v, %v", r.removed, err)
+		t.Errorf("expected the timeout to restart, found %v, %v", r.removed, err)
 	}
 	now = now.Add(time.Minute)
 	if err := i.reconcile(t.Context()); err != nil || len(r.removed) != 1 || r.removed[0] != "federator-1" {
@@ -211,9 +279,18 @@ func TestInviterIgnoresForeignConfigMap(t *testing.T) {
 	labels := map[string]string{WaitingLabel: "true"}
 	owner := []metav1.OwnerReference{ownedBy("federator-1", "u")}
 	core := fake.NewClientset(setOf(3),
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "other", Namespace: space, Labels: labels, OwnerReferences: owner}, Data: map[string]string{"pod": "federator-1"}},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: WaitingName("mine-1"), Namespace: space, Labels: labels, OwnerReferences: owner}, Data: map[string]string{"pod": "mine-1"}},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: WaitingName("federator-2"), Namespace: space, Labels: labels}, Data: map[string]string{"pod": "federator-2"}},
+		&corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: "other", Namespace: space, Labels: labels, OwnerReferences: owner},
+			Data:       map[string]string{"pod": "federator-1"},
+		},
+		&corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: WaitingName("mine-1"), Namespace: space, Labels: labels, OwnerReferences: owner},
+			Data:       map[string]string{"pod": "mine-1"},
+		},
+		&corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: WaitingName("federator-2"), Namespace: space, Labels: labels},
+			Data:       map[string]string{"pod": "federator-2"},
+		},
 	)
 	r := &fakeMembership{members: []Member{{"federator-0", true}}}
 	if err := inviterOf(core, "federator-0", r, &now).reconcile(t.Context()); err != nil || r.tokens > 0 {

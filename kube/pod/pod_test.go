@@ -23,7 +23,8 @@ const space = "federator-system"
 // podOf returns a Pod in a fake cluster with the given objects.
 func podOf(name string, objects ...runtime.Object) *Pod {
 	return &Pod{Core: fake.NewClientset(objects...), Self: Self{
-		Name: name, Namespace: space, UID: "uid-" + name, Node: "node-1", IP: netip.MustParseAddr("10.0.0.7"), HostIP: netip.MustParseAddr("192.0.2.1"),
+		Name: name, Namespace: space, UID: "uid-" + name, Node: "node-1", IP: netip.MustParseAddr("10.0.0.7"),
+		HostIP: netip.MustParseAddr("192.0.2.1"),
 	}}
 }
 
@@ -32,7 +33,14 @@ func meta(name string) metav1.ObjectMeta {
 }
 
 func TestFromEnvironment(t *testing.T) {
-	whole := map[string]string{"POD_NAME": "federator-12", "POD_NAMESPACE": space, "POD_UID": "u", "NODE_NAME": "n", "POD_IP": "fd00::7", "HOST_IP": "192.0.2.1"}
+	whole := map[string]string{
+		"POD_NAME":      "federator-12",
+		"POD_NAMESPACE": space,
+		"POD_UID":       "u",
+		"NODE_NAME":     "n",
+		"POD_IP":        "fd00::7",
+		"HOST_IP":       "192.0.2.1",
+	}
 	self, err := FromEnvironment(func(k string) string { return whole[k] })
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +56,7 @@ func TestFromEnvironment(t *testing.T) {
 			return whole[k]
 		})
 		if err == nil || !strings.Contains(err.Error(), "federator manifests") {
-			t.Errorf("%s=%q: expected to be told what to do, found %v", name, bad, err)
+			t.Errorf("%s=%q: expected an error with a remedy, found %v", name, bad, err)
 		}
 	}
 	if _, err := FromEnvironment(func(string) string { return "" }); err == nil || strings.Count(err.Error(), "\n") < 5 {
@@ -67,15 +75,24 @@ func TestFoundingIsOnlyForFirstPodAndOnlyOnce(t *testing.T) {
 		want  *Founding
 		wrong string
 	}{
-		"the first":              {"federator-0", &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, &Founding{"acme.example", "age1xyz"}, ""},
-		"the second":             {"federator-1", &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, nil, ""},
-		"the tenth":              {"federator-10", &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, nil, ""},
-		"before its time":        {"federator-0", before("2999-01-01"), &Founding{"a", "b"}, ""},
-		"rebuilt after its date": {"federator-0", before("2001-01-01"), nil, ""},
-		"rebuilt after its time": {"federator-0", before("2001-01-01T12:00:00+02:00"), nil, ""},
-		"with an invalid time":   {"federator-0", before("tomorrow"), nil, "createBefore: expected a date"},
-		"nothing to found":       {"federator-0", nil, nil, ""},
-		"without a recovery key": {"federator-0", &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: map[string]string{TrustDomainKey: "acme.example"}}, nil, "federator recovery-key"},
+		"the first": {
+			pod:  "federator-0",
+			init: &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good},
+			want: &Founding{"acme.example", "age1xyz"},
+		},
+		"the second":             {pod: "federator-1", init: &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, want: nil},
+		"the tenth":              {pod: "federator-10", init: &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, want: nil},
+		"before its time":        {pod: "federator-0", init: before("2999-01-01"), want: &Founding{"a", "b"}},
+		"rebuilt after its date": {pod: "federator-0", init: before("2001-01-01"), want: nil},
+		"rebuilt after its time": {pod: "federator-0", init: before("2001-01-01T12:00:00+02:00"), want: nil},
+		"with an invalid time":   {pod: "federator-0", init: before("tomorrow"), want: nil, wrong: "createBefore: expected a date"},
+		"nothing to found":       {pod: "federator-0", want: nil},
+		"without a recovery key": {
+			pod:   "federator-0",
+			init:  &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: map[string]string{TrustDomainKey: "acme.example"}},
+			want:  nil,
+			wrong: "federator recovery-key",
+		},
 	} {
 		var objects []runtime.Object
 		if test.init != nil {
@@ -96,7 +113,7 @@ func TestFoundingIsOnlyForFirstPodAndOnlyOnce(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if again, err := p.Founding(t.Context()); again != nil || err != nil {
-			t.Errorf("%s: expected nothing to be founded again, found %v, %v", name, again, err)
+			t.Errorf("%s: expected no second trust domain, found %v, %v", name, again, err)
 		}
 	}
 }
@@ -179,7 +196,7 @@ func TestAddressFollowsExposure(t *testing.T) {
 			}
 		}
 		if _, err := p.Address(t.Context(), "nowhere", nil); err == nil || !strings.Contains(err.Error(), "hostport") {
-			t.Errorf("expected to be told the exposures, found %v", err)
+			t.Errorf("expected an error that lists the exposures, found %v", err)
 		}
 		service := &corev1.Service{ObjectMeta: meta("federator-1")}
 		time.AfterFunc(time.Minute, func() {
@@ -216,9 +233,21 @@ func TestGossipMayHaveALoadBalancerOfItsOwn(t *testing.T) {
 		services     []runtime.Object
 		peer, gossip string
 	}{
-		"two addresses":   {[]runtime.Object{balancerService("federator-1", tcp, "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.6")}, "192.0.2.5", "192.0.2.6"},
-		"one address":     {[]runtime.Object{balancerService("federator-1", tcp, "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.5")}, "192.0.2.5", "192.0.2.5"},
-		"older manifests": {[]runtime.Object{balancerService("federator-1", slices.Concat(tcp, udp), "192.0.2.5")}, "192.0.2.5", "192.0.2.5"},
+		"two addresses": {
+			services: []runtime.Object{balancerService("federator-1", tcp, "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.6")},
+			peer:     "192.0.2.5",
+			gossip:   "192.0.2.6",
+		},
+		"one address": {
+			services: []runtime.Object{balancerService("federator-1", tcp, "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.5")},
+			peer:     "192.0.2.5",
+			gossip:   "192.0.2.5",
+		},
+		"older manifests": {
+			services: []runtime.Object{balancerService("federator-1", slices.Concat(tcp, udp), "192.0.2.5")},
+			peer:     "192.0.2.5",
+			gossip:   "192.0.2.5",
+		},
 	} {
 		p := podOf("federator-1", test.services...)
 		unexpected := func(what string) { t.Errorf("%s: waits for %s", name, what) }
@@ -249,11 +278,23 @@ func TestAddressReportsPendingLoadBalancer(t *testing.T) {
 		service *corev1.Service
 		want    string
 	}{
-		"nothing is known":       {balancerService("federator-1", tcp), "the load balancer of Service federator-1 to get an address"},
-		"an error":               {condition(corev1.LoadBalancerPortsError, metav1.ConditionTrue), "to get an address (LoadBalancerPortsError Because: of this)"},
-		"no error":               {condition(corev1.LoadBalancerPortsError, metav1.ConditionFalse), "the load balancer of Service federator-1 to get an address"},
-		"a demand that failed":   {condition("cilium.io/IPAMRequestSatisfied", metav1.ConditionFalse), "(cilium.io/IPAMRequestSatisfied Because: of this)"},
-		"a port that is refused": {refused, "to accept TCP, which it reports as failed: MixedProtocol"},
+		"nothing is known": {
+			service: balancerService("federator-1", tcp),
+			want:    "the load balancer of Service federator-1 to get an address",
+		},
+		"an error": {
+			service: condition(corev1.LoadBalancerPortsError, metav1.ConditionTrue),
+			want:    "to get an address (LoadBalancerPortsError Because: of this)",
+		},
+		"no error": {
+			service: condition(corev1.LoadBalancerPortsError, metav1.ConditionFalse),
+			want:    "the load balancer of Service federator-1 to get an address",
+		},
+		"a demand that failed": {
+			service: condition("cilium.io/IPAMRequestSatisfied", metav1.ConditionFalse),
+			want:    "(cilium.io/IPAMRequestSatisfied Because: of this)",
+		},
+		"a port that is refused": {service: refused, want: "to accept TCP, which it reports as failed: MixedProtocol"},
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		var message string
@@ -264,7 +305,8 @@ func TestAddressReportsPendingLoadBalancer(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var message string
-	_, _ = podOf("federator-1", balancerService("federator-1", tcp, "192.0.2.5")).GossipAddress(ctx, ByLoadBalancer, func(what string) { message = what; cancel() })
+	_, _ = podOf("federator-1", balancerService("federator-1", tcp, "192.0.2.5")).GossipAddress(ctx, ByLoadBalancer,
+		func(what string) { message = what; cancel() })
 	if !strings.HasPrefix(message, "the Service federator-1-gossip of type LoadBalancer") {
 		t.Errorf("without a Service for gossip: found %q", message)
 	}

@@ -19,12 +19,12 @@ func TestPodFindsItsPortOfTheSharedLoadBalancer(t *testing.T) {
 		ingress      []corev1.LoadBalancerIngress
 		want         string
 	}{
-		{"federator-1", "", two, "192.0.2.5:7451"},
-		{"federator-1", "192.0.2.6", two, "192.0.2.6:7451"},
-		{"federator-1", "192.0.2.4", two, "192.0.2.5:7451"},
-		{"federator-1", "", nil, "to get an address"},
-		{"federator-1", "", []corev1.LoadBalancerIngress{{Hostname: "lb.example"}}, "to resolve"},
-		{"federator-2", "", two, "a port named federator-2"},
+		{pod: "federator-1", ingress: two, want: "192.0.2.5:7451"},
+		{pod: "federator-1", current: "192.0.2.6", ingress: two, want: "192.0.2.6:7451"},
+		{pod: "federator-1", current: "192.0.2.4", ingress: two, want: "192.0.2.5:7451"},
+		{pod: "federator-1", want: "to get an address"},
+		{pod: "federator-1", ingress: []corev1.LoadBalancerIngress{{Hostname: "lb.example"}}, want: "to resolve"},
+		{pod: "federator-2", ingress: two, want: "a port named federator-2"},
 	} {
 		s := &corev1.Service{ObjectMeta: meta(SharedService)}
 		s.Spec.Ports = []corev1.ServicePort{{Name: "federator-0", Port: 7450}, {Name: "federator-1", Port: 7451}}

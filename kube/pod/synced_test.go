@@ -19,10 +19,10 @@ func TestSyncedTokenIsOnlyTheFirstPodsFallback(t *testing.T) {
 		secrets       []runtime.Object
 		token, secret string
 	}{
-		"a new cluster":       {"federator-0", []runtime.Object{synced}, "synced", synced.Name},
-		"after a lost disk":   {"federator-0", []runtime.Object{synced, own}, "own", own.Name},
-		"another pod":         {"federator-1", []runtime.Object{synced}, "", ""},
-		"before it is synced": {"federator-0", nil, "", ""},
+		"a new cluster":       {pod: "federator-0", secrets: []runtime.Object{synced}, token: "synced", secret: synced.Name},
+		"after a lost disk":   {pod: "federator-0", secrets: []runtime.Object{synced, own}, token: "own", secret: own.Name},
+		"another pod":         {pod: "federator-1", secrets: []runtime.Object{synced}},
+		"before it is synced": {pod: "federator-0"},
 	} {
 		a, missing, err := podOf(test.pod, test.secrets...).admission(t.Context())
 		if err != nil || a.Token != test.token || a.SecretName() != test.secret || (missing == "") != (test.token != "") {

@@ -98,18 +98,40 @@ func TestParsePoliciesReportsErrorLines(t *testing.T) {
 		name, file string
 		want       []string
 	}{
-		{"nothing", "", []string{"policies: expected at least one document with kind, name and spec, found none"}},
-		{"only comments", "# later\n---\n", []string{"policies: expected at least one document with kind, name and spec, found none"}},
-		{"no YAML", "kind: [", []string{"policies: expected YAML: yaml: line 1: did not find expected node content"}},
-		{"no mapping", "- kind", []string{"line 1: document: expected fields, found a list"}},
-		{"nothing but a kind", "kind: Policy", []string{
-			"line 1: name: expected a value, found none", "line 1: spec: expected a value, found none"}},
-		{"another kind", "kind: Drill\nname: default\nspec: {}", []string{`line 1: kind: expected "Policy", found "Drill"`}},
-		{"unknown fields", "kind: Policy\nname: default\nextra: 1\nspec:\n  regionOrdr:\n    - us-west\n", []string{
-			"line 3: extra: unknown field; expected one of kind, name, spec",
-			"line 5: spec.regionOrdr: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
-		}},
-		{"wrong types", `kind: Policy
+		{name: "nothing", want: []string{"policies: expected at least one document with kind, name and spec, found none"}},
+		{
+			name: "only comments",
+			file: "# later\n---\n",
+			want: []string{"policies: expected at least one document with kind, name and spec, found none"},
+		},
+		{
+			name: "no YAML",
+			file: "kind: [",
+			want: []string{"policies: expected YAML: yaml: line 1: did not find expected node content"},
+		},
+		{name: "no mapping", file: "- kind", want: []string{"line 1: document: expected fields, found a list"}},
+		{
+			name: "nothing but a kind",
+			file: "kind: Policy",
+			want: []string{
+				"line 1: name: expected a value, found none", "line 1: spec: expected a value, found none"},
+		},
+		{
+			name: "another kind",
+			file: "kind: Drill\nname: default\nspec: {}",
+			want: []string{`line 1: kind: expected "Policy", found "Drill"`},
+		},
+		{
+			name: "unknown fields",
+			file: "kind: Policy\nname: default\nextra: 1\nspec:\n  regionOrdr:\n    - us-west\n",
+			want: []string{
+				"line 3: extra: unknown field; expected one of kind, name, spec",
+				"line 5: spec.regionOrdr: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
+			},
+		},
+		{
+			name: "wrong types",
+			file: `kind: Policy
 name: 7
 spec:
   regionOrder: us-west
@@ -121,23 +143,31 @@ spec:
   overprovisioningPercent: many
   panicThresholdPercent:
   ramp: 10
-`, []string{
-			`line 2: policy "7": name: expected "default", or the NAMESPACE/NAME of a service, both DNS labels; found "7"`,
-			`line 4: spec.regionOrder: expected a list, found "us-west"`,
-			`line 5: spec.failoverRegions[2]: expected text, found a list`,
-			`line 7: spec.weights.us-west: expected a whole number, 0 or more, found "-1"`,
-			`line 8: spec.weights.eu-central: expected a whole number, 0 or more, found "4294967296"`,
-			`line 9: spec.weights.asia-east: expected a whole number, 0 or more, found "1.5"`,
-			`line 10: spec.overprovisioningPercent: expected a whole number, 0 or more, found "many"`,
-			`line 11: spec.panicThresholdPercent: expected a whole number, 0 or more, found nothing`,
-			`line 12: spec.ramp: expected a duration such as 10s or 1m30s, found "10"`,
-		}},
-		{"wrong values, in several documents", "kind: Policy\nname: default\nspec:\n  ramp: 1h\n---\nkind: Policy\nname: checkout\nspec:\n  panicThresholdPercent: 101\n", []string{
-			`line 4: policy "default": ramp: expected 0s to 10m0s; found 1h0m0s`,
-			`line 7: policy "checkout": name: expected "default", or the NAMESPACE/NAME of a service, both DNS labels; found "checkout"`,
-			`line 9: policy "checkout": panicThresholdPercent: expected 0 (no panic) to 100; found 101`,
-		}},
-		{"values of every kind at once", `kind: Policy
+`,
+			want: []string{
+				`line 2: policy "7": name: expected "default", or the NAMESPACE/NAME of a service, both DNS labels; found "7"`,
+				`line 4: spec.regionOrder: expected a list, found "us-west"`,
+				`line 5: spec.failoverRegions[2]: expected text, found a list`,
+				`line 7: spec.weights.us-west: expected a whole number, 0 or more, found "-1"`,
+				`line 8: spec.weights.eu-central: expected a whole number, 0 or more, found "4294967296"`,
+				`line 9: spec.weights.asia-east: expected a whole number, 0 or more, found "1.5"`,
+				`line 10: spec.overprovisioningPercent: expected a whole number, 0 or more, found "many"`,
+				`line 11: spec.panicThresholdPercent: expected a whole number, 0 or more, found nothing`,
+				`line 12: spec.ramp: expected a duration such as 10s or 1m30s, found "10"`,
+			},
+		},
+		{
+			name: "wrong values, in several documents",
+			file: "kind: Policy\nname: default\nspec:\n  ramp: 1h\n---\nkind: Policy\nname: checkout\nspec:\n  panicThresholdPercent: 101\n",
+			want: []string{
+				`line 4: policy "default": ramp: expected 0s to 10m0s; found 1h0m0s`,
+				`line 7: policy "checkout": name: expected "default", or the NAMESPACE/NAME of a service, both DNS labels; found "checkout"`,
+				`line 9: policy "checkout": panicThresholdPercent: expected 0 (no panic) to 100; found 101`,
+			},
+		},
+		{
+			name: "values of every kind at once",
+			file: `kind: Policy
 name: shop/checkout
 spec:
   weights: -1
@@ -155,54 +185,92 @@ spec:
       - -
       - "-"
   failoverRegions: [US]
-`, []string{
-			`line 4: spec.weights: expected key: value pairs, found "-1"`,
-			`line 6: policy "shop/checkout": overprovisioningPercent: expected 100 to 1000, or nothing for the default 140; found 7`,
-			`line 7: policy "shop/checkout": panicThresholdPercent: expected 0 (no panic) to 100; found 300`,
-			"line 8: spec.extra: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
-			`line 12: policy "shop/checkout": regionOrder[2]: expected each region once; found "us-west" again`,
-			`line 13: spec.regionOrder[3]: expected text, found a list`,
-			`line 16: spec.regionOrderFrom.eu-central[0]: expected text, found a list`,
-			`line 17: policy "shop/checkout": regionOrderFrom["eu-central"][1]: region "-": ` + label,
-			`line 18: policy "shop/checkout": failoverRegions[0]: region "US": ` + label,
-		}},
-		{"values below a mistaken name and kind", "kind: Drill\nname: [a]\nspec:\n  weights:\n    us-west: 0\n    eu-central: x\n    US: 2000000\n  ramp: 1h\n", []string{
-			`line 1: kind: expected "Policy", found "Drill"`,
-			`line 2: name: expected text, found a list`,
-			`line 6: spec.weights.eu-central: expected a whole number, 0 or more, found "x"`,
-			`line 7: weights["US"]: region "US": ` + label,
-			`line 7: weights["US"]: expected 0 to 1000000; found 2000000`,
-			`line 8: ramp: expected 0s to 10m0s; found 1h0m0s`,
-		}},
-		{"mistakes in the safety rules", "kind: Policy\nname: default\nspec:\n  safety:\n    minRegions: two\n    minEndpointsPercent: 101\n    gates:\n      - a\n      - a\n      - B\n    maxRegions: 1\n", []string{
-			`line 5: spec.safety.minRegions: expected a whole number, 0 or more, found "two"`,
-			`line 6: policy "default": safety.minEndpointsPercent: expected 0 to 100; found 101`,
-			`line 9: policy "default": safety.gates[1]: expected each gate once; found "a" again`,
-			`line 10: policy "default": safety.gates[2]: gate "B": ` + label,
-			`line 11: spec.safety.maxRegions: unknown field; expected one of gates, minEndpointsPercent, minRegions`,
-		}},
-		{"safety that is no mapping, and gates that are no list", "kind: Policy\nname: default\nspec: {safety: 2}\n---\nkind: Policy\nname: shop/db\nspec:\n  safety:\n    gates: freeze\n", []string{
-			`line 3: spec.safety: expected fields, found "2"`,
-			`line 9: spec.safety.gates: expected a list, found "freeze"`,
-		}},
-		{"values without a name", "kind: Policy\nextra: 1\nspec:\n  ramp: 1h\n", []string{
-			`line 1: name: expected a value, found none`,
-			`line 2: extra: unknown field; expected one of kind, name, spec`,
-			`line 4: ramp: expected 0s to 10m0s; found 1h0m0s`,
-		}},
-		{"a name thrice, one of them with a mistake", "kind: Policy\nname: default\nspec: {x: 1}\n---\nkind: Policy\nname: default\nspec: {}\n---\nkind: Policy\nname: default\nspec: {}\n", []string{
-			"line 3: spec.x: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
-			`line 6: name: expected each policy once, found "default" again (first at line 1)`,
-			`line 10: name: expected each policy once, found "default" again (first at line 1)`}},
-		{"a name twice", "kind: Policy\nname: default\nspec: {}\n---\nkind: Policy\nname: default\nspec: {}\n", []string{
-			`line 6: name: expected each policy once, found "default" again (first at line 1)`}},
-		{"a key twice", "kind: Policy\nname: default\nspec:\n  weights:\n    us-west: 1\n    us-west: 2\n", []string{
-			"line 6: spec.weights.us-west: expected each key once, found it again"}},
-		{"an alias", "kind: Policy\nname: default\nspec:\n  regionOrder: &a [us-west]\n  weights: *a\n", []string{
-			"line 5: spec.weights: expected key: value pairs, found a list"}},
-		{"a key that is no name", "kind: Policy\nname: default\nspec: {[a]: 1, \"\\e[31m\": 1}\n", []string{
-			"line 3: spec: expected a name as key, found a list",
-			`line 3: spec."\x1b[31m": unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights`}},
+`,
+			want: []string{
+				`line 4: spec.weights: expected key: value pairs, found "-1"`,
+				`line 6: policy "shop/checkout": overprovisioningPercent: expected 100 to 1000, or nothing for the default 140; found 7`,
+				`line 7: policy "shop/checkout": panicThresholdPercent: expected 0 (no panic) to 100; found 300`,
+				"line 8: spec.extra: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
+				`line 12: policy "shop/checkout": regionOrder[2]: expected each region once; found "us-west" again`,
+				`line 13: spec.regionOrder[3]: expected text, found a list`,
+				`line 16: spec.regionOrderFrom.eu-central[0]: expected text, found a list`,
+				`line 17: policy "shop/checkout": regionOrderFrom["eu-central"][1]: region "-": ` + label,
+				`line 18: policy "shop/checkout": failoverRegions[0]: region "US": ` + label,
+			},
+		},
+		{
+			name: "values below a mistaken name and kind",
+			file: "kind: Drill\nname: [a]\nspec:\n  weights:\n    us-west: 0\n    eu-central: x\n    US: 2000000\n  ramp: 1h\n",
+			want: []string{
+				`line 1: kind: expected "Policy", found "Drill"`,
+				`line 2: name: expected text, found a list`,
+				`line 6: spec.weights.eu-central: expected a whole number, 0 or more, found "x"`,
+				`line 7: weights["US"]: region "US": ` + label,
+				`line 7: weights["US"]: expected 0 to 1000000; found 2000000`,
+				`line 8: ramp: expected 0s to 10m0s; found 1h0m0s`,
+			},
+		},
+		{
+			name: "mistakes in the safety rules",
+			file: "kind: Policy\nname: default\nspec:\n  safety:\n    minRegions: two\n    minEndpointsPercent: 101\n    gates:\n      - a\n      - a\n      - B\n    maxRegions: 1\n",
+			want: []string{
+				`line 5: spec.safety.minRegions: expected a whole number, 0 or more, found "two"`,
+				`line 6: policy "default": safety.minEndpointsPercent: expected 0 to 100; found 101`,
+				`line 9: policy "default": safety.gates[1]: expected each gate once; found "a" again`,
+				`line 10: policy "default": safety.gates[2]: gate "B": ` + label,
+				`line 11: spec.safety.maxRegions: unknown field; expected one of gates, minEndpointsPercent, minRegions`,
+			},
+		},
+		{
+			name: "safety that is no mapping, and gates that are no list",
+			file: "kind: Policy\nname: default\nspec: {safety: 2}\n---\nkind: Policy\nname: shop/db\nspec:\n  safety:\n    gates: freeze\n",
+			want: []string{
+				`line 3: spec.safety: expected fields, found "2"`,
+				`line 9: spec.safety.gates: expected a list, found "freeze"`,
+			},
+		},
+		{
+			name: "values without a name",
+			file: "kind: Policy\nextra: 1\nspec:\n  ramp: 1h\n",
+			want: []string{
+				`line 1: name: expected a value, found none`,
+				`line 2: extra: unknown field; expected one of kind, name, spec`,
+				`line 4: ramp: expected 0s to 10m0s; found 1h0m0s`,
+			},
+		},
+		{
+			name: "a name thrice, one of them with a mistake",
+			file: "kind: Policy\nname: default\nspec: {x: 1}\n---\nkind: Policy\nname: default\nspec: {}\n---\nkind: Policy\nname: default\nspec: {}\n",
+			want: []string{
+				"line 3: spec.x: unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights",
+				`line 6: name: expected each policy once, found "default" again (first at line 1)`,
+				`line 10: name: expected each policy once, found "default" again (first at line 1)`},
+		},
+		{
+			name: "a name twice",
+			file: "kind: Policy\nname: default\nspec: {}\n---\nkind: Policy\nname: default\nspec: {}\n",
+			want: []string{
+				`line 6: name: expected each policy once, found "default" again (first at line 1)`},
+		},
+		{
+			name: "a key twice",
+			file: "kind: Policy\nname: default\nspec:\n  weights:\n    us-west: 1\n    us-west: 2\n",
+			want: []string{
+				"line 6: spec.weights.us-west: expected each key once, found it again"},
+		},
+		{
+			name: "an alias",
+			file: "kind: Policy\nname: default\nspec:\n  regionOrder: &a [us-west]\n  weights: *a\n",
+			want: []string{
+				"line 5: spec.weights: expected key: value pairs, found a list"},
+		},
+		{
+			name: "a key that is no name",
+			file: "kind: Policy\nname: default\nspec: {[a]: 1, \"\\e[31m\": 1}\n",
+			want: []string{
+				"line 3: spec: expected a name as key, found a list",
+				`line 3: spec."\x1b[31m": unknown field; expected one of capacity, failback, failoverRegions, fixedOrder, overprovisioningPercent, panicThresholdPercent, ramp, regionGroups, regionOrder, regionOrderFrom, safety, spreadWithin, weights`},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := ParsePolicies([]byte(tt.file))
@@ -222,10 +290,16 @@ func TestParsePoliciesLimitsSize(t *testing.T) {
 		fmt.Fprintf(&many, "---\nkind: Policy\nname: shop/s%d\nspec: {}\n", i)
 	}
 	for name, tt := range map[string]struct{ file, want string }{
-		"size":      {strings.Repeat("#", strictyaml.MaxBytes+1), "expected at most 1048576 bytes"},
-		"documents": {many.String(), "expected at most 1000 documents"},
-		"weights":   {"kind: Policy\nname: default\nspec: {weights: {" + strings.Join(numbers(60_000), "_: 1, ") + "_: 1}}", "and 59901 more mistakes"},
-		"mistakes":  {"kind: Policy\nname: default\nspec: {" + strings.Join(numbers(strictyaml.MaxErrors+5), ": 1, ") + ": 1}", "and 5 more mistakes"},
+		"size":      {file: strings.Repeat("#", strictyaml.MaxBytes+1), want: "expected at most 1048576 bytes"},
+		"documents": {file: many.String(), want: "expected at most 1000 documents"},
+		"weights": {
+			file: "kind: Policy\nname: default\nspec: {weights: {" + strings.Join(numbers(60_000), "_: 1, ") + "_: 1}}",
+			want: "and 59901 more mistakes",
+		},
+		"mistakes": {
+			file: "kind: Policy\nname: default\nspec: {" + strings.Join(numbers(strictyaml.MaxErrors+5), ": 1, ") + ": 1}",
+			want: "and 5 more mistakes",
+		},
 	} {
 		if _, err := ParsePolicies([]byte(tt.file)); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: got %v, want %s", name, err, tt.want)

@@ -76,27 +76,92 @@ func TestJoinRefusalsHaveDistinctErrorsAndChangeNothing(t *testing.T) {
 		wantError string
 		set       func(*world, *token.Token, *enroll.Request)
 	}{
-		{"unknown token", enroll.ErrUnknownToken, "does not know", func(_ *world, tok *token.Token, _ *enroll.Request) { tok.ID = "0123456789abcdef" }},
-		{"wrong secret", enroll.ErrUnknownToken, "does not know", func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Secret[0] ^= 1 }},
-		{"expired", enroll.ErrExpired, "it expired at", func(w *world, tok *token.Token, _ *enroll.Request) {
-			w.change(tok.ID, func(r *enroll.TokenRecord) { r.Expires = time.Now().Add(-time.Second) })
-		}},
-		{"reused", enroll.ErrReused, "used already", func(w *world, tok *token.Token, _ *enroll.Request) {
-			w.change(tok.ID, func(r *enroll.TokenRecord) { r.UsedBy = identity.KeyID{1} })
-		}},
-		{"restricted", enroll.ErrRestricted, `cluster "west-9"`, func(w *world, tok *token.Token, _ *enroll.Request) {
-			w.change(tok.ID, func(r *enroll.TokenRecord) { r.Cluster = "west-9" })
-		}},
-		{"name taken", enroll.ErrNameTaken, "since noon", func(w *world, _ *token.Token, r *enroll.Request) {
-			w.replicas["us-west/b"] = catalog.Replica{Name: "b", PublicKey: []byte("another")}
-		}},
-		{"cluster of another region", enroll.ErrClusterOwned, "belongs to us-west", func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.Region = "eu-central" }},
-		{"region removed", enroll.ErrRegionRemoved, "was removed", func(w *world, _ *token.Token, _ *enroll.Request) { w.fail = enroll.ErrRegionRemoved }},
-		{"wrong pin", enroll.ErrWrongPin, "nothing secret was sent", func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Pins = []identity.KeyID{{1}} }},
-		{"wrong region in token", enroll.ErrWrongPin, "asia-east", func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Region = "asia-east" }},
-		{"wrong trust domain", enroll.ErrWrongPin, "evil.example", func(_ *world, tok *token.Token, _ *enroll.Request) { tok.TrustDomain = "evil.example" }},
-		{"bad name", enroll.ErrInvalid, "DNS label", func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.Name = "Not A Label" }},
-		{"address nobody can reach", enroll.ErrInvalid, "use an address that they can reach", func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.PeerAddress = "0.0.0.0:7443" }},
+		{
+			name:      "unknown token",
+			want:      enroll.ErrUnknownToken,
+			wantError: "does not know",
+			set:       func(_ *world, tok *token.Token, _ *enroll.Request) { tok.ID = "0123456789abcdef" },
+		},
+		{
+			name:      "wrong secret",
+			want:      enroll.ErrUnknownToken,
+			wantError: "does not know",
+			set:       func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Secret[0] ^= 1 },
+		},
+		{
+			name:      "expired",
+			want:      enroll.ErrExpired,
+			wantError: "it expired at",
+			set: func(w *world, tok *token.Token, _ *enroll.Request) {
+				w.change(tok.ID, func(r *enroll.TokenRecord) { r.Expires = time.Now().Add(-time.Second) })
+			},
+		},
+		{
+			name:      "reused",
+			want:      enroll.ErrReused,
+			wantError: "used already",
+			set: func(w *world, tok *token.Token, _ *enroll.Request) {
+				w.change(tok.ID, func(r *enroll.TokenRecord) { r.UsedBy = identity.KeyID{1} })
+			},
+		},
+		{
+			name:      "restricted",
+			want:      enroll.ErrRestricted,
+			wantError: `cluster "west-9"`,
+			set: func(w *world, tok *token.Token, _ *enroll.Request) {
+				w.change(tok.ID, func(r *enroll.TokenRecord) { r.Cluster = "west-9" })
+			},
+		},
+		{
+			name:      "name taken",
+			want:      enroll.ErrNameTaken,
+			wantError: "since noon",
+			set: func(w *world, _ *token.Token, r *enroll.Request) {
+				w.replicas["us-west/b"] = catalog.Replica{Name: "b", PublicKey: []byte("another")}
+			},
+		},
+		{
+			name:      "cluster of another region",
+			want:      enroll.ErrClusterOwned,
+			wantError: "belongs to us-west",
+			set:       func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.Region = "eu-central" },
+		},
+		{
+			name:      "region removed",
+			want:      enroll.ErrRegionRemoved,
+			wantError: "was removed",
+			set:       func(w *world, _ *token.Token, _ *enroll.Request) { w.fail = enroll.ErrRegionRemoved },
+		},
+		{
+			name:      "wrong pin",
+			want:      enroll.ErrWrongPin,
+			wantError: "nothing secret was sent",
+			set:       func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Pins = []identity.KeyID{{1}} },
+		},
+		{
+			name:      "wrong region in token",
+			want:      enroll.ErrWrongPin,
+			wantError: "asia-east",
+			set:       func(_ *world, tok *token.Token, _ *enroll.Request) { tok.Region = "asia-east" },
+		},
+		{
+			name:      "wrong trust domain",
+			want:      enroll.ErrWrongPin,
+			wantError: "evil.example",
+			set:       func(_ *world, tok *token.Token, _ *enroll.Request) { tok.TrustDomain = "evil.example" },
+		},
+		{
+			name:      "bad name",
+			want:      enroll.ErrInvalid,
+			wantError: "DNS label",
+			set:       func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.Name = "Not A Label" },
+		},
+		{
+			name:      "unreachable address",
+			want:      enroll.ErrInvalid,
+			wantError: "use an address that they can reach",
+			set:       func(_ *world, _ *token.Token, r *enroll.Request) { r.Replica.PeerAddress = "0.0.0.0:7443" },
+		},
 	}
 	w := newWorld(t)
 	for _, tt := range tests {
@@ -271,7 +336,7 @@ func TestLogsAndErrorsContainNoSecret(t *testing.T) {
 	w.fail = errors.New("disk: /var/lib/x: input/output error")
 	_, internal := joiner().Join(t.Context(), tok, request(t, "us-west", "west-1", "b"))
 	if strings.Contains(internal.Error(), "/var/lib") {
-		t.Errorf("a stranger learned of an internal error: %v", internal)
+		t.Errorf("an internal error leaked to the client: %v", internal)
 	}
 	if !strings.Contains(w.log.String(), "/var/lib") {
 		t.Error("expected the internal error in the log")
@@ -300,7 +365,7 @@ func TestErrorStatusRoundTrip(t *testing.T) {
 		}
 	}
 	if _, ok := enroll.ToStatus(errors.New("private")); ok {
-		t.Error("an error of nobody's must not cross")
+		t.Error("an unknown error must not be sent to the client")
 	}
 	if err := enroll.FromStatus(errors.New("strange")); !errors.Is(err, enroll.ErrUnavailable) {
 		t.Errorf("a strange error: found %v", err)
@@ -310,7 +375,8 @@ func TestErrorStatusRoundTrip(t *testing.T) {
 // A join often fails for a harmless reason, such as a replica that is still running or a directory that is not mounted.
 func TestErrorsDoNotSuggestDataLossFirst(t *testing.T) {
 	for _, err := range []error{
-		enroll.ErrWrongPin, enroll.ErrNotOurs, enroll.ErrUnreachable, enroll.ErrClockSkew, enroll.ErrAnswer, enroll.ErrUnknownToken, enroll.ErrExpired,
+		enroll.ErrWrongPin, enroll.ErrNotOurs, enroll.ErrUnreachable, enroll.ErrClockSkew, enroll.ErrAnswer,
+		enroll.ErrUnknownToken, enroll.ErrExpired,
 		enroll.ErrReused, enroll.ErrRestricted, enroll.ErrNameTaken, enroll.ErrClusterOwned, enroll.ErrRegionFounded, enroll.ErrIncompatible,
 		enroll.ErrUnknownReplica, enroll.ErrInvalid, enroll.ErrTooMany, enroll.ErrUnavailable,
 	} { // ErrRegionRemoved and ErrRevoked are permanent

@@ -89,7 +89,13 @@ func FuzzEnroll(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	whole, err := proto.Marshal(&pb.EnrollRequest{TokenId: "x", Secret: make([]byte, 32), Csr: csr, IntermediateCsr: csr, Replica: enroll.ReplicaToWire(&r.Replica)})
+	whole, err := proto.Marshal(&pb.EnrollRequest{
+		TokenId:         "x",
+		Secret:          make([]byte, 32),
+		Csr:             csr,
+		IntermediateCsr: csr,
+		Replica:         enroll.ReplicaToWire(&r.Replica),
+	})
 	if err != nil {
 		f.Fatal(err)
 	}

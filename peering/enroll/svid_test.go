@@ -29,7 +29,8 @@ func TestPodGetsTheCertificateOfItsServiceAccount(t *testing.T) {
 		t.Fatal(err)
 	}
 	id, err := identity.ParseID(got.Leaf.URIs[0])
-	if err != nil || id != identity.WorkloadID(peertest.TrustDomain, "shop", "web") || len(got.Chain) != 3 || len(got.Roots) != 1 || got.Address != w.address {
+	if err != nil || id != identity.WorkloadID(peertest.TrustDomain, "shop", "web") || len(got.Chain) != 3 || len(got.Roots) != 1 ||
+		got.Address != w.address {
 		t.Errorf("found %s, %v, %+v", id, err, got)
 	}
 	if strings.Contains(w.log.String(), "for shop") {
@@ -54,8 +55,9 @@ func TestFetchSVIDSendsTokenOnlyToOwnCluster(t *testing.T) {
 		r := podRequest(t, w, w.address)
 		tt.change(&r)
 		_, err := joiner().FetchSVID(t.Context(), r)
-		if !errors.Is(err, enroll.ErrNotOurs) || !strings.Contains(err.Error(), tt.wantError) || !strings.Contains(err.Error(), "token was not sent") {
-			t.Errorf("%s: expected to be told %q, found %v", name, tt.wantError, err)
+		if !errors.Is(err, enroll.ErrNotOurs) || !strings.Contains(err.Error(), tt.wantError) ||
+			!strings.Contains(err.Error(), "token was not sent") {
+			t.Errorf("%s: expected an error with %q, found %v", name, tt.wantError, err)
 		}
 	}
 	if n := len(w.tokensSeen) + len(evil.tokensSeen); n > 0 {
@@ -80,7 +82,8 @@ func TestFetchSVIDRetriesOutageButNotRefusal(t *testing.T) {
 	}
 	w.failSVID = enroll.ErrNoCluster
 	other := newWorld(t)
-	if _, err := joiner().FetchSVID(t.Context(), podRequest(t, w, w.address, other.address)); !errors.Is(err, enroll.ErrNoCluster) || !errors.Is(err, enroll.ErrNotOurs) {
+	if _, err := joiner().FetchSVID(t.Context(), podRequest(t, w, w.address, other.address)); !errors.Is(err, enroll.ErrNoCluster) ||
+		!errors.Is(err, enroll.ErrNotOurs) {
 		t.Errorf("expected each address to say why, found %v", err)
 	}
 }
@@ -89,7 +92,11 @@ func TestPodVerifiesItsCertificateAgainstThePins(t *testing.T) {
 	other := peertest.New(t)
 	other.Region("us-west")
 	foreignChain := func(namespace string) [][]byte {
-		chain, err := other.Region("us-west").SignWorkload(identity.WorkloadRequest{Namespace: namespace, ServiceAccount: "web", PublicKey: key(t).Public()}, time.Now())
+		chain, err := other.Region("us-west").SignWorkload(identity.WorkloadRequest{
+			Namespace:      namespace,
+			ServiceAccount: "web",
+			PublicKey:      key(t).Public(),
+		}, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +111,11 @@ func TestPodVerifiesItsCertificateAgainstThePins(t *testing.T) {
 			r.SvidChain = w.domain.Replica("us-west", "b", time.Now()).Source.Chain()
 		},
 		"another key": func(w *world, r *pb.IssueSVIDResponse) {
-			r.SvidChain, _ = w.domain.Region("us-west").SignWorkload(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: key(t).Public()}, time.Now())
+			r.SvidChain, _ = w.domain.Region("us-west").SignWorkload(identity.WorkloadRequest{
+				Namespace:      "shop",
+				ServiceAccount: "web",
+				PublicKey:      key(t).Public(),
+			}, time.Now())
 		},
 	} {
 		w := newWorld(t)

@@ -35,11 +35,11 @@ func TestTrialTestsTheJoinersAddresses(t *testing.T) {
 		want                  []string
 		arrived, known        bool // what the joiner sees of UDP
 	}{
-		"both are reached":           {true, true, true, nil, true, true},
-		"UDP is not":                 {true, false, true, nil, false, true},
-		"TCP is not":                 {false, true, true, []string{"over TCP"}, true, false},
-		"neither is":                 {false, false, true, []string{"over TCP", "over UDP"}, false, false},
-		"it does not ask for trials": {false, false, false, nil, false, false},
+		"both are reached":           {peer: true, gossip: true, listens: true, want: nil, arrived: true, known: true},
+		"UDP is not":                 {peer: true, listens: true, want: nil, known: true},
+		"TCP is not":                 {gossip: true, listens: true, want: []string{"over TCP"}, arrived: true, known: false},
+		"neither is":                 {listens: true, want: []string{"over TCP", "over UDP"}, known: false},
+		"it does not ask for trials": {want: nil, known: false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -48,7 +48,15 @@ type region struct {
 }
 
 func (r *region) Describe() enroll.Description {
-	return enroll.Description{TrustDomain: peertest.TrustDomain, Region: "us-west", Cluster: "west-1", Epoch: 1, MinProtocol: 1, MaxProtocol: 1, Build: "test"}
+	return enroll.Description{
+		TrustDomain: peertest.TrustDomain,
+		Region:      "us-west",
+		Cluster:     "west-1",
+		Epoch:       1,
+		MinProtocol: 1,
+		MaxProtocol: 1,
+		Build:       "test",
+	}
 }
 
 func (r *region) Token(_ context.Context, id string) (enroll.TokenRecord, bool, error) {
@@ -158,7 +166,11 @@ func (r *region) IssueSVID(_ context.Context, a enroll.SVIDAttempt) (*pb.IssueSV
 	if err := a.Request.CheckWorkload(identity.WorkloadID(peertest.TrustDomain, namespace, name)); err != nil {
 		return nil, fmt.Errorf("%w: %w", enroll.ErrInvalid, err)
 	}
-	chain, err := r.domain.Region("us-west").SignWorkload(identity.WorkloadRequest{Namespace: namespace, ServiceAccount: name, PublicKey: a.Request.PublicKey}, time.Now())
+	chain, err := r.domain.Region("us-west").SignWorkload(identity.WorkloadRequest{
+		Namespace:      namespace,
+		ServiceAccount: name,
+		PublicKey:      a.Request.PublicKey,
+	}, time.Now())
 	resp := &pb.IssueSVIDResponse{SvidChain: chain, TrustList: r.domain.List()}
 	if r.answerSVID != nil {
 		r.answerSVID(resp)

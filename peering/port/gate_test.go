@@ -34,7 +34,7 @@ func TestShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
 		t.Errorf("expected one connection to be closed, found %d", n)
 	}
 	if roundTrip(far) == nil {
-		t.Error("the connection of another region goes on")
+		t.Error("the connection of another region is still open")
 	}
 	if err := roundTrip(near); err != nil {
 		t.Errorf("the connection of a sibling was cut: %v", err)

@@ -281,7 +281,7 @@ func TestReserveAdmitsKnownReplicaWhenHandshakeSlotsAreFull(t *testing.T) {
 	}
 	_ = foreign.SetDeadline(time.Now().Add(waitTimeout))
 	if _, err := foreign.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatalf("expected the last stranger to be dropped, found %v", err)
+		t.Fatalf("expected the last unknown client to be dropped, found %v", err)
 	}
 	call()
 }

@@ -147,36 +147,54 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 		damage func(t *testing.T, path string)
 		whole  int
 	}{
-		"garbage":   {func(t *testing.T, p string) { must(os.WriteFile(p, bytes.Repeat([]byte("no"), 9000), 0o600)) }, 0},
-		"a stub":    {func(t *testing.T, p string) { must(os.Truncate(p, 100)) }, 0},
-		"truncated": {func(t *testing.T, p string) { must(os.Truncate(p, 3*int64(os.Getpagesize()))) }, 0},
-		"a rotten record": {func(t *testing.T, p string) {
-			b, err := os.ReadFile(p)
-			must(err)
-			// Corrupt every copy of the text, including those in free pages.
-			must(os.WriteFile(p, bytes.ReplaceAll(b, []byte("usaa"), []byte("usab")), 0o600))
-		}, 1},
-		"a lost record": {func(t *testing.T, p string) {
-			edit(t, p, func(regions *bolt.Bucket) error {
-				r := set("usaa", 0)
-				return regions.Bucket([]byte("us")).Bucket(recordsBucket()).Delete([]byte(r.Key()))
-			})
-		}, 1},
-		"a record that breaks the rules": {func(t *testing.T, p string) {
-			edit(t, p, func(regions *bolt.Bucket) error {
-				r := set("usaa", 0)
-				r.Set.Endpoints[0].Weight = 0
-				b, err := proto.Marshal(RecordToPB(&r))
+		"garbage": {
+			damage: func(t *testing.T, p string) { must(os.WriteFile(p, bytes.Repeat([]byte("no"), 9000), 0o600)) },
+			whole:  0,
+		},
+		"a stub":    {damage: func(t *testing.T, p string) { must(os.Truncate(p, 100)) }, whole: 0},
+		"truncated": {damage: func(t *testing.T, p string) { must(os.Truncate(p, 3*int64(os.Getpagesize()))) }, whole: 0},
+		"a rotten record": {
+			damage: func(t *testing.T, p string) {
+				b, err := os.ReadFile(p)
 				must(err)
-				return regions.Bucket([]byte("us")).Bucket(recordsBucket()).Put([]byte(r.Key()), seal("us", string(r.Key()), b))
-			})
-		}, 1},
-		"another schema": {func(t *testing.T, p string) {
-			edit(t, p, func(regions *bolt.Bucket) error {
-				return regions.Tx().Bucket(metaBucket()).Put(schemaKey(), []byte("99"))
-			})
-		}, 0},
-		"it crashed three times": {func(t *testing.T, p string) { must(os.WriteFile(p+".opening", []byte("3"), 0o600)) }, 0},
+				// Corrupt every copy of the text, including those in free pages.
+				must(os.WriteFile(p, bytes.ReplaceAll(b, []byte("usaa"), []byte("usab")), 0o600))
+			},
+			whole: 1,
+		},
+		"a lost record": {
+			damage: func(t *testing.T, p string) {
+				edit(t, p, func(regions *bolt.Bucket) error {
+					r := set("usaa", 0)
+					return regions.Bucket([]byte("us")).Bucket(recordsBucket()).Delete([]byte(r.Key()))
+				})
+			},
+			whole: 1,
+		},
+		"a record that breaks the rules": {
+			damage: func(t *testing.T, p string) {
+				edit(t, p, func(regions *bolt.Bucket) error {
+					r := set("usaa", 0)
+					r.Set.Endpoints[0].Weight = 0
+					b, err := proto.Marshal(RecordToPB(&r))
+					must(err)
+					return regions.Bucket([]byte("us")).Bucket(recordsBucket()).Put([]byte(r.Key()), seal("us", string(r.Key()), b))
+				})
+			},
+			whole: 1,
+		},
+		"another schema": {
+			damage: func(t *testing.T, p string) {
+				edit(t, p, func(regions *bolt.Bucket) error {
+					return regions.Tx().Bucket(metaBucket()).Put(schemaKey(), []byte("99"))
+				})
+			},
+			whole: 0,
+		},
+		"it crashed three times": {
+			damage: func(t *testing.T, p string) { must(os.WriteFile(p+".opening", []byte("3"), 0o600)) },
+			whole:  0,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := populatedCache(t)
@@ -190,7 +208,7 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 				t.Fatalf("no warning: %s", log.String())
 			}
 			if aside, _ := filepath.Glob(path + ".damaged-*"); len(aside) != 1 {
-				t.Fatalf("%d files set aside", len(aside))
+				t.Fatalf("%d files were renamed", len(aside))
 			}
 			must(cache.Close())
 			log.Reset()

@@ -85,10 +85,11 @@ func genSet() *rapid.Generator[*catalog.EndpointSet] {
 			AffinitySeconds: rapid.Uint32Range(0, catalog.MaxAffinitySeconds).Draw(t, "affinity"), Unexported: rapid.Bool().Draw(t, "unexported")}
 		if rapid.Bool().Draw(t, "properties") {
 			s.Properties = &catalog.Properties{
-				Labels:      rapid.MapOfN(genLabel(), genLabel(), 1, 3).Draw(t, "labels"),
-				Annotations: rapid.MapOfN(genLabel(), genText(), 1, 3).Draw(t, "annotations"),
-				NodeLocal:   rapid.Bool().Draw(t, "node local"), TrafficDistribution: rapid.SampledFrom([]string{"", "PreferClose"}).Draw(t, "distribution"),
-				IPv4: rapid.Bool().Draw(t, "ipv4"), IPv6: rapid.Bool().Draw(t, "ipv6")}
+				Labels:              rapid.MapOfN(genLabel(), genLabel(), 1, 3).Draw(t, "labels"),
+				Annotations:         rapid.MapOfN(genLabel(), genText(), 1, 3).Draw(t, "annotations"),
+				NodeLocal:           rapid.Bool().Draw(t, "node local"),
+				TrafficDistribution: rapid.SampledFrom([]string{"", "PreferClose"}).Draw(t, "distribution"),
+				IPv4:                rapid.Bool().Draw(t, "ipv4"), IPv6: rapid.Bool().Draw(t, "ipv6")}
 		}
 		for i := range rapid.IntRange(0, 3).Draw(t, "ports") {
 			s.Ports = append(s.Ports, catalog.Port{Name: fmt.Sprint("p", i), Number: uint16(i + 1), AppProtocol: genText().Draw(t, "app"),
@@ -96,7 +97,8 @@ func genSet() *rapid.Generator[*catalog.EndpointSet] {
 		}
 		if rapid.Bool().Draw(t, "check") {
 			s.Check = &catalog.Check{Kind: rapid.SampledFrom([]catalog.CheckKind{catalog.CheckGRPC, catalog.CheckHTTP, catalog.CheckTCP}).Draw(t, "kind"),
-				Port: "p0", Path: "/x", Host: "h", Service: "s", Interval: time.Second, Timeout: 50 * time.Millisecond, HealthyThreshold: 1, UnhealthyThreshold: 10}
+				Port: "p0", Path: "/x", Host: "h", Service: "s", Interval: time.Second, Timeout: 50 * time.Millisecond,
+				HealthyThreshold: 1, UnhealthyThreshold: 10}
 			if rapid.Bool().Draw(t, "detail") {
 				s.Check.Ask(s.Check.Kind, catalog.CheckDetail{TLS: true, ServerName: genLabel().Draw(t, "server"), CA: "a\nb\n",
 					SkipVerify: rapid.Bool().Draw(t, "skip"), Status: "200-299,401", Headers: "Accept: x\n"})
@@ -135,8 +137,12 @@ func genReplica() *rapid.Generator[*catalog.Replica] {
 
 func genObject() *rapid.Generator[*catalog.Object] {
 	return rapid.Custom(func(t *rapid.T) *catalog.Object {
-		o := &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: catalog.ObjectKind(genLabel().Draw(t, "kind")), Name: "shop/" + genLabel().Draw(t, "name")},
-			Version: catalog.ObjectVersion{Generation: rapid.Uint64().Draw(t, "g"), HLC: rapid.Int64().Draw(t, "hlc"), Region: "eu"}, Actor: genText().Draw(t, "actor")}
+		o := &catalog.Object{ObjectKey: catalog.ObjectKey{
+			Kind: catalog.ObjectKind(genLabel().Draw(t, "kind")),
+			Name: "shop/" + genLabel().Draw(t, "name"),
+		},
+			Version: catalog.ObjectVersion{Generation: rapid.Uint64().Draw(t, "g"), HLC: rapid.Int64().Draw(t, "hlc"), Region: "eu"},
+			Actor:   genText().Draw(t, "actor")}
 		if o.Deleted = rapid.Bool().Draw(t, "deleted"); o.Deleted {
 			o.Acks = rapid.SliceOfN(genLabel(), 1, 3).Draw(t, "acks")
 		} else {
@@ -162,7 +168,8 @@ func genRecord() *rapid.Generator[catalog.Record] {
 			return catalog.Record{Object: genObject().Draw(t, "object")}
 		case 5:
 			return catalog.Record{Region: &catalog.Region{Name: genLabel().Draw(t, "name"), Epoch: rapid.Uint64Min(1).Draw(t, "epoch"),
-				Founder: strings.Repeat("ab", 32), Clusters: []string{"a", "a.b"}, Authority: true, Intermediate: []byte{3}, Since: genTime().Draw(t, "since")}}
+				Founder: strings.Repeat("ab", 32), Clusters: []string{"a", "a.b"}, Authority: true, Intermediate: []byte{3},
+				Since: genTime().Draw(t, "since")}}
 		}
 		return catalog.Record{Trust: &catalog.Trust{List: []byte(genText().Draw(t, "list") + "x")}}
 	})
@@ -255,32 +262,41 @@ func TestFieldErrorNamesItsField(t *testing.T) {
 		"no key":             {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a b": "c"} }), "set.properties"},
 		"no label":           {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a": "b c"} }), "set.properties"},
 		"escape in text":     {properties(func(p *pb.Properties) { p.Annotations = map[string]string{"a": "\x1b[2J"} }), "set.properties"},
-		"properties' size":   {properties(func(p *pb.Properties) { p.Annotations = map[string]string{"a": strings.Repeat("x", 4096)} }), "set.properties"},
-		"distribution":       {properties(func(p *pb.Properties) { p.TrafficDistribution = "\n" }), "set.properties"},
-		"id twice":           {validSet(func(s *pb.EndpointSet) { s.Endpoints = append(s.Endpoints, s.Endpoints[0]) }), "set.endpoints[1].id"},
-		"no id":              {endpoint(func(e *pb.Endpoint) { e.Id = "" }), "set.endpoints[0].id"},
-		"escape in id":       {endpoint(func(e *pb.Endpoint) { e.Id = "\x1b[2J" }), "set.endpoints[0].id"},
-		"long id":            {endpoint(func(e *pb.Endpoint) { e.Id = strings.Repeat("x", maxName+1) }), "set.endpoints[0].id"},
-		"weight 0":           {endpoint(func(e *pb.Endpoint) { e.Weight = 0 }), "set.endpoints[0].weight"},
-		"weight 65536":       {endpoint(func(e *pb.Endpoint) { e.Weight = 65536 }), "set.endpoints[0].weight"},
-		"sidecar of any":     {endpoint(func(e *pb.Endpoint) { e.Sidecar = "*" }), "set.endpoints"},
-		"slot 33":            {endpoint(func(e *pb.Endpoint) { e.Slot = 33 }), "set.endpoints[0].slot"},
-		"health 0":           {endpoint(func(e *pb.Endpoint) { e.Health = 0 }), "set.endpoints[0].health"},
-		"health 6":           {endpoint(func(e *pb.Endpoint) { e.Health = 6 }), "set.endpoints[0].health"},
-		"zone":               {endpoint(func(e *pb.Endpoint) { e.Zone = "A" }), "set.endpoints[0].zone"},
-		"hostname":           {endpoint(func(e *pb.Endpoint) { e.Hostname = "a.b" }), "set.endpoints[0].hostname"},
-		"endpoint port":      {endpoint(func(e *pb.Endpoint) { e.Ports = map[string]uint32{"http": 0} }), "set.endpoints[0].ports"},
-		"short address":      {endpoint(func(e *pb.Endpoint) { e.Address = []byte{1} }), "set.endpoints[0].address"},
-		"unspecified":        {endpoint(func(e *pb.Endpoint) { e.Address = make([]byte, 4) }), "set.endpoints[0].address"},
-		"multicast":          {endpoint(func(e *pb.Endpoint) { e.Address = []byte{224, 0, 0, 1} }), "set.endpoints[0].address"},
-		"broadcast":          {endpoint(func(e *pb.Endpoint) { e.Address = []byte{255, 255, 255, 255} }), "set.endpoints[0].address"},
+		"properties' size": {
+			properties(func(p *pb.Properties) { p.Annotations = map[string]string{"a": strings.Repeat("x", 4096)} }),
+			"set.properties",
+		},
+		"distribution":   {properties(func(p *pb.Properties) { p.TrafficDistribution = "\n" }), "set.properties"},
+		"id twice":       {validSet(func(s *pb.EndpointSet) { s.Endpoints = append(s.Endpoints, s.Endpoints[0]) }), "set.endpoints[1].id"},
+		"no id":          {endpoint(func(e *pb.Endpoint) { e.Id = "" }), "set.endpoints[0].id"},
+		"escape in id":   {endpoint(func(e *pb.Endpoint) { e.Id = "\x1b[2J" }), "set.endpoints[0].id"},
+		"long id":        {endpoint(func(e *pb.Endpoint) { e.Id = strings.Repeat("x", maxName+1) }), "set.endpoints[0].id"},
+		"weight 0":       {endpoint(func(e *pb.Endpoint) { e.Weight = 0 }), "set.endpoints[0].weight"},
+		"weight 65536":   {endpoint(func(e *pb.Endpoint) { e.Weight = 65536 }), "set.endpoints[0].weight"},
+		"sidecar of any": {endpoint(func(e *pb.Endpoint) { e.Sidecar = "*" }), "set.endpoints"},
+		"slot 33":        {endpoint(func(e *pb.Endpoint) { e.Slot = 33 }), "set.endpoints[0].slot"},
+		"health 0":       {endpoint(func(e *pb.Endpoint) { e.Health = 0 }), "set.endpoints[0].health"},
+		"health 6":       {endpoint(func(e *pb.Endpoint) { e.Health = 6 }), "set.endpoints[0].health"},
+		"zone":           {endpoint(func(e *pb.Endpoint) { e.Zone = "A" }), "set.endpoints[0].zone"},
+		"hostname":       {endpoint(func(e *pb.Endpoint) { e.Hostname = "a.b" }), "set.endpoints[0].hostname"},
+		"endpoint port":  {endpoint(func(e *pb.Endpoint) { e.Ports = map[string]uint32{"http": 0} }), "set.endpoints[0].ports"},
+		"short address":  {endpoint(func(e *pb.Endpoint) { e.Address = []byte{1} }), "set.endpoints[0].address"},
+		"unspecified":    {endpoint(func(e *pb.Endpoint) { e.Address = make([]byte, 4) }), "set.endpoints[0].address"},
+		"multicast":      {endpoint(func(e *pb.Endpoint) { e.Address = []byte{224, 0, 0, 1} }), "set.endpoints[0].address"},
+		"broadcast":      {endpoint(func(e *pb.Endpoint) { e.Address = []byte{255, 255, 255, 255} }), "set.endpoints[0].address"},
 		"mapped IPv4": {endpoint(func(e *pb.Endpoint) {
 			e.Address = netip.MustParseAddr("::ffff:10.0.0.1").AsSlice()
 		}), "set.endpoints[0].address"},
 		"health table": {&pb.Record{Fact: &pb.Record_Health{Health: &pb.HealthTable{Cluster: "c",
 			Service: &pb.ServiceName{Namespace: "a", Name: "b"}, Health: map[string]pb.Health{"e": 77}}}}, "health.health"},
-		"prefix bits":     {validCluster(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 1}, Length: 8}}}), "cluster.prefixes[0].address"},
-		"prefix length":   {validCluster(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 0}, Length: 33}}}), "cluster.prefixes[0].length"},
+		"prefix bits": {
+			validCluster(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 1}, Length: 8}}}),
+			"cluster.prefixes[0].address",
+		},
+		"prefix length": {
+			validCluster(&pb.Cluster{Name: "c", Prefixes: []*pb.ClientPrefix{{Address: []byte{10, 0, 0, 0}, Length: 33}}}),
+			"cluster.prefixes[0].length",
+		},
 		"peer address":    {validReplica(func(r *pb.Replica) { r.PeerAddress = "nowhere" }), "replica.peer_address"},
 		"gossip port":     {validReplica(func(r *pb.Replica) { r.GossipAddress = "h:0" }), "replica.gossip_address"},
 		"protocols":       {validReplica(func(r *pb.Replica) { r.MinProtocol = 3 }), "replica.max_protocol"},

@@ -73,7 +73,7 @@ func TestFeedNotifiesSubscribers(t *testing.T) {
 		select {
 		case <-changed:
 		default:
-			t.Errorf("%s: nobody woke", name)
+			t.Errorf("%s: the subscriber was not notified", name)
 		}
 		if name == "forget" {
 			o.startEpoch(1)

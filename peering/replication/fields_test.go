@@ -46,9 +46,9 @@ func (r *replica) properties(region string) *catalog.Properties {
 
 func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
 	for name, note := range map[string]func(*bolt.Bucket) error{
-		"it wrote all of it": func(b *bolt.Bucket) error { return b.Delete(fieldsKey()) },
+		"the older release wrote everything": func(b *bolt.Bucket) error { return b.Delete(fieldsKey()) },
 		// After a temporary downgrade, the entry for knownFields applies to an earlier version.
-		"it wrote the end of it": func(b *bolt.Bucket) error {
+		"the older release wrote the latest changes": func(b *bolt.Bucket) error {
 			return b.Put(fieldsKey(), seal("eu", string(fieldsKey()), fieldsOf(catalog.Version{Epoch: 1, Seq: 1})))
 		},
 		"the note is damaged": func(b *bolt.Bucket) error { return b.Put(fieldsKey(), []byte("x")) },
@@ -77,7 +77,9 @@ func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
 				return late.Version("eu") == eu.Version("eu") && late.Partial("eu")
 			})
 			n.cut("us-0", "eu-0", false)
-			await.True(t, time.Minute, "all of it", func() bool { return us.holds(eu) && us.properties("eu").Equal(setWithProperties().Set.Properties) })
+			await.True(t, time.Minute, "all of it", func() bool {
+				return us.holds(eu) && us.properties("eu").Equal(setWithProperties().Set.Properties)
+			})
 			n.cut("us-1", "eu-0", false)
 			await.True(t, time.Minute, "all of it there", func() bool {
 				return late.holds(eu) && late.properties("eu").Equal(setWithProperties().Set.Properties)

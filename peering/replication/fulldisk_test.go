@@ -49,7 +49,7 @@ func TestCacheOpensOnAFullDisk(t *testing.T) {
 			}
 			c, err := OpenCache(path, CacheConfig{})
 			if err != nil {
-				t.Fatalf("expected it to open all the same, found %v", err)
+				t.Fatalf("expected the cache to open anyway, found %v", err)
 			}
 			if got := len(c.Load()); got != want {
 				t.Errorf("expected %d regions, found %d", want, got)

@@ -216,7 +216,7 @@ func TestCacheServesAfterRestartDuringPartition(t *testing.T) {
 		return empty.Version("eu") == before.Version
 	})
 	if empty.importer.Synced("eu") || us.importer.Synced("eu") {
-		t.Fatal("counts as synced although nobody heard from the region")
+		t.Fatal("the link counts as synced although the region was not heard from")
 	}
 	n.cut("us-0", "eu-0", false)
 	eu.publish(set("web", 3))
@@ -322,11 +322,11 @@ func TestServerAuthorization(t *testing.T) {
 		region   string
 		want     codes.Code
 	}{
-		"the server's own region":          {asia, eu, "eu", codes.OK},
-		"a sibling for an imported region": {us[1], us[0], "eu", codes.OK},
-		"another region for an import":     {asia, us[0], "eu", codes.PermissionDenied},
-		"a region that is not known":       {us[1], us[0], "mars", codes.NotFound},
-		"not a region":                     {us[1], us[0], "../etc", codes.InvalidArgument},
+		"the server's own region":          {from: asia, to: eu, region: "eu", want: codes.OK},
+		"a sibling for an imported region": {from: us[1], to: us[0], region: "eu", want: codes.OK},
+		"another region for an import":     {from: asia, to: us[0], region: "eu", want: codes.PermissionDenied},
+		"a region that is not known":       {from: us[1], to: us[0], region: "mars", want: codes.NotFound},
+		"not a region":                     {from: us[1], to: us[0], region: "../etc", want: codes.InvalidArgument},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

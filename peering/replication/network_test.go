@@ -145,7 +145,14 @@ const stall = 2 * time.Second
 // start starts a replica. It publishes its own region only through publish.
 func (n *network) start(region, name string, o options) *replica {
 	r := &replica{net: n, changed: make(chan struct{}, 1), registry: prometheus.NewRegistry()}
-	r.self = catalog.Replica{Name: name, Region: region, Cluster: "c1", PeerAddress: name + ":7443", GossipAddress: name + ":7946", MaxProtocol: o.protocol}
+	r.self = catalog.Replica{
+		Name:          name,
+		Region:        region,
+		Cluster:       "c1",
+		PeerAddress:   name + ":7443",
+		GossipAddress: name + ":7946",
+		MaxProtocol:   o.protocol,
+	}
 	r.epoch.Store(o.epoch)
 	r.catalog = catalog.New(region, "eu")
 	r.Tee = &Tee{View: r.catalog, Feed: NewFeed(r.catalog), Now: time.Now}

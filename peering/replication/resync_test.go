@@ -115,7 +115,13 @@ func TestEndpointsWithEqualPortsCostNoMoreToDecode(t *testing.T) {
 		p := SetToPB(set("web", 1).Set)
 		p.Endpoints = nil
 		for i := range 200 {
-			p.Endpoints = append(p.Endpoints, &pb.Endpoint{Id: fmt.Sprint(i), Address: []byte{10, 0, 0, 1}, Weight: 1, Health: healthStateToPB(catalog.Healthy), Ports: ports})
+			p.Endpoints = append(p.Endpoints, &pb.Endpoint{
+				Id:      fmt.Sprint(i),
+				Address: []byte{10, 0, 0, 1},
+				Weight:  1,
+				Health:  healthStateToPB(catalog.Healthy),
+				Ports:   ports,
+			})
 		}
 		return testing.AllocsPerRun(5, func() {
 			_, err := SetFromPB(p)

@@ -24,19 +24,55 @@ func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 		want   string
 		wait   time.Duration
 	}{
-		"a replica of the region first":        {all, directFirst, func(*upstreamSelector) {}, "d1", 0},
-		"a sibling first to fill":              {all, siblingsFirst, func(*upstreamSelector) {}, "s1", 0},
-		"never a sibling to leave one":         {[]upstream{s1}, directOnly, func(*upstreamSelector) {}, "", 0},
-		"nobody":                               {nil, directFirst, func(*upstreamSelector) {}, "", 0},
-		"the one that did not fail":            {all, directFirst, func(l *upstreamSelector) { l.failed(d1, start.Add(-time.Hour), 0) }, "d2", 0},
-		"the one not tried for longest":        {all, directFirst, func(l *upstreamSelector) { l.tried(d1, start) }, "d2", 0},
-		"a failed one again once it worked":    {all, directFirst, func(l *upstreamSelector) { l.failed(d1, start, 0); l.worked(d1); l.failed(d2, start, 0) }, "d1", 0},
-		"a sibling while all others must wait": {all, directFirst, func(l *upstreamSelector) { l.failed(d1, start, 0.5); l.failed(d2, start, 0.5) }, "s1", 0},
-		"the wait until the first may be tried": {[]upstream{d1, d2}, directFirst, func(l *upstreamSelector) {
-			l.failed(d1, start, 0.5)
-			l.failed(d1, start, 0.5)
-			l.failed(d2, start, 0.5)
-		}, "", 100 * time.Millisecond},
+		"a replica of the region first": {among: all, prefer: directFirst, past: func(*upstreamSelector) {}, want: "d1", wait: 0},
+		"a sibling first to fill":       {among: all, prefer: siblingsFirst, past: func(*upstreamSelector) {}, want: "s1", wait: 0},
+		"never a sibling to leave one": {
+			among:  []upstream{s1},
+			prefer: directOnly,
+			past:   func(*upstreamSelector) {},
+			want:   "",
+			wait:   0,
+		},
+		"nobody": {prefer: directFirst, past: func(*upstreamSelector) {}, want: "", wait: 0},
+		"the one that did not fail": {
+			among:  all,
+			prefer: directFirst,
+			past:   func(l *upstreamSelector) { l.failed(d1, start.Add(-time.Hour), 0) },
+			want:   "d2",
+			wait:   0,
+		},
+		"the one not tried for longest": {
+			among:  all,
+			prefer: directFirst,
+			past:   func(l *upstreamSelector) { l.tried(d1, start) },
+			want:   "d2",
+			wait:   0,
+		},
+		"a failed one again once it worked": {
+			among:  all,
+			prefer: directFirst,
+			past:   func(l *upstreamSelector) { l.failed(d1, start, 0); l.worked(d1); l.failed(d2, start, 0) },
+			want:   "d1",
+			wait:   0,
+		},
+		"a sibling while all others must wait": {
+			among:  all,
+			prefer: directFirst,
+			past:   func(l *upstreamSelector) { l.failed(d1, start, 0.5); l.failed(d2, start, 0.5) },
+			want:   "s1",
+			wait:   0,
+		},
+		"the wait until the first may be tried": {
+			among:  []upstream{d1, d2},
+			prefer: directFirst,
+			past: func(l *upstreamSelector) {
+				l.failed(d1, start, 0.5)
+				l.failed(d1, start, 0.5)
+				l.failed(d2, start, 0.5)
+			},
+			want: "",
+			wait: 100 * time.Millisecond,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newUpstreamSelector(100*time.Millisecond, time.Second)

@@ -37,7 +37,8 @@ func TestBackupEndsWithinASecondOfItsOperatorsDeletion(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx := peer.NewContext(t.Context(), &peer.Peer{AuthInfo: Peer{ID: identity.OperatorID("test.example", "ada")}})
-		err = newInterceptors(access, metrics).stream(nil, discardingStream{ctx: ctx}, &grpc.StreamServerInfo{FullMethod: pb.Operator_Backup_FullMethodName},
+		err = newInterceptors(access, metrics).stream(nil, discardingStream{ctx: ctx},
+			&grpc.StreamServerInfo{FullMethod: pb.Operator_Backup_FullMethodName},
 			func(_ any, stream grpc.ServerStream) error {
 				for ; time.Since(deletedAt) < time.Second; time.Sleep(70 * time.Millisecond) {
 					if err := stream.SendMsg(nil); err != nil {

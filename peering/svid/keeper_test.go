@@ -99,7 +99,7 @@ func TestKeeperExitsIfFirstFetchFails(t *testing.T) {
 	cancel()
 	a.fail.Store(1)
 	if err := a.keeper(t.TempDir()).Run(ctx); err != nil {
-		t.Errorf("to be ended is no failure: %v", err)
+		t.Errorf("cancellation must not be an error: %v", err)
 	}
 }
 
@@ -128,8 +128,9 @@ func TestKeeperReusesExistingCertificateUntilDue(t *testing.T) {
 		}
 		cancel()
 		must(t, <-done)
-		if text := logs.String(); !strings.Contains(text, "keeping the existing certificate") || !strings.Contains(text, web().String()) || !strings.Contains(text, "due="+due) {
-			t.Errorf("expected to be told what is kept and that it is due at %s, found %q", due, text)
+		if text := logs.String(); !strings.Contains(text, "keeping the existing certificate") ||
+			!strings.Contains(text, web().String()) || !strings.Contains(text, "due="+due) {
+			t.Errorf("expected a log line about the kept certificate, due at %s, found %q", due, text)
 		}
 
 		time.Sleep(2 * time.Hour) // the certificate expires

@@ -64,7 +64,10 @@ func TestCheckFailsWhenTheFilesCannotWork(t *testing.T) {
 		"not valid yet":  {after: -time.Hour, want: "not yet valid"},
 		"no bundle":      {change: func(dir string) error { return os.Remove(filepath.Join(dir, BundleFile)) }, want: "missing or empty"},
 		"empty store":    {change: func(dir string) error { return os.Truncate(filepath.Join(dir, KeyStoreFile), 0) }, want: "missing or empty"},
-		"another bundle": {change: func(dir string) error { return os.WriteFile(filepath.Join(dir, BundleFile), otherRoot, public) }, want: "does not verify"},
+		"another bundle": {
+			change: func(dir string) error { return os.WriteFile(filepath.Join(dir, BundleFile), otherRoot, public) },
+			want:   "does not verify",
+		},
 	} {
 		k := newAuthority(t).keeper(t.TempDir())
 		k.Format.PKCS12 = true
@@ -101,7 +104,8 @@ func TestBundleFilesChangeOnlyWithTheRoots(t *testing.T) {
 	a := newAuthority(t)
 	first, _, third, rotated := renew(a), renew(a), renew(a), renew(newAuthority(t))
 	for name, was := range first {
-		if is := third[name]; !bytes.Equal(was.content, is.content) || !os.SameFile(was.info, is.info) || !was.info.ModTime().Equal(is.info.ModTime()) {
+		if is := third[name]; !bytes.Equal(was.content, is.content) || !os.SameFile(was.info, is.info) ||
+			!was.info.ModTime().Equal(is.info.ModTime()) {
 			t.Errorf("%s changed although the roots are the same", name)
 		}
 		if bytes.Equal(was.content, rotated[name].content) {

@@ -36,10 +36,10 @@ func TestReloadRunsOncePerCertificate(t *testing.T) {
 			failures, want int
 			while          time.Duration
 		}{
-			{"while the workload is away", 1000, 0, time.Minute},
-			{"with a reload that is owed, and fails at first", 3, 1, time.Minute},
-			{"with nothing new", 0, 0, time.Minute},
-			{"through three renewals", 0, 3, 100 * time.Minute},
+			{what: "while the workload is away", failures: 1000, want: 0, while: time.Minute},
+			{what: "with a reload that is owed, and fails at first", failures: 3, want: 1, while: time.Minute},
+			{what: "with nothing new", failures: 0, want: 0, while: time.Minute},
+			{what: "through three renewals", failures: 0, want: 3, while: 100 * time.Minute},
 		} {
 			failures, reloads = start.failures, 0
 			if runFor(t, k, start.while); reloads != start.want {

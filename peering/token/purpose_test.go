@@ -3,7 +3,13 @@ package token
 import "testing"
 
 func TestPurposeRoundTrip(t *testing.T) {
-	for _, p := range []JoinPurpose{{}, {Region: "eu"}, {Cluster: "a.b"}, {Region: "eu", Cluster: "eu-1", Description: "rack 7 # left"}, {Description: "region=x"}} {
+	for _, p := range []JoinPurpose{
+		{},
+		{Region: "eu"},
+		{Cluster: "a.b"},
+		{Region: "eu", Cluster: "eu-1", Description: "rack 7 # left"},
+		{Description: "region=x"},
+	} {
 		if err := p.Validate(); err != nil {
 			t.Errorf("%v: %v", p, err)
 		}

@@ -106,7 +106,7 @@ func TestParseErrors(t *testing.T) {
 		{"a character too many", good + "A", token.ErrCorrupt},
 		{"two tokens", good + good, token.ErrCorrupt},
 		{"last character changed", good[:len(good)-1] + "!", token.ErrCorrupt},
-		{"header is no base64", "fedjoin1_!!!!abcdef", token.ErrCorrupt},
+		{"header is not base64", "fedjoin1_!!!!abcdef", token.ErrCorrupt},
 		{"impossible length", "fedjoin1_____abcdef", token.ErrCorrupt},
 	}
 	for _, tt := range tests {

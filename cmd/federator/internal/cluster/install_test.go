@@ -13,11 +13,20 @@ import (
 
 func TestOmittedFlagsKeepTheirInstalledValues(t *testing.T) {
 	is := &link.Facts{
-		Installed: true, Region: "us-west", Cluster: "west-1", Image: "registry.example/federator:1", Expose: "hostport", StorageClass: "fast", Replicas: 5, Monitored: true,
+		Installed: true, Region: "us-west", Cluster: "west-1", Image: "registry.example/federator:1", Expose: "hostport",
+		StorageClass: "fast", Replicas: 5, Monitored: true,
 	}
 	defaults := deploy.Values{Image: "federator.invalid/federator:dev", Expose: "pod", Replicas: 3}
 	nothing := func(string) bool { return false }
-	want := deploy.Values{Region: "us-west", Cluster: "west-1", Image: "registry.example/federator:1", Expose: "hostport", StorageClass: "fast", Replicas: 5, ServiceMonitor: true}
+	want := deploy.Values{
+		Region:         "us-west",
+		Cluster:        "west-1",
+		Image:          "registry.example/federator:1",
+		Expose:         "hostport",
+		StorageClass:   "fast",
+		Replicas:       5,
+		ServiceMonitor: true,
+	}
 	if found := withInstalledDefaults(defaults, is, nothing); found != want {
 		t.Errorf("no flags: expected %+v, found %+v", want, found)
 	}
@@ -56,12 +65,17 @@ func TestProgressGoesToStandardErrorWithJSONOutput(t *testing.T) {
 
 func TestPausedInstallationPrintsHowToStartIt(t *testing.T) {
 	for output, want := range map[string][]string{
-		"text": {"us-west is installed as region us-west, and paused", "federator install --context us-west --federator-namespace fed --replicas 3", "federator unlink --context us-west --federator-namespace fed --from CLUSTER --uninstall"},
+		"text": {
+			"us-west is installed as region us-west, and paused",
+			"federator install --context us-west --federator-namespace fed --replicas 3",
+			"federator unlink --context us-west --federator-namespace fed --from CLUSTER --uninstall",
+		},
 		"json": {`"paused": true`},
 	} {
 		var out bytes.Buffer
 		a := &app{&cli.App{Stdio: cli.Stdio{Out: &out}, Format: output}}
-		err := a.printInstalled(&laptop.Cluster{Context: "us-west", Namespace: "fed"}, deploy.Values{Region: "us-west", Paused: true}, installFlags{}, link.Facts{Installed: true}, setupState{})
+		err := a.printInstalled(&laptop.Cluster{Context: "us-west", Namespace: "fed"}, deploy.Values{Region: "us-west", Paused: true},
+			installFlags{}, link.Facts{Installed: true}, setupState{})
 		for _, w := range want {
 			if err != nil || !strings.Contains(out.String(), w) || strings.Contains(out.String(), "waiting to join") {
 				t.Errorf("%s: expected %q, found %q, %v", output, w, out.String(), err)

@@ -1,10 +1,10 @@
 package cluster
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/pflag"
 
 	"github.com/federator/federator/deploy"
@@ -23,41 +23,66 @@ func parsed(t *testing.T, line string) (v deploy.Values, given func(string) bool
 	return v, f.Changed
 }
 
-func networkValues(v deploy.Values) string {
-	return fmt.Sprintf("%s/%s/%d/%t/%s", v.Network, v.Expose, v.GatewayReplicas, v.NoGateway, v.GatewayImage)
+// networkSettings are the fields of [deploy.Values] that depend on the network.
+type networkSettings struct {
+	Network, Expose string
+	GatewayReplicas int
+	NoGateway       bool
+	GatewayImage    string
+}
+
+func networkValues(v deploy.Values) networkSettings {
+	return networkSettings{v.Network, v.Expose, v.GatewayReplicas, v.NoGateway, v.GatewayImage}
 }
 
 func TestInstallKeepsTheNetworkAndExposesTheReplicas(t *testing.T) {
 	networked := link.Facts{Installed: true, Expose: "pod", Network: "aws", GatewayReplicas: 3, GatewayImage: "envoy:1"}
 	for _, test := range []struct {
-		is         link.Facts
-		line, want string
+		installed link.Facts
+		line      string
+		want      networkSettings
 	}{
-		{link.Facts{}, "--network aws", "aws/shared-loadbalancer/0/false/"},
-		{link.Facts{}, "--network aws --expose pod", "aws/pod/0/false/"},
-		{link.Facts{Installed: true, Expose: "pod"}, "--network default", "default/shared-loadbalancer/0/false/"},
-		{link.Facts{Installed: true, Expose: "hostport"}, "--network default", "default/hostport/0/false/"},
-		{networked, "", "aws/pod/3/false/envoy:1"},
-		{networked, "--gateway-replicas 0", "aws/pod/0/true/"},
-		{link.Facts{Installed: true, Expose: "hostport", Network: "aws", NoGateway: true}, "--network aws", "aws/hostport/0/true/"},
+		{installed: link.Facts{}, line: "--network aws", want: networkSettings{Network: "aws", Expose: "shared-loadbalancer"}},
+		{installed: link.Facts{}, line: "--network aws --expose pod", want: networkSettings{Network: "aws", Expose: "pod"}},
+		{
+			installed: link.Facts{Installed: true, Expose: "pod"},
+			line:      "--network default",
+			want:      networkSettings{Network: "default", Expose: "shared-loadbalancer"},
+		},
+		{
+			installed: link.Facts{Installed: true, Expose: "hostport"},
+			line:      "--network default",
+			want:      networkSettings{Network: "default", Expose: "hostport"},
+		},
+		{installed: networked, want: networkSettings{Network: "aws", Expose: "pod", GatewayReplicas: 3, GatewayImage: "envoy:1"}},
+		{
+			installed: networked,
+			line:      "--gateway-replicas 0",
+			want:      networkSettings{Network: "aws", Expose: "pod", NoGateway: true},
+		},
+		{
+			installed: link.Facts{Installed: true, Expose: "hostport", Network: "aws", NoGateway: true},
+			line:      "--network aws",
+			want:      networkSettings{Network: "aws", Expose: "hostport", NoGateway: true},
+		},
 	} {
 		v, given := parsed(t, test.line)
-		if got := networkValues(withInstalledDefaults(v, &test.is, given)); got != test.want {
-			t.Errorf("%q over the network %q: got %s, want %s", test.line, test.is.Network, got, test.want)
+		if diff := cmp.Diff(test.want, networkValues(withInstalledDefaults(v, &test.installed, given))); diff != "" {
+			t.Errorf("%q over the network %q (-want +got):\n%s", test.line, test.installed.Network, diff)
 		}
 	}
 }
 
 func TestJoinTakesItsDefaultsFromTheMember(t *testing.T) {
 	member := &link.Facts{Expose: "hostport", Network: "aws", GatewayReplicas: 3, GatewayImage: "envoy:1"}
-	for line, want := range map[string]string{
-		"":                     "aws/hostport/0/false/envoy:1",
-		"--gateway-replicas 0": "aws/hostport/0/true/",
-		"--network gcp":        "gcp/shared-loadbalancer/0/false/envoy:1",
+	for line, want := range map[string]networkSettings{
+		"":                     {Network: "aws", Expose: "hostport", GatewayImage: "envoy:1"},
+		"--gateway-replicas 0": {Network: "aws", Expose: "hostport", NoGateway: true},
+		"--network gcp":        {Network: "gcp", Expose: "shared-loadbalancer", GatewayImage: "envoy:1"},
 	} {
 		v, given := parsed(t, line)
-		if got := networkValues(withDefaultsOfMember(v, member, given)); got != want {
-			t.Errorf("%q: got %s, want %s", line, got, want)
+		if diff := cmp.Diff(want, networkValues(withDefaultsOfMember(v, member, given))); diff != "" {
+			t.Errorf("%q (-want +got):\n%s", line, diff)
 		}
 	}
 }

@@ -22,11 +22,23 @@ func TestLastAnswersSurviveFailedLookups(t *testing.T) {
 		answers map[string][]string
 		want    []string
 	}{
-		{"no name has resolved yet", nil, nil},
-		{"both resolve", map[string][]string{"a.test": {"192.0.2.1"}, "b.test": {"192.0.2.2"}}, []string{"192.0.2.1:1", "192.0.2.2:1"}},
-		{"DNS fails between the two", map[string][]string{"a.test": {"192.0.2.1"}}, []string{"192.0.2.1:1", "192.0.2.2:1"}},
-		{"DNS stays down", nil, []string{"192.0.2.1:1", "192.0.2.2:1"}},
-		{"one has moved", map[string][]string{"b.test": {"192.0.2.3"}}, []string{"192.0.2.1:1", "192.0.2.3:1"}},
+		{what: "no name has resolved yet", want: nil},
+		{
+			what:    "both resolve",
+			answers: map[string][]string{"a.test": {"192.0.2.1"}, "b.test": {"192.0.2.2"}},
+			want:    []string{"192.0.2.1:1", "192.0.2.2:1"},
+		},
+		{
+			what:    "DNS fails between the two",
+			answers: map[string][]string{"a.test": {"192.0.2.1"}},
+			want:    []string{"192.0.2.1:1", "192.0.2.2:1"},
+		},
+		{what: "DNS stays down", want: []string{"192.0.2.1:1", "192.0.2.2:1"}},
+		{
+			what:    "one has moved",
+			answers: map[string][]string{"b.test": {"192.0.2.3"}},
+			want:    []string{"192.0.2.1:1", "192.0.2.3:1"},
+		},
 	} {
 		answers = step.answers
 		got, err := f.replicas(t.Context())

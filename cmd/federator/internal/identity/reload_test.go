@@ -28,7 +28,7 @@ func TestProcessIDAcceptsOnlyAnotherProcess(t *testing.T) {
 func TestHangUpSignalsTheProcessInThePIDFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pid")
 	if err := hangUp(path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("expected a missing file to be told, found %v", err)
+		t.Errorf("expected an error about the missing file, found %v", err)
 	}
 	// Under nohup a child would inherit that the signal is ignored.
 	_, stop := signal.NotifyContext(t.Context(), syscall.SIGHUP)
@@ -47,7 +47,8 @@ func TestHangUpSignalsTheProcessInThePIDFile(t *testing.T) {
 
 func TestReloadCommandFailureIsReported(t *testing.T) {
 	var output strings.Builder
-	if err := runReloads(t.Context(), "echo no such unit >&2; exit 3", &output); !strings.Contains(fmt.Sprint(err), "exit status 3") || output.String() != "no such unit\n" {
+	if err := runReloads(t.Context(), "echo no such unit >&2; exit 3", &output); !strings.Contains(fmt.Sprint(err), "exit status 3") ||
+		output.String() != "no such unit\n" {
 		t.Errorf("expected its status and its words, found %v and %q", err, &output)
 	}
 }

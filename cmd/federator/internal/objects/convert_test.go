@@ -23,10 +23,21 @@ func TestConvertExitCodeReportsDifferences(t *testing.T) {
 		isWanted       func(error) bool
 		out, remarks   string
 	}{
-		"equal":      {"", output.Text, func(err error) bool { return err == nil }, "namespace: shop", "after the last caller has moved"},
-		"different":  {filter, output.YAML, isProblems, "kind: NamespacePolicy", "b.yaml:1: warning: EnvoyFilter shop/b: not converted"},
-		"as JSON":    {filter, output.JSON, isProblems, `"changesBehavior": true`, ""},
-		"unreadable": {"a: [", output.Text, isUsage, "", ""},
+		"equal": {
+			format:   output.Text,
+			isWanted: func(err error) bool { return err == nil },
+			out:      "namespace: shop",
+			remarks:  "after the last caller has moved",
+		},
+		"different": {
+			second:   filter,
+			format:   output.YAML,
+			isWanted: isProblems,
+			out:      "kind: NamespacePolicy",
+			remarks:  "b.yaml:1: warning: EnvoyFilter shop/b: not converted",
+		},
+		"as JSON":    {second: filter, format: output.JSON, isWanted: isProblems, out: `"changesBehavior": true`},
+		"unreadable": {second: "a: [", format: output.Text, isWanted: isUsage},
 	} {
 		dir := t.TempDir()
 		for file, text := range map[string]string{"a.yaml": strict, "b.yaml": c.second} {

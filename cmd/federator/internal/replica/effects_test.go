@@ -46,7 +46,10 @@ WARNING: context us: replica west-0 (disk-low)
 }
 
 func TestShowProblemsNeverReportsNoneWhileDegraded(t *testing.T) {
-	got := shownProblems(t, &pb.CheckResponse{Health: "degraded", HealthReasons: []string{"service shop/web: endpoints that are not healthy: 1 of 3"}})
+	got := shownProblems(t, &pb.CheckResponse{
+		Health:        "degraded",
+		HealthReasons: []string{"service shop/web: endpoints that are not healthy: 1 of 3"},
+	})
 	if strings.Contains(got, "no problems") || !strings.Contains(got, "shop/web") {
 		t.Errorf("found\n%s", got)
 	}

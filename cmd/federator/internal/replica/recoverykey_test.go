@@ -24,7 +24,8 @@ func TestRecoveryKeyFileIsReused(t *testing.T) {
 	if err := os.WriteFile(path, []byte("something else"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := RecipientIn(&cli.App{}, path); err == nil || !strings.Contains(err.Error(), "expected a key of federator recovery-key") || strings.Contains(err.Error(), "something else") {
+	if _, err := RecipientIn(&cli.App{}, path); err == nil ||
+		!strings.Contains(err.Error(), "expected a key of federator recovery-key") || strings.Contains(err.Error(), "something else") {
 		t.Errorf("found %v", err)
 	}
 }

@@ -28,7 +28,14 @@ func TestRedactJSON(t *testing.T) {
 
 // An alarm's URL appears in its object, and in the error that ends a drill.
 func FuzzNothingAfterTheHostOfAURLRemains(f *testing.F) {
-	for _, middle := range []string{"/hook/", `/query?q=up{job="web"}&token=`, "?user=ann@example.org&token=", "/alerts?name=high load&token=", `/a?b=\"`, "/?id=spiffe://a/"} {
+	for _, middle := range []string{
+		"/hook/",
+		`/query?q=up{job="web"}&token=`,
+		"?user=ann@example.org&token=",
+		"/alerts?name=high load&token=",
+		`/a?b=\"`,
+		"/?id=spiffe://a/",
+	} {
 		f.Add(middle)
 	}
 	f.Fuzz(func(t *testing.T, middle string) {

@@ -13,9 +13,13 @@ func TestEndpointInAnotherNetworkIsShownWithItsLanes(t *testing.T) {
 		lanes    []string
 		want     string
 	}{
-		{&pb.ResolvedLocality{}, nil, "10.0.0.1"},
-		{remote, nil, "10.0.0.1 in gcp"},
-		{remote, []string{"10.9.0.1:10240", "10.9.0.2:10240", "10.9.0.3:10240"}, "10.0.0.1 in gcp, via 10.9.0.1:10240 10.9.0.2:10240 and 1 more"},
+		{locality: &pb.ResolvedLocality{}, want: "10.0.0.1"},
+		{locality: remote, want: "10.0.0.1 in gcp"},
+		{
+			locality: remote,
+			lanes:    []string{"10.9.0.1:10240", "10.9.0.2:10240", "10.9.0.3:10240"},
+			want:     "10.0.0.1 in gcp, via 10.9.0.1:10240 10.9.0.2:10240 and 1 more",
+		},
 	} {
 		if got := reachedAt(&pb.ResolvedEndpoint{Address: "10.0.0.1", Lanes: &pb.ResolvedLanes{Addresses: tt.lanes}}, tt.locality); got != tt.want {
 			t.Errorf("got %q, want %q", got, tt.want)

@@ -12,9 +12,18 @@ func TestTopReportsMissingData(t *testing.T) {
 	var out strings.Builder
 	p := output.NewPrinter(&out)
 	topView{by: []string{"region", "caller"}}.show(p, &loadpb.TopResponse{
-		Region: "west", Omitted: 3, Gaps: []*loadpb.Gap{{Region: "west", Replica: "b", Reason: "does not answer"}, {Region: "south", Reason: "is old"}},
+		Region: "west", Omitted: 3, Gaps: []*loadpb.Gap{
+			{Region: "west", Replica: "b", Reason: "does not answer"},
+			{Region: "south", Reason: "is old"},
+		},
 		Rows: []*loadpb.TopRow{
-			{Key: &loadpb.Key{Caller: "spiffe://x/ns/shop/sa/web", Region: "west"}, RequestsPerSecond: 20, ErrorsPerSecond: 1, ErrorPercent: 5, LatencySeconds: new(0.012)},
+			{
+				Key:               &loadpb.Key{Caller: "spiffe://x/ns/shop/sa/web", Region: "west"},
+				RequestsPerSecond: 20,
+				ErrorsPerSecond:   1,
+				ErrorPercent:      5,
+				LatencySeconds:    new(0.012),
+			},
 			{Key: &loadpb.Key{Region: "east"}, RequestsPerSecond: 2.5},
 		},
 	})
