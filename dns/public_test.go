@@ -214,7 +214,12 @@ func TestPublicZoneHasOtherRecords(t *testing.T) {
 func TestPublicAnswersFollowAScopedEvacuation(t *testing.T) {
 	f, s := newPublicFixture(t)
 	scope := catalog.Scope{Region: "us-west", Cluster: "us-west-1"}
-	spec, _ := json.Marshal(catalog.ScopedEvacuation{Scope: scope, Target: 1_000_000, Started: epoch, Shape: catalog.Shape{Hold: catalog.Duration(time.Hour)}})
+	spec, _ := json.Marshal(catalog.ScopedEvacuation{
+		Scope:   scope,
+		Target:  1_000_000,
+		Started: epoch,
+		Shape:   catalog.Shape{Hold: catalog.Duration(time.Hour)},
+	})
 	f.upsert("us-west", object(catalog.KindScopedEvacuation, scope.Key(catalog.KindScopedEvacuation).Name, string(spec)))
 	s.apply(catalog.Changes{All: true}, epoch)
 	publicCase("www.", unknownClient, "203.0.113.101").run(t, s)

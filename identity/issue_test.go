@@ -180,14 +180,14 @@ func TestSealingIsBounded(t *testing.T) {
 	k := must(NewSealKey())(t)
 	large := must(encrypt(make([]byte, maxSecret+1), []age.Recipient{must(parseRecipient(k.Recipient()))(t)}))(t)
 	for name, err := range map[string]error{
-		"a large secret":      second(Seal(make([]byte, maxSecret+1), k.Recipient())),
-		"nobody":              second(Seal(nil)),
-		"a bad recipient":     second(Seal(nil, "age1x")),
-		"a large blob":        second(Unseal(make([]byte, maxSealed+1), k)),
-		"a large secret out":  second(Unseal(large, k)),
-		"a mistyped key":      second(ParseSealKey(k.Secret()[:40])),
-		"an endless key":      second(ParseSealKey(strings.Repeat("A", 2000))),
-		"a recipient for key": second(ParseSealKey(k.Recipient())),
+		"a large secret":      errorOf(Seal(make([]byte, maxSecret+1), k.Recipient())),
+		"nobody":              errorOf(Seal(nil)),
+		"a bad recipient":     errorOf(Seal(nil, "age1x")),
+		"a large blob":        errorOf(Unseal(make([]byte, maxSealed+1), k)),
+		"a large secret out":  errorOf(Unseal(large, k)),
+		"a mistyped key":      errorOf(ParseSealKey(k.Secret()[:40])),
+		"an endless key":      errorOf(ParseSealKey(strings.Repeat("A", 2000))),
+		"a recipient for key": errorOf(ParseSealKey(k.Recipient())),
 	} {
 		if err == nil {
 			t.Errorf("%s: accepted", name)
@@ -196,7 +196,7 @@ func TestSealingIsBounded(t *testing.T) {
 	must(Unseal(must(Seal(make([]byte, maxSecret), k.Recipient()))(t), k))(t)
 }
 
-func second[T any](_ T, err error) error { return err }
+func errorOf[T any](_ T, err error) error { return err }
 
 func TestUnsealProofRequiresTheKey(t *testing.T) {
 	w := newWorld(t, start)
@@ -210,7 +210,7 @@ func TestUnsealProofRequiresTheKey(t *testing.T) {
 		"another purpose":      CheckProof(nonce, undomained, w.west.Certificate),
 		"no proof":             CheckProof(nonce, nil, w.west.Certificate),
 		"a short nonce":        CheckProof(nonce[:4], proof, w.west.Certificate),
-		"a long nonce":         second(ProveUnseal(make([]byte, 300), w.west.Signer())),
+		"a long nonce":         errorOf(ProveUnseal(make([]byte, 300), w.west.Signer())),
 	} {
 		if err == nil {
 			t.Errorf("%s: accepted", name)

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/client-go/tools/cache"
@@ -57,22 +57,24 @@ func connect(t *testing.T, s *server, ask ...func(*Cluster)) *monitorFixture {
 	return l
 }
 
-// until waits until the informer holds exactly these slices, "NAME ADDRESS...".
-func (l *monitorFixture) until(want ...string) {
+// addresses holds the endpoint addresses of each EndpointSlice, by name.
+type addresses map[string][]string
+
+// awaitSlices waits until the informer holds exactly these slices.
+func (l *monitorFixture) awaitSlices(want addresses) {
 	l.t.Helper()
 	await.Until(l.t, 30*time.Second, "the informer", func() error {
-		var got []string
+		got := addresses{}
 		for _, object := range l.slices.GetStore().List() {
 			s := object.(*discoveryv1.EndpointSlice)
-			line := s.Name
+			var list []string
 			for _, e := range s.Endpoints {
-				line += " " + e.Addresses[0]
+				list = append(list, e.Addresses[0])
 			}
-			got = append(got, line)
+			got[s.Name] = list
 		}
-		slices.Sort(got)
-		if !slices.Equal(got, want) {
-			return fmt.Errorf("the informer holds %q, expected %q", got, want)
+		if diff := cmp.Diff(want, got); diff != "" {
+			return fmt.Errorf("slices (-want +got):\n%s", diff)
 		}
 		return nil
 	})
@@ -112,17 +114,17 @@ func TestMonitorReportsOutageAndKeepsCaches(t *testing.T) {
 	s := newServer(t)
 	s.put("a", "10.0.0.1")
 	l := connect(t, s)
-	l.until("a 10.0.0.1")
+	l.awaitSlices(addresses{"a": {"10.0.0.1"}})
 	start := time.Now()
 	s.stop()
-	l.untilState("that it is away", func(since time.Time, err error) bool {
+	l.untilState("the outage", func(since time.Time, err error) bool {
 		return err != nil && strings.Contains(err.Error(), s.addr) && !since.Before(start)
 	})
-	l.until("a 10.0.0.1")
+	l.awaitSlices(addresses{"a": {"10.0.0.1"}})
 	s.put("b", "10.0.0.2")
 	s.start()
-	l.untilState("that it is back", healthy)
-	l.until("a 10.0.0.1", "b 10.0.0.2") // the informer may apply the list a moment after the state has changed
+	l.untilState("a healthy connection", healthy)
+	l.awaitSlices(addresses{"a": {"10.0.0.1"}, "b": {"10.0.0.2"}}) // the informer may apply the list a moment after the state has changed
 	reg := prometheus.NewRegistry()
 	if err := l.Register(reg); err != nil {
 		t.Fatal(err)
@@ -141,11 +143,11 @@ func TestInformersRecoverQuicklyAfterFailures(t *testing.T) {
 	s.broken = 8
 	start := time.Now()
 	l := connect(t, s)
-	l.until("a 10.0.0.1")
+	l.awaitSlices(addresses{"a": {"10.0.0.1"}})
 	if took := time.Since(start); took > 10*time.Second {
 		t.Errorf("it was read after %v", took)
 	}
-	l.untilState("that it is there", healthy)
+	l.untilState("a healthy connection", healthy)
 }
 
 // A watch from a future resource version delivers nothing, so only a relist reveals the restored state.
@@ -163,7 +165,7 @@ func TestInformersRelistAfterServerRestore(t *testing.T) {
 			for i := range 5 {
 				s.put("b", fmt.Sprint("10.0.0.", i+2))
 			}
-			l.until("a 10.0.0.1", "b 10.0.0.6")
+			l.awaitSlices(addresses{"a": {"10.0.0.1"}, "b": {"10.0.0.6"}})
 			for l.seen.Load() < s.now() { // the monitor must see the newer version first
 				time.Sleep(10 * time.Millisecond)
 			}
@@ -174,10 +176,10 @@ func TestInformersRelistAfterServerRestore(t *testing.T) {
 			if stops {
 				s.start()
 			}
-			l.until("a 10.0.0.1")
+			l.awaitSlices(addresses{"a": {"10.0.0.1"}})
 			s.put("c", "10.0.0.9")
-			l.until("a 10.0.0.1", "c 10.0.0.9")
-			l.untilState("that all is well", healthy)
+			l.awaitSlices(addresses{"a": {"10.0.0.1"}, "c": {"10.0.0.9"}})
+			l.untilState("a healthy connection", healthy)
 		})
 	}
 }
@@ -193,7 +195,7 @@ func TestInformersPickUpKindInstalledLater(t *testing.T) {
 	s.absent = true
 	s.put("a", "10.0.0.1")
 	l := connect(t, s)
-	l.until("a 10.0.0.1") // so that this kind was listed once
+	l.awaitSlices(addresses{"a": {"10.0.0.1"}}) // so that this kind was listed once
 	for start := time.Now(); ; time.Sleep(5 * time.Millisecond) {
 		if _, err := l.Lacking("serviceexports"); err != nil && strings.Contains(err.Error(), "does not serve serviceexports; install the CRDs") {
 			break
@@ -208,7 +210,7 @@ func TestInformersPickUpKindInstalledLater(t *testing.T) {
 	s.mu.Lock()
 	s.absent = false
 	s.mu.Unlock()
-	l.untilState("that all is well", healthy)
+	l.untilState("a healthy connection", healthy)
 	exports := l.MCSInformers.Multicluster().V1beta1().ServiceExports().Informer()
 	for !exports.HasSynced() {
 		time.Sleep(10 * time.Millisecond)
@@ -223,7 +225,7 @@ func TestMonitorToleratesForbiddenOptionalKinds(t *testing.T) {
 	s.forbidden = custom + "serviceimports"
 	l := connect(t, s)
 	s.put("a", "10.0.0.1")
-	l.until("a 10.0.0.1")
+	l.awaitSlices(addresses{"a": {"10.0.0.1"}})
 	await.True(t, 30*time.Second, "the informer to be refused", func() bool {
 		l.monitor.listWatch.mu.Lock()
 		defer l.monitor.listWatch.mu.Unlock()
@@ -231,7 +233,7 @@ func TestMonitorToleratesForbiddenOptionalKinds(t *testing.T) {
 		return line != nil && line.fault != nil && line.fault.forbidden
 	})
 	l.awaitProcessed()
-	l.untilState("that all is well", healthy)
+	l.untilState("a healthy connection", healthy)
 	for kind, c := range map[string]struct {
 		fault   fault
 		read    bool
@@ -269,9 +271,9 @@ func TestMonitorToleratesMissingFederatorCRDs(t *testing.T) {
 		t.Errorf("expected the remedy, found %v", err)
 	}
 	s.put("a", "10.0.0.1")
-	l.until("a 10.0.0.1")
+	l.awaitSlices(addresses{"a": {"10.0.0.1"}})
 	l.awaitProcessed()
-	l.untilState("that all else is well", healthy)
+	l.untilState("a healthy connection", healthy)
 	s.mu.Lock()
 	s.own = true
 	s.mu.Unlock()
@@ -284,6 +286,10 @@ func TestMonitorToleratesMissingFederatorCRDs(t *testing.T) {
 }
 
 func TestOutageState(t *testing.T) {
+	type report struct {
+		Since time.Time
+		Error string
+	}
 	at := func(seconds int) time.Time { return time.Unix(1000, 0).Add(time.Duration(seconds) * time.Second) }
 	away := errors.New("away")
 	transport := func(seconds int) *fault {
@@ -297,7 +303,7 @@ func TestOutageState(t *testing.T) {
 		fault    *fault
 		relisted bool
 		relist   bool
-		message  string
+		want     report
 	}
 	for name, steps := range map[string][]step{
 		"healthy": {{at: 0, version: 5, relisted: true}, {at: 2, version: 6, relisted: true}},
@@ -305,28 +311,28 @@ func TestOutageState(t *testing.T) {
 			{at: 0, version: 5, relisted: true}, {at: 1, fault: transport(1), relisted: true},
 			{at: 2, version: 6, relist: true}, {at: 3, version: 7, relisted: true}},
 		"an outage": {
-			{at: 0, version: 5, relisted: true}, {at: 2, check: away, relisted: true}, {at: 5, check: away, relisted: true, message: "1002 away"},
-			{at: 6, version: 9, relist: true, message: "1002 anew"}, {at: 7, version: 9, relisted: true}},
+			{at: 0, version: 5, relisted: true}, {at: 2, check: away, relisted: true}, {at: 5, check: away, relisted: true, want: report{Since: at(2), Error: "away"}},
+			{at: 6, version: 9, relist: true, want: report{Since: at(2), Error: errRelisting.Error()}}, {at: 7, version: 9, relisted: true}},
 		"probes succeed, but the informers cannot connect": {
 			{at: 0, version: 5, fault: transport(0), relisted: true},
-			{at: 4, version: 5, fault: transport(0), relisted: true, message: "1000 refused"}},
+			{at: 4, version: 5, fault: transport(0), relisted: true, want: report{Since: at(0), Error: "refused"}}},
 		"a second outage during the relist": {
-			{at: 0, check: away}, {at: 4, check: away, message: "1000 away"}, {at: 5, version: 1, relist: true, message: "1000 anew"},
-			{at: 6, check: away, message: "1000 away"}, {at: 7, version: 1, relist: true, message: "1000 anew"}, {at: 8, version: 1, relisted: true}},
+			{at: 0, check: away}, {at: 4, check: away, want: report{Since: at(0), Error: "away"}}, {at: 5, version: 1, relist: true, want: report{Since: at(0), Error: errRelisting.Error()}},
+			{at: 6, check: away, want: report{Since: at(0), Error: "away"}}, {at: 7, version: 1, relist: true, want: report{Since: at(0), Error: errRelisting.Error()}}, {at: 8, version: 1, relisted: true}},
 		"one check that took too long": {
 			{at: 0, version: 5, relisted: true},
 			{at: 2, check: away, relisted: true},
 			{at: 4, version: 6, relisted: true},
 		},
 		"a store that went back": {
-			{at: 0, version: 9, relisted: true}, {at: 2, version: 3, relist: true}, {at: 6, version: 4, message: "1002 anew"},
+			{at: 0, version: 9, relisted: true}, {at: 2, version: 3, relist: true}, {at: 6, version: 4, want: report{Since: at(2), Error: errRelisting.Error()}},
 			{at: 7, version: 4, relisted: true},
 			{at: 8, version: 5, relisted: true}},
-		"a kind that is absent": {{at: 0, version: 5, fault: absent, relisted: true, message: "1000 absent"}, {at: 2, version: 5, relisted: true}},
+		"a kind that is absent": {{at: 0, version: 5, fault: absent, relisted: true, want: report{Since: at(0), Error: "absent"}}, {at: 2, version: 5, relisted: true}},
 		"absent after an outage": {
-			{at: 0, check: away, fault: absent}, {at: 4, check: away, fault: absent, message: "1000 away"},
-			{at: 5, version: 3, fault: absent, relist: true, message: "1000 anew"},
-			{at: 6, version: 3, fault: absent, relisted: true, message: "1000 absent"}},
+			{at: 0, check: away, fault: absent}, {at: 4, check: away, fault: absent, want: report{Since: at(0), Error: "away"}},
+			{at: 5, version: 3, fault: absent, relist: true, want: report{Since: at(0), Error: errRelisting.Error()}},
+			{at: 6, version: 3, fault: absent, relisted: true, want: report{Since: at(0), Error: "absent"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var o outage
@@ -334,16 +340,15 @@ func TestOutageState(t *testing.T) {
 				o.checked(at(s.at), s.version, s.check)
 				relist := o.shouldRelist(s.fault)
 				since, err := o.state(at(s.at), s.fault, s.relisted && !relist)
-				message := ""
+				var got report
 				if err != nil {
-					text := err.Error()
-					if err == errRelisting {
-						text = "anew"
-					}
-					message = fmt.Sprint(since.Unix(), " ", text)
+					got = report{Since: since, Error: err.Error()}
 				}
-				if relist != s.relist || message != s.message {
-					t.Fatalf("step %d: relist %v, error %q; expected %v, %q", i, relist, message, s.relist, s.message)
+				if relist != s.relist {
+					t.Fatalf("step %d: relist is %v, want %v", i, relist, s.relist)
+				}
+				if diff := cmp.Diff(s.want, got); diff != "" {
+					t.Fatalf("step %d (-want +got):\n%s", i, diff)
 				}
 			}
 		})

@@ -41,8 +41,8 @@ const (
 // While only the cluster's own objects cause writes, a service gets a few passes, separated by
 // growing pauses. A new intent grants more passes immediately.
 type writeThrottle struct {
-	mu sync.Mutex
-	of map[catalog.ServiceName]*writeHistory
+	mu        sync.Mutex
+	histories map[catalog.ServiceName]*writeHistory
 }
 
 // writeHistory is the recent write history of one service.
@@ -127,10 +127,10 @@ func (k *writeThrottle) wrote(name catalog.ServiceName, p *Plan, made int, now t
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	c := k.of[name]
+	c := k.histories[name]
 	if c == nil {
 		c = &writeHistory{intent: p.intent, renewed: now, passesLeft: initialPasses, seen: now}
-		k.of[name] = c
+		k.histories[name] = c
 	}
 	c.written = add(c.written, name, p.Writes[:made])
 	if c.part += made; c.part >= len(p.Writes) {
@@ -144,7 +144,7 @@ func (k *writeThrottle) wrote(name catalog.ServiceName, p *Plan, made int, now t
 func (k *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (due time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	c := k.of[name]
+	c := k.histories[name]
 	if c == nil {
 		return time.Time{}
 	}
@@ -154,7 +154,7 @@ func (k *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 	case c.idle.IsZero():
 		c.idle = now
 	case now.Sub(c.idle) >= quietPeriod:
-		delete(k.of, name)
+		delete(k.histories, name)
 		return time.Time{}
 	case len(p.Writes) > 0:
 		c.idle = time.Time{}
@@ -219,7 +219,7 @@ func affectsTraffic(writes []Write) bool {
 func (k *writeThrottle) prune(now time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	maps.DeleteFunc(k.of, func(_ catalog.ServiceName, c *writeHistory) bool { return now.Sub(c.seen) > 2*resync })
+	maps.DeleteFunc(k.histories, func(_ catalog.ServiceName, c *writeHistory) bool { return now.Sub(c.seen) > 2*resync })
 }
 
 // add appends the kind and name of each written object to a list.

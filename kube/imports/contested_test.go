@@ -246,7 +246,7 @@ func TestCatalogChangesAreNotContested(t *testing.T) {
 				for i := range 4 * initialPasses {
 					step(t, s, w, i%2 == 1)
 					advance(gonePause + time.Second)
-					for name, c := range r.leading.Load().throttle.of {
+					for name, c := range r.leading.Load().throttle.histories {
 						if c.pauses > 0 {
 							t.Fatalf("step %d: %s: %d passes did not settle it", i, name, initialPasses)
 						}
@@ -271,7 +271,7 @@ type throttleFixture struct {
 
 func newThrottleFixture(t testing.TB, v Verb) *throttleFixture {
 	return &throttleFixture{
-		TB: t, writeThrottle: writeThrottle{of: map[catalog.ServiceName]*writeHistory{}}, now: start, verb: v,
+		TB: t, writeThrottle: writeThrottle{histories: map[catalog.ServiceName]*writeHistory{}}, now: start, verb: v,
 		intent: intent{service: &catalog.Service{}, conditions: &catalog.Conditions{}},
 	}
 }
@@ -350,17 +350,17 @@ func TestThrottleForgetsResolvedConflict(t *testing.T) {
 	}
 	o.quiet()
 	o.now = o.now.Add(quietPeriod)
-	if due, contested := o.quiet(); len(contested) != 0 || !due.IsZero() || len(o.of) != 0 {
-		t.Errorf("calm: contested %v, looked at again at %v, %d services remembered", contested, due, len(o.of))
+	if due, contested := o.quiet(); len(contested) != 0 || !due.IsZero() || len(o.histories) != 0 {
+		t.Errorf("calm: contested %v, looked at again at %v, %d services remembered", contested, due, len(o.histories))
 	}
 	if passes, pause := o.passUntilHeld(0); passes != initialPasses || pause != firstPause {
 		t.Errorf("after calm: %d passes and a pause of %v", passes, pause)
 	}
 	o.prune(o.now.Add(2 * resync))
-	if len(o.of) != 1 {
+	if len(o.histories) != 1 {
 		t.Error("a recently planned service was pruned")
 	}
-	if o.prune(o.now.Add(2*resync + 1)); len(o.of) != 0 {
+	if o.prune(o.now.Add(2*resync + 1)); len(o.histories) != 0 {
 		t.Error("a service that is no longer planned was not pruned")
 	}
 }
@@ -411,7 +411,7 @@ func TestStepsOfADrillAreNotContested(t *testing.T) {
 			written += btoi(!held)
 			o.now = o.now.Add(apart)
 		}
-		if c := o.of[checkout]; c.pauses != 0 || written < 10*extraPasses {
+		if c := o.histories[checkout]; c.pauses != 0 || written < 10*extraPasses {
 			t.Errorf("steps every %v: %d pauses, %d of 400 written", apart, c.pauses, written)
 		}
 	}
@@ -432,20 +432,20 @@ func TestThrottlePausesDoNotGrowWithNewIntents(t *testing.T) {
 		o.pass()
 		o.now = o.now.Add(quietPeriod - 1)
 	}
-	if c := o.of[checkout]; c.pauses != 0 {
+	if c := o.histories[checkout]; c.pauses != 0 {
 		t.Errorf("after twenty minutes of flips only: still contested, %+v", c)
 	}
 }
 
 func TestThrottleCountsInterruptedPasses(t *testing.T) {
-	k := writeThrottle{of: map[catalog.ServiceName]*writeHistory{}}
+	k := writeThrottle{histories: map[catalog.ServiceName]*writeHistory{}}
 	p := Plan{Writes: slices.Repeat([]Write{{Object: &corev1.Service{}}}, 4)}
 	for range initialPasses {
 		for _, made := range []int{1, 0, 1, 2} {
 			k.wrote(checkout, &p, made, start)
 		}
 	}
-	if left := k.of[checkout].passesLeft; left != 0 {
+	if left := k.histories[checkout].passesLeft; left != 0 {
 		t.Errorf("%d passes are left", left)
 	}
 }

@@ -41,7 +41,7 @@ func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
 		"nothing known": {exported: []catalog.Backend{backend("east-1@us-east/a ")}, want: []corev1.IPFamily{"IPv4", "IPv6"}},
 	} {
 		s := newStore(t, tt.exported...)
-		s.dual = true
+		s.dualStack = true
 		s.settle(t)
 		if i := s.in.Facts.Import; !slices.Equal(i.Spec.IPFamilies, tt.want) || len(i.Spec.IPs) != len(tt.want) {
 			t.Errorf("%s: expected %v, found %v, %v", name, tt.want, i.Spec.IPFamilies, i.Spec.IPs)
@@ -51,7 +51,7 @@ func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
 
 func TestImportIPsFollowExportedFamilies(t *testing.T) {
 	s := newStore(t, backend("east-1@us-east/a h"))
-	s.dual = true
+	s.dualStack = true
 	s.settle(t)
 	was := s.in.Facts.Import.Spec.IPs
 	s.exported(t, backend("east-1@us-east/a h"), withIPv6Addresses(backend("west-2@us-west/a h")))
@@ -90,7 +90,7 @@ func TestImportDropsRemovedFamilies(t *testing.T) {
 		"headless, of both":        {headless(withProperties(backend("east-1@us-east/a h"), both)), []corev1.IPFamily{"IPv4", "IPv6"}, 0},
 	} {
 		s := newStore(t, withProperties(backend("east-1@us-east/a h"), both))
-		s.dual = true
+		s.dualStack = true
 		s.settle(t)
 		if found := s.in.Facts.Import.Spec.IPs; len(found) != 2 {
 			t.Fatalf("expected two IPs at first, found %v", found)

@@ -102,10 +102,10 @@ type store struct {
 	version int
 	ip      int
 	writes  int
-	// prunes simulates an older CRD, which drops the traffic fields and status.endpointSliceObjects.
-	prunes bool
-	// dual is true if the cluster also supports IPv6.
-	dual bool
+	// oldCRD simulates an older CRD, which drops the traffic fields and status.endpointSliceObjects.
+	oldCRD bool
+	// dualStack is true if the cluster also supports IPv6.
+	dualStack bool
 }
 
 // newStore returns a store for cluster west-1 in us-west, where the namespace exists.
@@ -178,7 +178,7 @@ func (s *store) apply(t testing.TB, w Write) {
 			return
 		}
 		put(t, w, f.Import, o, version)
-		if s.prunes {
+		if s.oldCRD {
 			o.Spec.InternalTrafficPolicy, o.Spec.TrafficDistribution, o.Status.EndpointSliceObjects = nil, nil, ""
 		}
 		if w.Verb != UpdateStatus {
@@ -190,7 +190,7 @@ func (s *store) apply(t testing.TB, w Write) {
 			f.Service = nil
 			return
 		}
-		if !s.dual && w.Verb == Create && len(o.Spec.ClusterIPs) == 0 && slices.Contains(o.Spec.IPFamilies, corev1.IPv6Protocol) {
+		if !s.dualStack && w.Verb == Create && len(o.Spec.ClusterIPs) == 0 && slices.Contains(o.Spec.IPFamilies, corev1.IPv6Protocol) {
 			f.NoFamily = true // the writer learns this from the rejection
 			return
 		}
@@ -225,7 +225,7 @@ func (s *store) allocate(o *corev1.Service) {
 	if len(o.Spec.IPFamilies) == 0 {
 		o.Spec.IPFamilies = []corev1.IPFamily{corev1.IPv4Protocol}
 	}
-	if s.dual && len(o.Spec.IPFamilies) == 1 && *o.Spec.IPFamilyPolicy == corev1.IPFamilyPolicyPreferDualStack {
+	if s.dualStack && len(o.Spec.IPFamilies) == 1 && *o.Spec.IPFamilyPolicy == corev1.IPFamilyPolicyPreferDualStack {
 		other := corev1.IPv6Protocol
 		if o.Spec.IPFamilies[0] == other {
 			other = corev1.IPv4Protocol

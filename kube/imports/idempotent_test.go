@@ -51,7 +51,7 @@ func TestPlanIsIdempotent(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newStore(t)
 		s.in.Zones = map[string]int{"a": 2, "b": 2}
-		s.prunes = rapid.Bool().Draw(rt, "prunes")
+		s.oldCRD = rapid.Bool().Draw(rt, "prunes")
 		for step := range rapid.IntRange(1, 5).Draw(rt, "steps") {
 			s.in.Knowledge = knowledgeAt(uint64(step + 1))
 			backends := drawBackends(rt)

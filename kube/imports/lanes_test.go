@@ -221,7 +221,7 @@ func TestFamilyOfALaneIsThatOfTheGateway(t *testing.T) {
 		remote.Set.Endpoints[i].Address = ipv6Address(i)
 	}
 	n := newNetworked(t, remote)
-	n.dual = true
+	n.dualStack = true
 	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 2})
 	if ips := n.in.Facts.Import.Spec.IPs; len(ips) != 1 || !netip.MustParseAddr(ips[0]).Is4() {
 		t.Errorf("expected only an IPv4 clusterset IP, found %v", ips)

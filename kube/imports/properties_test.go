@@ -109,7 +109,7 @@ func TestImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
 	near := catalog.Properties{NodeLocal: true, TrafficDistribution: "PreferClose", Labels: map[string]string{"team": "checkout"}}
 	for name, p := range map[string]catalog.Properties{"default": {}, "policies": near} {
 		s := newStore(t, withProperties(backend("west-1@us-west/a h"), p))
-		s.prunes = true
+		s.oldCRD = true
 		s.settle(t) // fails if there is always more to write
 		if p := Make(s.in); len(p.Writes) != 0 {
 			t.Errorf("%s: expected nothing to write, found %s", name, describeWrites(p.Writes))
@@ -120,9 +120,9 @@ func TestImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
 	}
 
 	s := newStore(t, withProperties(backend("west-1@us-west/a h"), near))
-	s.prunes = true
+	s.oldCRD = true
 	s.settle(t)
-	s.prunes = false // after a CRD upgrade, the next write keeps the fields
+	s.oldCRD = false // after a CRD upgrade, the next write keeps the fields
 	s.exported(t, older(withProperties(backend("west-1@us-west/a hh"), near)), backend("east-1@us-east/a h"))
 	s.settle(t)
 	i := s.in.Facts.Import

@@ -37,7 +37,7 @@ func newTerm(c *catalog.Catalog) *term {
 	return &term{
 		follower: follow.New(c, locality.Equivalent),
 		queue:    newQueue(), planners: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
-		throttle: writeThrottle{of: map[catalog.ServiceName]*writeHistory{}}, gone: map[catalog.ServiceName]time.Time{},
+		throttle: writeThrottle{histories: map[catalog.ServiceName]*writeHistory{}}, gone: map[catalog.ServiceName]time.Time{},
 	}
 }
 

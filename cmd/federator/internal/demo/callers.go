@@ -23,7 +23,7 @@ import (
 const (
 	callTarget = "xds:///checkout.shop"
 	callPause  = 50 * time.Millisecond
-	// recentCalls is how many calls show where a client's go now.
+	// recentCalls is the number of calls from which a client's current destination is reported.
 	recentCalls = 40
 )
 
@@ -34,7 +34,7 @@ type caller struct {
 	conn   *grpc.ClientConn
 
 	mu     sync.Mutex
-	recent []string // the regions that answered, the last one last
+	recent []string // the regions that answered the recent calls, oldest first
 	tally  tally
 }
 
@@ -56,7 +56,7 @@ func (l *Lab) startCallers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// GRPC_XDS_BOOTSTRAP names one bootstrap for a process, and this one plays three regions.
+		// GRPC_XDS_BOOTSTRAP names one bootstrap for a process, and this process simulates three regions.
 		resolver, err := inprocess.Resolver(bootstrap)
 		if err != nil {
 			return err
@@ -72,7 +72,7 @@ func (l *Lab) startCallers(ctx context.Context) error {
 
 func (l *Lab) svid(region string) string { return filepath.Join(l.dir, region, "svid") }
 
-// certify has any replica of a region sign its client's certificate.
+// certify gets the certificate of a region's client from any of the region's replicas.
 func (l *Lab) certify(ctx context.Context, region string) (err error) {
 	for _, r := range l.in(region) {
 		if _, err = l.Federator(ctx, "svid", "issue", "shop/frontend", "--out", l.svid(region), "--socket", r.Socket); err == nil {
@@ -94,7 +94,7 @@ func (l *Lab) keepCalling(ctx context.Context) {
 		})
 		calling.Go(func() {
 			for wait.For(ctx, time.Hour) {
-				_ = l.certify(ctx, c.region) // the one before is good for a day
+				_ = l.certify(ctx, c.region) // the previous certificate is valid for a day
 			}
 		})
 	}
@@ -127,18 +127,18 @@ func (c *caller) note(region string) {
 	c.recent = append(c.recent[max(0, len(c.recent)-recentCalls+1):], region)
 }
 
-// look returns where the recent calls went, and how all went.
-func (c *caller) look() (where string, all tally) {
+// snapshot returns the destinations of the recent calls, and the totals of all calls.
+func (c *caller) snapshot() (where string, all tally) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return strings.Join(slices.Compact(slices.Sorted(slices.Values(c.recent))), " and "), c.tally
 }
 
-// showCalls says where the calls go, and again whenever that changes, until ctx ends.
+// showCalls prints where the calls go whenever that changes, until ctx ends.
 func (l *Lab) showCalls(ctx context.Context) {
 	for shown := map[*caller]string{}; wait.For(ctx, recentCalls*callPause); {
 		for _, c := range l.callers {
-			if where, all := c.look(); where != shown[c] {
+			if where, all := c.snapshot(); where != shown[c] {
 				shown[c] = where
 				outcome := "go to " + where
 				if strings.Contains(where, unanswered) {
@@ -150,15 +150,15 @@ func (l *Lab) showCalls(ctx context.Context) {
 	}
 }
 
-// callsGo waits until the recent calls of every client went where they must, and says where.
-func (s *Story) callsGo(ctx context.Context, what string, right func(from, to string) bool) error {
+// awaitCallDestinations waits until the recent calls of every client reach the expected regions, and prints those.
+func (s *Story) awaitCallDestinations(ctx context.Context, what string, right func(from, to string) bool) error {
 	ctx, cancel := within(ctx, healWithin)
 	defer cancel()
 	for _, c := range s.callers {
 		var where string
 		err := s.await(ctx, "the gRPC calls from "+c.region+" to "+what, func() error {
 			var all tally
-			if where, all = c.look(); !right(c.region, where) || strings.Contains(where, unanswered) {
+			if where, all = c.snapshot(); !right(c.region, where) || strings.Contains(where, unanswered) {
 				return errors.Join(fmt.Errorf("they go to %q", where), all.last)
 			}
 			return nil
@@ -174,13 +174,13 @@ func (s *Story) callsGo(ctx context.Context, what string, right func(from, to st
 // calls adds up the calls of all clients.
 func (s *Story) calls() (sum tally) {
 	for _, c := range s.callers {
-		_, all := c.look()
+		_, all := c.snapshot()
 		sum = tally{sum.calls + all.calls, sum.failed + all.failed, firstError(sum.last, all.last)}
 	}
 	return sum
 }
 
-// since is the measurement of the calls after an earlier tally, of which so many may have failed.
+// since returns the measurement of the calls after an earlier tally. It tolerates a given number of failures.
 func (t tally) since(earlier tally, what string, inFlight int) measurement {
 	calls, failed := t.calls-earlier.calls, t.failed-earlier.failed
 	f := measurement{what: what, note: fmt.Sprintf("%d of %d failed", failed, calls)}

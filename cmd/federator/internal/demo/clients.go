@@ -11,8 +11,7 @@ import (
 // clientPause is how long a demo client waits before it asks again.
 const clientPause = 100 * time.Millisecond
 
-// clients ask every replica for the demo services until ctx ends, as pods and machines
-// would: a drill is judged by what was answered meanwhile.
+// clients queries every replica for the demo services until ctx ends. A drill needs such queries for its report.
 func (l *Lab) clients(ctx context.Context) {
 	var asking sync.WaitGroup
 	for _, r := range l.Replicas {

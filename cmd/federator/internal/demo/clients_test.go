@@ -34,7 +34,10 @@ func TestDemoClientsAskForEveryServiceAllTheTime(t *testing.T) {
 		}
 		<-served
 	}()
-	l := &Lab{Plan: &Plan{Zone: Zone, Replicas: []*Replica{{Name: "us-west-0", DNS: server.PacketConn.LocalAddr().String()}}}, starter: child.NewStarter()}
+	l := &Lab{
+		Plan:    &Plan{Zone: Zone, Replicas: []*Replica{{Name: "us-west-0", DNS: server.PacketConn.LocalAddr().String()}}},
+		starter: child.NewStarter(),
+	}
 	defer l.starter.Close()
 	agent, err := l.begin("us-west-0", filepath.Join(t.TempDir(), "log"), exec.Command("sleep", "1000"))
 	if err != nil {
@@ -60,7 +63,7 @@ func TestDemoClientsAskForEveryServiceAllTheTime(t *testing.T) {
 	<-ended
 }
 
-func TestCommandsAreWrittenDownAndToldOnlyIfAskedFor(t *testing.T) {
+func TestCommandsAreRecordedAndPrintedOnlyIfVerbose(t *testing.T) {
 	for verbose, want := range map[bool]string{false: "", true: "$ federator status\n"} {
 		var out bytes.Buffer
 		l := &Lab{dir: t.TempDir(), out: &out, verbose: verbose}
@@ -68,12 +71,12 @@ func TestCommandsAreWrittenDownAndToldOnlyIfAskedFor(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b, err := os.ReadFile(filepath.Join(l.dir, "commands.txt")); err != nil || string(b) != "federator status\n" || out.String() != want {
-			t.Errorf("verbose %v: %v, the file has %q, %q was said", verbose, err, b, out.String())
+			t.Errorf("verbose %v: %v, the file has %q, %q was printed", verbose, err, b, out.String())
 		}
 	}
 }
 
-func TestACommandThatFailsIsToldWithoutItsToken(t *testing.T) {
+func TestCommandErrorOmitsToken(t *testing.T) {
 	fails, err := exec.LookPath("false")
 	if err != nil {
 		t.Skip("no program that fails")
@@ -82,6 +85,6 @@ func TestACommandThatFailsIsToldWithoutItsToken(t *testing.T) {
 	defer l.starter.Close()
 	_, err = l.run(t.Context(), "federator join $TOKEN", "join", "very-secret")
 	if err == nil || !strings.Contains(err.Error(), "federator join $TOKEN") || strings.Contains(err.Error(), "very-secret") {
-		t.Errorf("expected the command as people are told it, found %v", err)
+		t.Errorf("expected the command without its token, found %v", err)
 	}
 }

@@ -22,18 +22,18 @@ func (f *measurement) judge(waits cpuwait.Waits) {
 }
 
 // runStep runs one step. After an excused delay, it waits for the federation to recover.
-func (s *Story) runStep(ctx context.Context, tell func(context.Context) error, heal func(context.Context) bool) error {
+func (s *Story) runStep(ctx context.Context, run func(context.Context) error, heal func(context.Context) bool) error {
 	first := len(s.measurements)
-	if err := tell(ctx); err != nil {
+	if err := run(ctx); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(s.measurements[first:], func(f measurement) bool { return f.waited > 0 }) {
-		heal(ctx) // which records it if that fails
+		heal(ctx) // heal records its own failure
 	}
 	return firstError(ctx.Err(), failures(s.measurements[first:]))
 }
 
-// firstError returns the first that is not nil.
+// firstError returns the first error that is not nil.
 func firstError(errs ...error) error {
 	for _, err := range errs {
 		if err != nil {

@@ -18,35 +18,51 @@ import (
 
 const late = tooLate("30s have passed")
 
-func TestWhatIsLateIsAFaultUnlessSomebodyWaitedForACPUForAsLong(t *testing.T) {
+func TestMissedDeadlineFailsUnlessCPUStarvationExplainsIt(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
-		name   string
-		f      measurement
-		waited time.Duration
-		ok     bool
-		says   time.Duration
+		name       string
+		f          measurement
+		waited     time.Duration
+		ok         bool
+		wantWaited time.Duration
 	}{
-		{"in time", measurement{took: s, bound: 2 * s}, 9 * s, true, 0},
-		{"late", measurement{took: 3 * s, bound: 2 * s}, 0, false, 0},
-		{"late by more than was waited", measurement{took: 4 * s, bound: 2 * s}, s, false, 0},
-		{"late by no more than was waited", measurement{took: 3 * s, bound: 2 * s}, s, true, s},
-		{"a lookup without an answer", measurement{took: s, err: fmt.Errorf("1 of 12000 failed: %w", &net.DNSError{IsTimeout: true})}, 0, false, 0},
-		{"a lookup without an answer, and nobody had a CPU", measurement{took: s, err: late}, s, true, s},
-		{"an answer that is none", measurement{took: s, err: badAnswer("SERVFAIL")}, 9 * s, false, 0},
-		{"too late, and at last an answer that is none", measurement{took: 9 * s, bound: s, err: fmt.Errorf("%w; last: %w", late, badAnswer("SERVFAIL"))}, 9 * s, false, 0},
-		{"a drill that was refused", measurement{took: 9 * s, err: refusal("no majority")}, 9 * s, false, 0},
+		{name: "in time", f: measurement{took: s, bound: 2 * s}, waited: 9 * s, ok: true, wantWaited: 0},
+		{name: "late", f: measurement{took: 3 * s, bound: 2 * s}, waited: 0, wantWaited: 0},
+		{name: "late by more than was waited", f: measurement{took: 4 * s, bound: 2 * s}, waited: s, wantWaited: 0},
+		{name: "late by no more than was waited", f: measurement{took: 3 * s, bound: 2 * s}, waited: s, ok: true, wantWaited: s},
+		{
+			name:       "a lookup without an answer",
+			f:          measurement{took: s, err: fmt.Errorf("1 of 12000 failed: %w", &net.DNSError{IsTimeout: true})},
+			waited:     0,
+			wantWaited: 0,
+		},
+		{
+			name:       "a lookup without an answer, and nobody had a CPU",
+			f:          measurement{took: s, err: late},
+			waited:     s,
+			ok:         true,
+			wantWaited: s,
+		},
+		{name: "an answer that is none", f: measurement{took: s, err: badAnswer("SERVFAIL")}, waited: 9 * s, wantWaited: 0},
+		{
+			name:       "too late, and at last an answer that is none",
+			f:          measurement{took: 9 * s, bound: s, err: fmt.Errorf("%w; last: %w", late, badAnswer("SERVFAIL"))},
+			waited:     9 * s,
+			wantWaited: 0,
+		},
+		{name: "a drill that was refused", f: measurement{took: 9 * s, err: refusal("no majority")}, waited: 9 * s, wantWaited: 0},
 	} {
 		story := simulated(t)
 		story.waits = func(from, to time.Time, _ ...string) time.Duration { return min(tt.waited, to.Sub(from)) }
 		story.record(tt.f)
-		if f := story.measurements[0]; (failures(story.measurements) == nil) != tt.ok || f.waited != tt.says {
-			t.Errorf("%s: expected ok %t and %v, found %+v", tt.name, tt.ok, tt.says, f)
+		if f := story.measurements[0]; (failures(story.measurements) == nil) != tt.ok || f.waited != tt.wantWaited {
+			t.Errorf("%s: expected ok %t and %v, found %+v", tt.name, tt.ok, tt.wantWaited, f)
 		}
 	}
 }
 
-func TestTheNextChapterWaitsForWhatCouldNotBeJudged(t *testing.T) {
+func TestRunStepWaitsForRecoveryAfterExcusedDelay(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		f             measurement
@@ -54,20 +70,21 @@ func TestTheNextChapterWaitsForWhatCouldNotBeJudged(t *testing.T) {
 		awaitRecovery int
 		ok            bool
 	}{
-		{"in time", measurement{took: 1, bound: 2}, 1, 0, true},
-		{"not judged", measurement{took: 3, bound: 2}, 1, 1, true},
-		{"late", measurement{took: 3, bound: 2}, 0, 0, false},
+		{name: "in time", f: measurement{took: 1, bound: 2}, waited: 1, awaitRecovery: 0, ok: true},
+		{name: "not judged", f: measurement{took: 3, bound: 2}, waited: 1, awaitRecovery: 1, ok: true},
+		{name: "late", f: measurement{took: 3, bound: 2}, waited: 0, awaitRecovery: 0, ok: false},
 	} {
 		s, awaitRecovery := simulated(t), 0
 		s.waits = func(time.Time, time.Time, ...string) time.Duration { return tt.waited }
-		err := s.runStep(t.Context(), func(context.Context) error { s.record(tt.f); return nil }, func(context.Context) bool { awaitRecovery++; return true })
+		err := s.runStep(t.Context(), func(context.Context) error { s.record(tt.f); return nil },
+			func(context.Context) bool { awaitRecovery++; return true })
 		if (err == nil) != tt.ok || awaitRecovery != tt.awaitRecovery {
 			t.Errorf("%s: healed %d times, found %v", tt.name, awaitRecovery, err)
 		}
 	}
 }
 
-// nameserver answers with what a test says, or not at all if that is nil.
+// nameserver starts a DNS server whose responses the test provides. It does not respond if that is nil.
 func nameserver(t *testing.T, answer func(*dns.Msg) *dns.Msg) string {
 	t.Helper()
 	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
@@ -91,7 +108,7 @@ func nameserver(t *testing.T, answer func(*dns.Msg) *dns.Msg) string {
 	return socket.LocalAddr().String()
 }
 
-func TestALookupIsRepeatedUntilItIsAnsweredButNoBadAnswerIs(t *testing.T) {
+func TestResolveRetriesTimeoutsButNotBadAnswers(t *testing.T) {
 	s, asked := simulated(t), atomic.Int64{}
 	silentAtFirst := nameserver(t, func(question *dns.Msg) *dns.Msg {
 		if asked.Add(1) == 1 {
@@ -124,7 +141,7 @@ func TestALookupIsRepeatedUntilItIsAnsweredButNoBadAnswerIs(t *testing.T) {
 	}
 }
 
-func TestOneBadAnswerAmongManyLateOnesIsWhatCounts(t *testing.T) {
+func TestWorstPrefersBadAnswerToTimeouts(t *testing.T) {
 	s := simulated(t)
 	start := time.Now()
 	s.answer("catalog", all, late)
@@ -148,7 +165,7 @@ func TestOneBadAnswerAmongManyLateOnesIsWhatCounts(t *testing.T) {
 	}
 }
 
-// commandLine is a lab whose federator is a script.
+// commandLine returns a lab that runs a script in place of federator.
 func commandLine(t *testing.T, script string) *Story {
 	t.Helper()
 	s := simulated(t)
@@ -161,7 +178,7 @@ func commandLine(t *testing.T, script string) *Story {
 	return s
 }
 
-func TestADrillThatIsRefusedIsTriedAgainUnderAnotherNameAFewTimes(t *testing.T) {
+func TestRefusedDrillIsRetriedUnderAnotherName(t *testing.T) {
 	const (
 		passed  = `case "$2" in report) echo '{"verdict":"passed","outcome":"succeeded","begun":"2026-01-01T00:00:00Z"}';; esac`
 		refused = `case "$2" in report) echo '{"verdict":"open","outcome":"refused","detail":"no word from us-west"}';; esac`
@@ -175,12 +192,17 @@ func TestADrillThatIsRefusedIsTriedAgainUnderAnotherNameAFewTimes(t *testing.T) 
 		id, fails     string
 		awaitRecovery int
 	}{
-		{"granted", passed, "story-1", "", 0},
-		{"refused once", fmt.Sprintf(then, refused, passed), "story-2", "", 1},
-		{"unsafe once", fmt.Sprintf(then, unsafe+"\n"+passed, passed), "story-2", "", 1},
-		{"unsafe by its plan once", fmt.Sprintf(then, noPlan+"\n"+passed, passed), "story-2", "", 1},
-		{"always refused", refused, "", "it did not begin: refused: no word from us-west", maxRefusals},
-		{"broken", broken, "", "no such thing", 0},
+		{name: "granted", script: passed, id: "story-1", awaitRecovery: 0},
+		{name: "refused once", script: fmt.Sprintf(then, refused, passed), id: "story-2", awaitRecovery: 1},
+		{name: "unsafe once", script: fmt.Sprintf(then, unsafe+"\n"+passed, passed), id: "story-2", awaitRecovery: 1},
+		{name: "unsafe by its plan once", script: fmt.Sprintf(then, noPlan+"\n"+passed, passed), id: "story-2", awaitRecovery: 1},
+		{
+			name:          "always refused",
+			script:        refused,
+			fails:         "it did not begin: refused: no word from us-west",
+			awaitRecovery: maxRefusals,
+		},
+		{name: "broken", script: broken, fails: "no such thing", awaitRecovery: 0},
 	} {
 		s := commandLine(t, tc.script)
 		awaitRecovery := 0
@@ -203,11 +225,11 @@ func TestADrillThatIsRefusedIsTriedAgainUnderAnotherNameAFewTimes(t *testing.T) 
 	}
 }
 
-func TestADrillIsToldWhenNothingMoreIsToCome(t *testing.T) {
+func TestDrillReportIsFinal(t *testing.T) {
 	begun := time.Now()
 	for _, tc := range []struct {
 		d    drillReport
-		told bool
+		want bool
 	}{
 		{drillReport{Verdict: "open"}, false},
 		{drillReport{Verdict: "open", Begun: begun}, false},
@@ -216,13 +238,13 @@ func TestADrillIsToldWhenNothingMoreIsToCome(t *testing.T) {
 		{drillReport{Verdict: "passed", Outcome: "succeeded", Begun: begun}, true},
 		{drillReport{Verdict: "failed", Outcome: "aborted", Begun: begun}, true},
 	} {
-		if got := tc.d.told(); got != tc.told {
-			t.Errorf("%+v: told: %v", tc.d, got)
+		if got := tc.d.isFinal(); got != tc.want {
+			t.Errorf("%+v: isFinal() = %v", tc.d, got)
 		}
 	}
 }
 
-func TestADrillsReportIsAMatterOfTimeOnlyIfNoLookupFailed(t *testing.T) {
+func TestDrillReportIsOnlySlowIfNoLookupFailed(t *testing.T) {
 	report := func(failures, outcome string, lookups, failed, late uint64) *drillReport {
 		d := &drillReport{Verdict: failures, Outcome: outcome}
 		d.Totals.Lookups, d.Totals.Failed, d.Totals.Late = lookups, failed, late

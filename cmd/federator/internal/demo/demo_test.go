@@ -28,7 +28,7 @@ func testPlan() *Plan {
 	return NewPlan("/dir", ports)
 }
 
-func TestThePlanIsWhatTheManifestPromises(t *testing.T) {
+func TestPlanMatchesManifest(t *testing.T) {
 	p := testPlan()
 	if len(p.Replicas) != 9 || len(p.Endpoints) != 3*3+2*2+3*2+2*2+(3*2+1)+3*2*len(checkoutVersions()) {
 		t.Fatalf("%d replicas, %d endpoints", len(p.Replicas), len(p.Endpoints))
@@ -60,7 +60,7 @@ func TestThePlanIsWhatTheManifestPromises(t *testing.T) {
 	}
 }
 
-func TestTheServicesFilesAreValid(t *testing.T) {
+func TestServicesFilesAreValid(t *testing.T) {
 	p := testPlan()
 	for _, s := range sites() {
 		got, err := file.Parse([]byte(p.services(s)), s.cluster)
@@ -81,19 +81,19 @@ func TestTheServicesFilesAreValid(t *testing.T) {
 	}
 }
 
-// said is closed by the first that is written to it.
-type said struct {
+// signalingWriter is a writer that signals its first write.
+type signalingWriter struct {
 	once sync.Once
 	did  chan struct{}
 }
 
-func (s *said) Write(p []byte) (int, error) {
+func (s *signalingWriter) Write(p []byte) (int, error) {
 	s.once.Do(func() { close(s.did) })
 	return len(p), nil
 }
 
-// serveDemo serves an endpoint for as long as the test runs, and returns its address. A
-// port that is free may be somebody else's a moment later: then it takes another.
+// serveDemo serves an endpoint for as long as the test runs, and returns its address. It tries another port if a free one
+// was taken meanwhile.
 func serveDemo(t *testing.T, name string) string {
 	t.Helper()
 	for range 20 {
@@ -104,7 +104,7 @@ func serveDemo(t *testing.T, name string) string {
 		address := l.Addr().String()
 		_ = l.Close()
 		ctx, cancel := context.WithCancel(context.Background())
-		out, done := &said{did: make(chan struct{})}, make(chan error, 1)
+		out, done := &signalingWriter{did: make(chan struct{})}, make(chan error, 1)
 		go func() { done <- ServeDemo(ctx, []string{name + "=" + address}, out) }()
 		select {
 		case err := <-done:
@@ -127,7 +127,7 @@ func serveDemo(t *testing.T, name string) string {
 	return ""
 }
 
-func TestADemoEndpointTurnsItsHealth(t *testing.T) {
+func TestDemoEndpointTogglesItsHealth(t *testing.T) {
 	address := serveDemo(t, "shop/a@west/a")
 	client := &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	get := func(path string) (int, string) {
@@ -162,31 +162,31 @@ func TestADemoEndpointTurnsItsHealth(t *testing.T) {
 	expect("/healthz", 200)
 }
 
-func TestStopKillsWhatDoesNotEnd(t *testing.T) {
+func TestStopKillsProcessThatIgnoresSIGTERM(t *testing.T) {
 	l := &Lab{starter: child.NewStarter()}
 	defer l.starter.Close()
 	log := filepath.Join(t.TempDir(), "log")
-	meek, err := l.begin("meek", log, exec.Command("sleep", "1000"))
+	graceful, err := l.begin("graceful", log, exec.Command("sleep", "1000"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	deaf, err := l.begin("deaf", log, exec.Command("sh", "-c", "trap '' TERM; echo deaf; while :; do sleep 0.1; done"))
+	stubborn, err := l.begin("stubborn", log, exec.Command("sh", "-c", "trap '' TERM; echo stubborn; while :; do sleep 0.1; done"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for !strings.Contains(child.Tail(log, 1), "deaf") {
+	for !strings.Contains(child.Tail(log, 1), "stubborn") {
 		time.Sleep(5 * time.Millisecond)
 	}
-	stop([]*process{deaf, meek}, time.Second) // enough for who ends when asked
-	if meek.Running() || deaf.Running() {
+	stop([]*process{stubborn, graceful}, time.Second) // enough time for the process that obeys the signal
+	if graceful.Running() || stubborn.Running() {
 		t.Error("a process still runs")
 	}
-	if !strings.Contains(exitReason(meek), syscall.SIGTERM.String()) || !strings.Contains(exitReason(deaf), syscall.SIGKILL.String()) {
-		t.Errorf("meek ended by %s, deaf by %s", exitReason(meek), exitReason(deaf))
+	if !strings.Contains(exitReason(graceful), syscall.SIGTERM.String()) || !strings.Contains(exitReason(stubborn), syscall.SIGKILL.String()) {
+		t.Errorf("graceful ended by %s, stubborn by %s", exitReason(graceful), exitReason(stubborn))
 	}
 }
 
-func TestAFigureKnowsWhetherItIsGoodEnough(t *testing.T) {
+func TestMeasurementPassesOrFails(t *testing.T) {
 	for _, tc := range []struct {
 		f  measurement
 		ok bool

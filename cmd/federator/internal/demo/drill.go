@@ -12,26 +12,23 @@ import (
 	"time"
 )
 
-// The drill of the story: short, so that the story stays so.
+// The timings of the scenario's drill, which is kept short.
 const (
 	drillRamp      = 4 * time.Second
 	drillHold      = 10 * time.Second
 	drillReturn    = 4 * time.Second
 	drillObjective = 2 * time.Second
-	// drillStart is how long the vote, and the way of the start to every region,
-	// may take before the ramp begins.
+	// drillStart is how long the vote and its replication to every region may take before the ramp begins.
 	drillStart = 5 * time.Second
-	// maxRefusals is how often a drill may be refused: a region that seemed silent
-	// for a moment is reason enough.
+	// maxRefusals limits the retries of a refused drill. A region that is briefly unreachable is enough to cause a refusal.
 	maxRefusals = 3
-	// seemsLost is for how long a region has to be silent to seem lost, which aborts a drill.
+	// seemsLost is how long a region must be unreachable to count as lost, which aborts a drill.
 	seemsLost = 2 * time.Second
-	// reportWithin is how long the drill, its tail and the gathering of what was
-	// answered may take.
+	// reportWithin limits the time for the drill and for collecting the regions' samples.
 	reportWithin = 2 * time.Minute
 )
 
-// drillReport is what the story reads of a drill's report.
+// drillReport holds the fields of a drill's report that the scenario checks.
 type drillReport struct {
 	Verdict  string    `json:"verdict"`
 	Why      []string  `json:"why"`
@@ -45,7 +42,7 @@ type drillReport struct {
 	} `json:"totals"`
 
 	id    string
-	start time.Time // of the command
+	start time.Time // when the command was started
 }
 
 // refusal is why a drill did not begin.
@@ -81,7 +78,7 @@ func (s *Story) runDrillStep(ctx context.Context) error {
 	return s.keepReport(ctx, socket, report.id)
 }
 
-// drill runs one to its end, and begins another if it is refused.
+// drill runs a drill to its end, and retries if it is refused.
 func (s *Story) drill(ctx context.Context, socket string, heal func(context.Context) bool) (*drillReport, error) {
 	for refusals := 0; ; {
 		report, err := s.attempt(ctx, socket)
@@ -110,12 +107,12 @@ func (s *Story) attempt(ctx context.Context, socket string) (*drillReport, error
 		"--socket", socket); err != nil {
 		return nil, refusedAs(err)
 	}
-	report, err := s.reported(ctx, socket, id, (*drillReport).told)
+	report, err := s.reported(ctx, socket, id, (*drillReport).isFinal)
 	if err != nil || !report.Begun.IsZero() {
 		report.id, report.start = id, start
 		return report, err
 	}
-	for _, r := range s.Replicas { // whoever does not know that it is over refuses the next
+	for _, r := range s.Replicas { // a replica that has not seen the end would refuse the next drill
 		if _, err := s.reported(ctx, r.Socket, id, func(d *drillReport) bool { return d.Outcome != "" }); err != nil {
 			return nil, err
 		}
@@ -123,8 +120,7 @@ func (s *Story) attempt(ctx context.Context, socket string) (*drillReport, error
 	return nil, refusal(fmt.Sprintf("%s: %s", report.Outcome, report.Detail))
 }
 
-// refusedAs makes a refusal of what the command line said, if it is that the plan is
-// unsafe.
+// refusedAs converts the command's error to a [refusal] if the plan was unsafe.
 func refusedAs(err error) error {
 	const unsafeToPlan, unsafeToStart = 3, "the plan of this drill is unsafe"
 	exit, ok := errors.AsType[*exec.ExitError](err)
@@ -134,14 +130,13 @@ func refusedAs(err error) error {
 	return err
 }
 
-// told reports whether there is nothing to wait for: the drill did not begin and
-// never will, or it is over and every region has told what it answered, which takes
-// some ten seconds more.
-func (d *drillReport) told() bool {
+// isFinal reports whether the report is final. Either the drill will never start, or it has ended and every region has sent its
+// samples, which takes about ten more seconds.
+func (d *drillReport) isFinal() bool {
 	return d.Outcome != "" && (d.Begun.IsZero() || d.Verdict != "unproven" && d.Verdict != "open")
 }
 
-// reported waits until what a replica reports of a drill is enough.
+// reported waits until a replica's report of a drill satisfies a condition.
 func (s *Story) reported(ctx context.Context, socket, id string, enough func(*drillReport) bool) (*drillReport, error) {
 	ctx, cancel := within(ctx, reportWithin)
 	defer cancel()
@@ -162,8 +157,7 @@ func (s *Story) reported(ctx context.Context, socket, id string, enough func(*dr
 	})
 }
 
-// checkObjective is the measurement of whether any answer named the victim after the objective,
-// by the story's own lookups.
+// checkObjective checks in the scenario's own lookups that no answer contained the victim after the objective's deadline.
 func (s *Story) checkObjective(report *drillReport) measurement {
 	f := measurement{what: "answers that still named us-west after its traffic had to be gone", since: report.Deadline.Add(-drillObjective)}
 	asked, late := 0, 0
@@ -189,12 +183,12 @@ func (s *Story) checkObjective(report *drillReport) measurement {
 	return f
 }
 
-// measurement is what the report says itself.
+// measurement converts the report's own result to a measurement.
 func (d *drillReport) measurement() measurement {
 	f := measurement{what: "the drill's own report", note: fmt.Sprintf("%s; %d lookups, %d failed, %d late", d.Verdict, d.Totals.Lookups, d.Totals.Failed, d.Totals.Late)}
 	if d.Verdict != "passed" || d.Outcome != "succeeded" || d.Totals.Lookups == 0 {
 		f.err = fmt.Errorf("%s, %s: %v", d.Outcome, f.note, d.Why)
-		if d.Totals.Failed == 0 && d.Totals.Late > 0 { // by how much is not told
+		if d.Totals.Failed == 0 && d.Totals.Late > 0 { // the report does not say how late they were
 			f.err = tooLate(f.err.Error())
 			f.since, f.took, f.bound = d.Deadline.Add(-drillObjective), 2*drillObjective, drillObjective
 		}
@@ -202,7 +196,7 @@ func (d *drillReport) measurement() measurement {
 	return f
 }
 
-// keepReport fetches the page, too.
+// keepReport saves the report as an HTML page.
 func (s *Story) keepReport(ctx context.Context, socket, id string) error {
 	path := filepath.Join(s.dir, "drill-report.html")
 	if _, err := s.Federator(ctx, "drill", "report", id, "-o", "html", "--file", path, "--socket", socket); err != nil {

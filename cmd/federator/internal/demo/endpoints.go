@@ -17,10 +17,9 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// ServeDemo serves demo endpoints until ctx ends. Each spec is
-// SERVICE@REGION/ZONE=IP:PORT. An endpoint says where it is at /, and its health
-// at /healthz, which a POST to /fail and /recover turns. On the same port it answers
-// gRPC's health service.
+// ServeDemo serves demo endpoints until ctx ends. Each spec is SERVICE@REGION/ZONE=IP:PORT. An endpoint serves its location
+// at / and its health at /healthz. A POST to /fail or /recover changes the health. On the same port it answers gRPC's health
+// service.
 func ServeDemo(ctx context.Context, specs []string, out io.Writer) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, spec := range specs {

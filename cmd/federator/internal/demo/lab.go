@@ -18,9 +18,9 @@ import (
 	"github.com/federator/federator/internal/host/child"
 )
 
-// Options are what a [Lab] needs.
+// Options configures a [Lab].
 type Options struct {
-	// Dir keeps the state. Empty means a temporary folder that goes with the Lab.
+	// Dir keeps the state. Empty means a temporary folder that Close removes.
 	Dir string
 	// Binary is the federator to run.
 	Binary string
@@ -45,13 +45,13 @@ type Lab struct {
 
 	mu        sync.Mutex // guards out and everything below
 	out       io.Writer
-	verbose   bool                // commands are told, and not only written down
+	verbose   bool                // commands are printed as well as recorded
 	processes map[string]*process // by replica name, and by region for its endpoints
-	closed    map[string]bool     // replicas that are about to end or not yet back
+	closed    map[string]bool     // the replicas that are stopping or restarting
 }
 
-// Open makes the plan of a federation, or takes up the one that dir holds, and
-// checks that its addresses are free. Close it in any case.
+// Open plans a federation, or loads the one in the directory, and checks that its addresses are free. The caller must close
+// the Lab.
 func Open(opt Options) (*Lab, error) {
 	l := &Lab{
 		binary: opt.Binary, out: opt.Out, verbose: opt.Verbose, starter: child.NewStarter(), began: time.Now(), processes: map[string]*process{}, closed: map[string]bool{},
@@ -87,8 +87,7 @@ func (l *Lab) open(dir string) (err error) {
 // maxSocketPath is how long the path of a unix socket may be, in bytes.
 const maxSocketPath = 104
 
-// loadPlan makes the plan again from the ports that an earlier one took, because
-// replicas keep the addresses that they joined with.
+// loadPlan rebuilds the plan from the ports of an earlier run, because replicas keep the addresses that they joined with.
 func loadPlan(dir string) (*Plan, error) {
 	path := filepath.Join(dir, "ports.json")
 	var ports []int
@@ -142,7 +141,7 @@ func (l *Lab) Say(format string, args ...any) {
 	fmt.Fprintf(l.out, format+"\n", args...)
 }
 
-// command writes down a command as a person would type it, and says it if asked to.
+// command records a command as a user would type it, and prints it in verbose mode.
 func (l *Lab) command(format string, args ...any) error {
 	line := fmt.Sprintf(format, args...)
 	l.mu.Lock()
@@ -165,8 +164,8 @@ func (l *Lab) progress(format string, args ...any) {
 	l.Say("[%4.1fs] %s", time.Since(l.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// run runs a federator command to its end and returns what it printed. shown is
-// how the command is told to people; "" tells nothing.
+// run runs a federator command to its end and returns what it printed. shown is the command line to record, or "" to record
+// nothing.
 func (l *Lab) run(ctx context.Context, shown string, args ...string) ([]byte, error) {
 	if shown != "" {
 		if err := l.command("%s", shown); err != nil {
@@ -182,7 +181,7 @@ func (l *Lab) run(ctx context.Context, shown string, args ...string) ([]byte, er
 		return nil, fmt.Errorf("federator %s: %w", args[0], err)
 	}
 	if err := cmd.Wait(); err != nil {
-		if shown == "" { // else it has no token in it
+		if shown == "" { // otherwise use shown, which contains no token
 			shown = "federator " + strings.Join(args, " ")
 		}
 		return out.Bytes(), fmt.Errorf("%s: %w: %s", shown, err, strings.TrimSpace(errOut.String()+out.String()))
@@ -229,8 +228,7 @@ func (l *Lab) running(name string) bool {
 	return p != nil && p.Running()
 }
 
-// serves reports whether a replica is expected to answer: it runs, and nobody is
-// ending it or waiting for it to come up.
+// serves reports whether a replica is expected to answer, which it is unless it is stopped, stopping or starting.
 func (l *Lab) serves(name string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -244,7 +242,7 @@ func (l *Lab) expect(name string, serving bool) {
 	l.closed[name] = !serving
 }
 
-// writeManifest replaces dev.json as a whole, with the processes as they are.
+// writeManifest rewrites dev.json with the current processes.
 func (l *Lab) writeManifest() error {
 	for _, r := range l.Replicas {
 		if p := l.process(r.Name); p != nil {

@@ -13,7 +13,7 @@ import (
 // extraWait is how long the scenario keeps waiting after a deadline, to measure the delay.
 const extraWait = 30 * time.Second
 
-// outside is true of the replicas of every other region.
+// outside selects the replicas of the other regions.
 func (s *Story) outside(region string) func(*Replica) bool {
 	return func(r *Replica) bool { return r.Region != region }
 }
@@ -60,7 +60,7 @@ func (s *Story) measureReturn(ctx context.Context, what string, start time.Time,
 		first := map[string]time.Time{}
 		for _, l := range s.lookupsWithVictim(start, by) {
 			if l.name == wanted {
-				first[l.replica.Name] = l.answered // newest first: the oldest stays
+				first[l.replica.Name] = l.answered // the lookups are ordered newest first, so the oldest one wins
 			}
 		}
 		f := measurement{what: what, since: start, bound: bound}
@@ -87,8 +87,7 @@ func (s *Story) measureReturn(ctx context.Context, what string, start time.Time,
 	}
 }
 
-// stillSeen is the measurement of whether every other replica's answers for
-// shop/catalog, since t, each show the victim.
+// stillSeen checks that, since t, all answers of the other replicas for shop/catalog contain the victim.
 func (s *Story) stillSeen(t time.Time, what string) measurement {
 	network, wanted, outside := networkOf(victimK), name("catalog", s.Lab), s.outside(victim)
 	asked := s.watch.since(t, func(l *lookup) bool { return outside(l.replica) && l.name == wanted })
@@ -129,14 +128,14 @@ func (s *Story) recordNoFailedLookups(t time.Time, what string) {
 	s.record(f)
 }
 
-// worst is the last of some lookups with which more is wrong than that they took too
-// long, or the last if there is none. They are in order, the last first.
+// worst returns the newest lookup that failed for another reason than a timeout, or else the newest one. The lookups must be
+// ordered newest first.
 func worst(lookups []lookup) *lookup {
 	return &lookups[max(0, slices.IndexFunc(lookups, func(l lookup) bool { return !slow(l.err) }))]
 }
 
-// everywhere waits until the answers of every replica for a name are as they
-// must be, and returns how long after start the last of them was.
+// everywhere waits until every replica gives the expected answer for a name, and returns the time from start until the last
+// one did.
 func (s *Story) everywhere(ctx context.Context, start time.Time, name string, right func(*Replica, []string) bool) (time.Duration, error) {
 	ctx, cancel := within(ctx, extraWait)
 	defer cancel()
@@ -155,8 +154,7 @@ func (s *Story) everywhere(ctx context.Context, start time.Time, name string, ri
 	return time.Since(start), nil
 }
 
-// kill sends SIGKILL to replicas, and to their region's endpoints if asked, all
-// at once, and returns when that was.
+// kill sends SIGKILL to replicas, and to their region's endpoints if asked, all at once, and returns the time.
 func (s *Story) kill(replicas []*Replica, endpoints bool) time.Time {
 	var targets []*process
 	for _, r := range replicas {
@@ -197,8 +195,8 @@ func (s *Story) restart(replicas []*Replica, endpoints bool) error {
 // healWithin limits the wait for full recovery between steps. It is not a product guarantee.
 const healWithin = 90 * time.Second
 
-// awaitRecovery waits until every replica is ready, answers for every region and sees every
-// other one as it should again. It records if that is not so in time.
+// awaitRecovery waits until every replica is ready, answers for every region, and sees all other regions as reachable. It
+// records a failure after a timeout.
 func (s *Story) awaitRecovery(ctx context.Context) bool {
 	start := time.Now()
 	waiting, cancel := within(ctx, healWithin)
@@ -208,7 +206,7 @@ func (s *Story) awaitRecovery(ctx context.Context) bool {
 		for _, r := range s.Replicas {
 			s.expect(r.Name, true)
 		}
-		// An answer may come from the last known state; the verdicts must be gone too.
+		// An answer may come from the last known state, so check the reachability too.
 		err = s.awaitAllReachable(waiting)
 	}
 	if err != nil && ctx.Err() == nil {

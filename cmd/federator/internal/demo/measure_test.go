@@ -10,14 +10,13 @@ import (
 	"time"
 )
 
-// simulated is a story over a plan without processes, whose lookups a test makes up.
+// simulated returns a Story without processes, whose lookups the test provides.
 func simulated(t *testing.T) *Story {
 	l := &Lab{Plan: testPlan(), dir: t.TempDir(), out: io.Discard, began: time.Now(), processes: map[string]*process{}, closed: map[string]bool{}}
 	return &Story{Lab: l, watch: newWatch(l, time.Second), waits: func(time.Time, time.Time, ...string) time.Duration { return 0 }}
 }
 
-// answer adds a lookup of a service at every replica outside the victim's region
-// that match names.
+// answer adds a lookup of a service at every replica outside the victim's region that match selects.
 func (s *Story) answer(service string, match func(*Replica) bool, err error, addresses ...string) {
 	s.watch.mu.Lock()
 	defer s.watch.mu.Unlock()
@@ -34,7 +33,7 @@ func only(names ...string) func(*Replica) bool {
 
 func all(*Replica) bool { return true }
 
-func TestGoneIsTheLastAnswerThatShowedTheVictim(t *testing.T) {
+func TestMeasureRemovalUsesLastAnswerWithVictim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulated(t)
 		start := time.Now()
@@ -42,7 +41,7 @@ func TestGoneIsTheLastAnswerThatShowedTheVictim(t *testing.T) {
 		time.AfterFunc(2*time.Second, func() { s.answer("catalog", only("asia-east-0"), nil, "127.10.1.11", "127.10.2.11") })
 		time.AfterFunc(3*time.Second, func() { s.answer("catalog", all, nil, "127.10.2.11") })
 		time.AfterFunc(4*time.Second, func() { s.answer("catalog", only("us-west-0"), nil, "127.10.1.11") })
-		// An answer every second keeps the silence from looking like an end.
+		// Regular answers keep the address from counting as gone.
 		time.AfterFunc(time.Second, func() { s.answer("catalog", only("eu-central-1"), nil, "127.10.1.12") })
 		if err := s.measureRemoval(t.Context(), "x", start, 5*time.Second, s.outside(victim)); err != nil {
 			t.Fatal(err)
@@ -53,7 +52,7 @@ func TestGoneIsTheLastAnswerThatShowedTheVictim(t *testing.T) {
 	})
 }
 
-func TestWhatNeverGoesIsReportedAfterAWhile(t *testing.T) {
+func TestMeasureRemovalTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulated(t)
 		for i := range 100 {
@@ -69,7 +68,7 @@ func TestWhatNeverGoesIsReportedAfterAWhile(t *testing.T) {
 	})
 }
 
-func TestSeenIsWhenTheLastReplicaShowsTheVictim(t *testing.T) {
+func TestMeasureReturnWaitsForLastReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulated(t)
 		start := time.Now()
@@ -85,20 +84,21 @@ func TestSeenIsWhenTheLastReplicaShowsTheVictim(t *testing.T) {
 	})
 }
 
-func TestOneReplicaThatNeverShowsTheVictimIsNamed(t *testing.T) {
+func TestMeasureReturnNamesReplicaWithoutVictim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulated(t)
 		s.answer("catalog", func(r *Replica) bool { return r.Name != "asia-east-2" }, nil, "127.10.1.11")
 		if err := s.measureReturn(t.Context(), "x", time.Now(), 5*time.Second, "catalog", s.outside(victim)); err != nil {
 			t.Fatal(err)
 		}
-		if err := failures(s.measurements); err == nil || !strings.Contains(err.Error(), "asia-east-2") || strings.Contains(err.Error(), "asia-east-1") {
+		if err := failures(s.measurements); err == nil || !strings.Contains(err.Error(), "asia-east-2") ||
+			strings.Contains(err.Error(), "asia-east-1") {
 			t.Errorf("got %v", err)
 		}
 	})
 }
 
-func TestOneAnswerWithoutTheVictimIsTooMany(t *testing.T) {
+func TestStillSeenFailsOnOneAnswerWithoutVictim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulated(t)
 		start := time.Now()
@@ -116,7 +116,7 @@ func TestOneAnswerWithoutTheVictimIsTooMany(t *testing.T) {
 	})
 }
 
-func TestAFailedLookupDoesHarm(t *testing.T) {
+func TestFailedLookupFailsTheMeasurement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := simulated(t)
 		s.answer("catalog", only("us-west-0"), errors.New("before"))

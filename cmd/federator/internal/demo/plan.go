@@ -22,7 +22,7 @@ type site struct {
 	k       int
 	region  string
 	cluster string
-	// catalog: it also runs shop/catalog.
+	// catalog is true if the region also runs shop/catalog.
 	catalog bool
 }
 

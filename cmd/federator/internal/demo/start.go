@@ -18,18 +18,15 @@ import (
 )
 
 const (
-	// readyWithin bounds how long the whole federation may take to come up: seconds on a
-	// machine that has nothing else to do, minutes on one that compiles meanwhile.
+	// readyWithin limits the start of the federation. That takes seconds on an idle machine, and minutes on a busy one.
 	readyWithin = 4 * time.Minute
-	// joinTries is how often a token is tried, which is safe: on such a machine the other
-	// side may answer too late.
+	// joinTries is the number of attempts to join, because a busy machine may respond too late. Repeating a join is safe.
 	joinTries = 3
 )
 
-// Start brings the federation up: the first replica by init, every other by a
-// token of a member and join, each then run by agent. It returns when every
-// replica answers for every region, with dev.json written. What an earlier run
-// left in the directory is taken up where it ended.
+// Start starts the federation. It creates the first replica with init, adds the others with join, and runs an agent for
+// each. It returns when every replica answers for every region and dev.json is written. It resumes the state of an earlier
+// run, if the directory has one.
 func (l *Lab) Start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("the federation was not ready within %v", readyWithin))
 	defer cancel()
@@ -126,8 +123,8 @@ func (l *Lab) initFirst(ctx context.Context, r *Replica) error {
 	return l.startAgent(r, true)
 }
 
-// joinRegion brings a region's replicas in, one after the other: the first by a token
-// of the founder, the others by one of their own region.
+// joinRegion joins a region's replicas in turn. The first gets its token from the federation's first replica, and the others
+// from their own region.
 func (l *Lab) joinRegion(ctx context.Context, founder *Replica, replicas []*Replica) error {
 	issuer := founder
 	for _, r := range replicas {
@@ -190,7 +187,7 @@ func (l *Lab) startAgent(r *Replica, show bool) error {
 		"--services", l.servicesFile(r.site), "--dns", r.DNS, "--http", r.HTTP, "--xds-port", xds)
 }
 
-// ready waits until a replica says that it is.
+// ready waits until a replica reports that it is ready.
 func (l *Lab) ready(ctx context.Context, r *Replica) error {
 	client := &http.Client{Timeout: time.Second}
 	defer client.CloseIdleConnections()
@@ -236,15 +233,15 @@ func (l *Lab) settled(ctx context.Context) error {
 	return nil
 }
 
-// nearest are the endpoints of shop/checkout in a region that a replica prefers
-// while all are well: in its own region those of its own zone.
+// nearest returns the endpoints of shop/checkout in a region that a replica prefers while all are healthy. In its own
+// region, those are the ones in its zone.
 func (l *Lab) nearest(r *Replica, region string) []*Endpoint {
 	return slices.DeleteFunc(l.at(region, "shop/checkout"), func(e *Endpoint) bool {
 		return r.Region == region && e.Zone != r.zone
 	})
 }
 
-// await tries until it succeeds, ctx ends, or a process that is waited for ended.
+// await retries until it succeeds, ctx ends, or a watched process exits.
 func (l *Lab) await(ctx context.Context, what string, try func() error) error {
 	for {
 		err := try()

@@ -22,8 +22,7 @@ const (
 	victimK = 1
 )
 
-// lookUp expects answers of the own region for what it has, and of another for
-// what it has not.
+// lookUp checks that a region answers with its own endpoints if it has any, and otherwise with those of another region.
 func (s *Story) lookUp(ctx context.Context) error {
 	for _, site := range sites() {
 		r := s.in(site.region)[0]
@@ -43,11 +42,10 @@ func (s *Story) lookUp(ctx context.Context) error {
 		}
 		s.Say("   in %s, shop/catalog resolves to %s", site.region, strings.Join(remote, " "))
 	}
-	return s.callsGo(ctx, "stay there", func(from, to string) bool { return from == to })
+	return s.awaitCallDestinations(ctx, "stay there", func(from, to string) bool { return from == to })
 }
 
-// resolve asks a replica for a service until there is an answer. One that is an
-// error is not asked for again.
+// resolve queries a replica for a service until it responds. An error response is not retried.
 func (s *Story) resolve(ctx context.Context, r *Replica, service string) (addresses []string, err error) {
 	ctx, cancel := within(ctx, extraWait)
 	defer cancel()
@@ -62,7 +60,7 @@ func (s *Story) resolve(ctx context.Context, r *Replica, service string) (addres
 }
 
 func (s *Story) failEndpoint(ctx context.Context) error {
-	// us-west itself answers with its own; the pinned name shows it to the others.
+	// us-west answers with its own endpoints. The other regions see them through the pinned name.
 	unhealthy := s.at(victim, "shop/checkout")[0]
 	pinned := "checkout.shop.svc." + victim + ".region." + s.Zone + "."
 	start := time.Now()
@@ -76,14 +74,14 @@ func (s *Story) failEndpoint(ctx context.Context) error {
 		return err
 	}
 	took, err = s.everywhere(ctx, start, pinned, func(r *Replica, a []string) bool {
-		elsewhere := r.Region == victim && r.zone != unhealthy.Zone // has nearer ones
+		elsewhere := r.Region == victim && r.zone != unhealthy.Zone // this replica prefers the endpoints in its own zone
 		return slices.Contains(a, unhealthy.ip()) || elsewhere && len(a) > 0
 	})
 	s.record(measurement{what: "a recovered endpoint is back in every region's answers", since: start, took: took, bound: regionBack, err: err})
 	return nil
 }
 
-// post sends an empty POST, whose answer may take longer than any measurement is given.
+// post sends an empty POST. Its timeout is longer than any deadline of the scenario.
 func post(ctx context.Context, url string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
 	if err != nil {
@@ -104,10 +102,10 @@ func (s *Story) killRegion(ctx context.Context) error {
 		return err
 	}
 	s.recordNoFailedLookups(start, "DNS lookups in the other regions during the outage")
-	if err := s.callsGo(ctx, "leave "+victim, func(_, to string) bool { return !strings.Contains(to, victim) }); err != nil {
+	if err := s.awaitCallDestinations(ctx, "leave "+victim, func(_, to string) bool { return !strings.Contains(to, victim) }); err != nil {
 		return err
 	}
-	// A call may be on its way on the connection to each endpoint that dies.
+	// Each connection to a killed endpoint may have one call in flight.
 	s.record(s.calls().since(before, "gRPC calls during the outage (those in flight may fail)", len(s.at(victim, "shop/checkout"))))
 	start = time.Now()
 	if err := s.restart(s.in(victim), true); err != nil {
@@ -126,7 +124,7 @@ func (s *Story) killControlPlane(ctx context.Context) error {
 		took, err := s.staleAt(ctx, r, start)
 		s.record(measurement{what: "status in " + r.Region + " marks the data of us-west as stale", since: start, took: took, bound: staleWithin, err: err})
 	}
-	// Long enough for every verdict to have fallen, it must still be served.
+	// The region must still be served after failure detection has had time to finish.
 	if !wait.For(ctx, 5*time.Second) {
 		return ctx.Err()
 	}
@@ -168,8 +166,7 @@ func (s *Story) killReplicas(ctx context.Context) error {
 	return nil
 }
 
-// leader waits until status names the leader of a region, and returns which of its
-// replicas that is: a region that elects another one has none for a moment.
+// leader returns the leader of a region. It waits if an election is in progress.
 func (s *Story) leader(ctx context.Context, replicas []*Replica) (i int, err error) {
 	ctx, cancel := within(ctx, extraWait)
 	defer cancel()
@@ -197,7 +194,7 @@ func (s *Story) evacuate(ctx context.Context) error {
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(out, evacuation); err != nil {
 		return fmt.Errorf("federator evacuate -o json: %w", err)
 	}
-	start := evacuation.GetStarted().AsTime() // when the agent was told, not when the command line was begun
+	start := evacuation.GetStarted().AsTime() // measure from when the agent got the request, which excludes the command's startup
 	all := func(*Replica) bool { return true }
 	if err := s.measureRemoval(ctx, "an evacuated region leaves every region's answers", start, evacuateWithin, all); err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"github.com/federator/federator/internal/wiring/builtin"
 )
 
-func TestTheCanaryRouteIsValid(t *testing.T) {
+func TestCanaryRouteIsValid(t *testing.T) {
 	l := &kinds.Loader{Kinds: builtin.Kinds()}
 	l.Load("canary.yaml", []byte(testPlan().canaryRoute()), nil)
 	if len(l.Mistakes) > 0 || len(l.Objects) != 1 {

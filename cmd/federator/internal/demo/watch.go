@@ -11,7 +11,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// lookupTimeout is after how long a lookup without an answer has failed.
+// lookupTimeout limits one lookup.
 const lookupTimeout = time.Second
 
 // ask looks up the IPv4 addresses of a name at one server, once.
@@ -36,7 +36,7 @@ func ask(ctx context.Context, server, name string) ([]string, error) {
 	return addresses, nil
 }
 
-// lookup is one lookup and what came of it.
+// lookup is one DNS query and its result.
 type lookup struct {
 	asked     time.Time
 	answered  time.Time
@@ -56,8 +56,7 @@ func networkOf(k int) *net.IPNet {
 	return &net.IPNet{IP: net.IPv4(127, 10, byte(k), 0).To4(), Mask: net.CIDRMask(24, 32)}
 }
 
-// Watch asks every running replica for the same names all the time, and
-// remembers every answer.
+// Watch continuously queries every running replica for the same names, and records every answer.
 type Watch struct {
 	lab   *Lab
 	names []string
@@ -98,7 +97,7 @@ func (w *Watch) follow(ctx context.Context, r *Replica, name string) {
 		asked := time.Now()
 		addresses, err := ask(ctx, r.DNS, name)
 		if ctx.Err() != nil || !w.lab.serves(r.Name) {
-			continue // it was ended while it was asked
+			continue // the replica was stopped during the query
 		}
 		if err == nil && len(addresses) == 0 {
 			err = badAnswer(r.Name + " answers " + name + " without an address")
@@ -117,7 +116,7 @@ func (w *Watch) since(t time.Time, match func(*lookup) bool) []lookup {
 	for i := len(w.lookups) - 1; i >= 0; i-- {
 		l := &w.lookups[i]
 		if l.answered.Before(t) {
-			break // in order of answers
+			break // the lookups are ordered by the time of their answers
 		}
 		if !l.asked.Before(t) && match(l) {
 			found = append(found, *l)

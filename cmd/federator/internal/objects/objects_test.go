@@ -103,9 +103,11 @@ func earlierKinds(a *agent) string {
 		document("AccessPolicy", "shop/deny.all", `{defaultDeny: true}`) +
 		document("TrafficPolicy", "shop/limits", `{targetRefs: [{kind: Service, name: checkout}], timeouts: {request: 2s}}`) +
 		document("TelemetryPolicy", "shop/traces", `{accessLog: {}, tracing: {samplingPercentage: 0.5, collector: {address: "otel.example:4317"}}}`) +
-		gatewayDocument("HTTPRoute", "shop/checkout.v2", `{parentRefs: [{group: "", kind: Service, name: checkout}], rules: [{backendRefs: [{name: web, port: 443}]}]}`) +
+		gatewayDocument("HTTPRoute", "shop/checkout.v2",
+			`{parentRefs: [{group: "", kind: Service, name: checkout}], rules: [{backendRefs: [{name: web, port: 443}]}]}`) +
 		gatewayDocument("GRPCRoute", "shop/rpc", `{parentRefs: [{group: "", kind: Service, name: rpc}], rules: [{matches: [{method: {method: Get}}]}]}`) +
-		gatewayDocument("ReferenceGrant", "shop/web", `{from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: web}], to: [{group: "", kind: Service}]}`) +
+		gatewayDocument("ReferenceGrant", "shop/web",
+			`{from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: web}], to: [{group: "", kind: Service}]}`) +
 		document("ExternalService", "shop/payments", `{hosts: [api.payments.example], ports: [{port: 80, protocol: HTTP, tls: {}}],
   timeouts: {request: 5s, connect: 1s}, accessLog: {}}`) +
 		document("EgressPolicy", "shop/outside", `{allow: [{externalServices: [payments]}]}`) +
@@ -222,7 +224,8 @@ func TestApplyingAnUnchangedGateLeavesItOpen(t *testing.T) {
 func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
 	a, dir := &agent{t: t, kinds: builtin.Kinds()}, t.TempDir()
 	for name, content := range map[string]string{
-		"a.yaml": checkout, "b.YML": document("DrillGate", "b", "{operators: [a]}"), "sub/c.json": `{"kind": "Policy", "name": "default", "spec": {}}`,
+		"a.yaml": checkout, "b.YML": document("DrillGate", "b", "{operators: [a]}"),
+		"sub/c.json": `{"kind": "Policy", "name": "default", "spec": {}}`,
 		"empty.yaml": "# nothing\n", "README.md": "text", ".hidden.yaml": "{", "none/x.txt": "",
 	} {
 		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))

@@ -33,7 +33,10 @@ func TestFlagsBecomeASpec(t *testing.T) {
 }
 
 func TestProgressShowsTheEvidenceThatExplainsAVerdict(t *testing.T) {
-	slow := canary.Evidence{Canary: canary.Measurement{Requests: 100, Samples: 100, Latency: 30e6}, Stable: canary.Measurement{Samples: 100, Latency: 10e6}}
+	slow := canary.Evidence{
+		Canary: canary.Measurement{Requests: 100, Samples: 100, Latency: 30e6},
+		Stable: canary.Measurement{Samples: 100, Latency: 10e6},
+	}
 	for want, step := range map[string]canary.Step{
 		"step 1 promoted: no requests": {Number: 1, Verdict: canary.Promoted},
 		"step 1 failed: 100 requests, 0.0 % errors against 0.0 %, latency 30ms against 10ms": {Number: 1, Verdict: canary.Failed, Evidence: slow},
@@ -46,12 +49,23 @@ func TestProgressShowsTheEvidenceThatExplainsAVerdict(t *testing.T) {
 
 func TestReportsEscapeUserText(t *testing.T) {
 	abort := &canary.Abort{State: canary.RolledBack, Region: "a", Reason: "<script>\x1b[2J"}
-	steps := []canary.Step{{Number: 1, Percent: 5, Verdict: canary.Failed, Evidence: canary.Evidence{Canary: canary.Measurement{Requests: 120, Errors: 12, ErrorRate: 0.1, Samples: 120}}}}
-	v := &canary.View{Rollout: canary.Rollout{Reason: abort.Reason, Members: []string{"a"}}, State: abort.State, Abort: abort, Ballots: []canary.Ballot{{Region: "a", Steps: steps}}}
+	steps := []canary.Step{{
+		Number:   1,
+		Percent:  5,
+		Verdict:  canary.Failed,
+		Evidence: canary.Evidence{Canary: canary.Measurement{Requests: 120, Errors: 12, ErrorRate: 0.1, Samples: 120}},
+	}}
+	v := &canary.View{
+		Rollout: canary.Rollout{Reason: abort.Reason, Members: []string{"a"}},
+		State:   abort.State,
+		Abort:   abort,
+		Ballots: []canary.Ballot{{Region: "a", Steps: steps}},
+	}
 	for format, forbidden := range map[string]string{"html": "<script>", "text": "\x1b"} {
 		var out strings.Builder
 		err := writeReport(&out, v.Status(), format)
-		if got := out.String(); err != nil || strings.Contains(got, forbidden) || !strings.Contains(got, "answered 120 requests; 12 failed") || !strings.Contains(got, "10.0 %") {
+		if got := out.String(); err != nil || strings.Contains(got, forbidden) ||
+			!strings.Contains(got, "answered 120 requests; 12 failed") || !strings.Contains(got, "10.0 %") {
 			t.Errorf("%s: found %v and\n%s", format, err, got)
 		}
 	}
