@@ -30,14 +30,14 @@ const (
 
 // Drills is the input for planning the local cluster's Drills.
 type Drills struct {
-	// Cluster and Region are the own ones.
+	// Cluster and Region identify the local cluster.
 	Cluster, Region string
 	// Objects are the Drills in the API server. Whole is true if the list is complete.
 	Objects []*v1alpha1.Drill
 	Whole   bool
 	// Known are the drills of the federation that this region coordinates.
 	Known []catalog.DrillView
-	// Report says how a drill went.
+	// Report returns the progress or the result of a drill.
 	Report func(*catalog.DrillView) DrillReport
 	// Refuses returns the export rules that forbid the cluster to export a service, or nil if
 	// it may.
@@ -60,7 +60,7 @@ type DrillReport struct {
 
 // Refusal is a permanent reason why a drill cannot start.
 type Refusal struct {
-	// Reason is one word, of those of the condition Started.
+	// Reason is one of the reasons of the condition Started.
 	Reason, Message string
 }
 
@@ -77,7 +77,7 @@ type DrillPlan struct {
 	// with those updates.
 	Statuses []*v1alpha1.Drill
 	Notices  map[types.UID]Notice
-	// Missing is [Drills.Missing] from now on.
+	// Missing is the value of [Drills.Missing] for the next plan.
 	Missing map[types.UID]time.Time
 }
 
@@ -126,7 +126,7 @@ func (in *Drills) Plan() DrillPlan {
 			}
 		}
 	}
-	for id, v := range known { // whose objects are not there
+	for id, v := range known { // the drills that have no Drill object
 		if in.Whole && v.State != catalog.DrillEnded && v.End == nil {
 			plan.Stops = append(plan.Stops, DrillStop{id, "the Drill " + strings.TrimPrefix(v.Actor, catalog.FromKubernetes) + " was deleted"})
 		}

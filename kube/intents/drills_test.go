@@ -1,12 +1,12 @@
 package intents
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -14,10 +14,16 @@ import (
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
-// practice is a Drill of shop/checkout in namespace shop, made at t0.
-func practice(name string) *v1alpha1.Drill {
+// testDrill returns a Drill of shop/checkout that was created at t0.
+func testDrill(name string) *v1alpha1.Drill {
 	return &v1alpha1.Drill{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name + "-uid"), Generation: 1, CreationTimestamp: metav1.NewTime(t0)},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:         "shop",
+			Name:              name,
+			UID:               types.UID(name + "-uid"),
+			Generation:        1,
+			CreationTimestamp: metav1.NewTime(t0),
+		},
 		Spec: v1alpha1.DrillSpec{
 			Service: "checkout", Scope: v1alpha1.DrillScope{Region: "west"}, Shape: v1alpha1.DrillShape{Ramp: "10s", Hold: "1m", Return: "0s"},
 			Objective: new(v1alpha1.Duration("5s")), Reason: "practice",
@@ -25,32 +31,39 @@ func practice(name string) *v1alpha1.Drill {
 	}
 }
 
-// stage is the own cluster w1 of region west, and the drills of the federation.
-type stage struct {
+// drillFixture holds the Drills of cluster w1 in region west, and the federation's drills.
+type drillFixture struct {
 	*testing.T
 	in      Drills
-	started map[string]int // how often each id was asked for
+	started map[string]int // the number of start requests for each drill ID
 	refusal *Refusal
 	stuck   bool
 	rules   []string
 }
 
-func newStage(t *testing.T, objects ...*v1alpha1.Drill) *stage {
-	s := &stage{T: t, started: map[string]int{}}
+func newDrillFixture(t *testing.T, objects ...*v1alpha1.Drill) *drillFixture {
+	s := &drillFixture{T: t, started: map[string]int{}}
 	s.in = Drills{Cluster: "w1", Region: "west", Objects: objects, Whole: true, Now: t0.Add(time.Second),
 		Refusals: map[types.UID]*Refusal{}, Stuck: map[types.UID]string{}, Missing: map[types.UID]time.Time{},
 		Refuses: func(catalog.ServiceName) []string { return s.rules },
 		Report: func(v *catalog.DrillView) DrillReport {
-			return DrillReport{Outcome: string(v.Outcome), Detail: v.Detail, Verdict: "open", Begun: v.Begun, Ended: v.Ended, Regions: []v1alpha1.DrillRegion{{Region: "west", Vote: "granted"}}}
+			return DrillReport{
+				Outcome: string(v.Outcome),
+				Detail:  v.Detail,
+				Verdict: "open",
+				Begun:   v.Begun,
+				Ended:   v.Ended,
+				Regions: []v1alpha1.DrillRegion{{Region: "west", Vote: "granted"}},
+			}
 		}}
 	return s
 }
 
-// step plans once and does what was planned; another writer, if anew, remembers
-// nothing of what the one before tried.
-func (s *stage) step(anew bool) DrillPlan {
+// step plans once and executes the plan. With newWriter, the previous attempts are forgotten, as after a change of the Lease
+// holder.
+func (s *drillFixture) step(newWriter bool) DrillPlan {
 	s.Helper()
-	if anew {
+	if newWriter {
 		s.in.Refusals, s.in.Stuck, s.in.Missing = map[types.UID]*Refusal{}, map[types.UID]string{}, map[types.UID]time.Time{}
 	}
 	plan := s.in.Plan()
@@ -78,7 +91,7 @@ func (s *stage) step(anew bool) DrillPlan {
 	return plan
 }
 
-func (s *stage) view(id string) *catalog.DrillView {
+func (s *drillFixture) view(id string) *catalog.DrillView {
 	for i := range s.in.Known {
 		if s.in.Known[i].ID == id {
 			return &s.in.Known[i]
@@ -87,52 +100,67 @@ func (s *stage) view(id string) *catalog.DrillView {
 	return nil
 }
 
-// status is what the only object says: phase, outcome and conditions.
-func (s *stage) status() string {
-	o := s.in.Objects[0]
-	out := []string{strings.TrimSpace(string(o.Status.Phase) + " " + o.Status.Outcome)}
-	for _, c := range o.Status.Conditions {
-		out = append(out, fmt.Sprintf("%s=%s %s", c.Type, c.Status, c.Reason))
-	}
-	return strings.Join(out, ", ")
+// drillSummary holds the fields of a Drill's status that tests compare.
+type drillSummary struct {
+	Phase, Outcome string
+	Conditions     []conditionSummary
 }
 
-func (s *stage) want(status string) {
+// expectStatus checks the status of the only Drill.
+func (s *drillFixture) expectStatus(want drillSummary) {
 	s.Helper()
-	if got := s.status(); got != status {
-		s.Errorf("expected %s\nfound %s: %s", status, got, s.in.Objects[0].Status.Detail)
+	status := s.in.Objects[0].Status
+	got := drillSummary{Phase: string(status.Phase), Outcome: status.Outcome}
+	for _, c := range status.Conditions {
+		got.Conditions = append(got.Conditions, conditionSummary{Type: c.Type, Status: c.Status, Reason: c.Reason})
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		s.Errorf("status with the detail %q (-want +got):\n%s", status.Detail, diff)
 	}
 }
 
-func TestADrillBeginsOnceAndTellsHowItGoes(t *testing.T) {
-	s := newStage(t, practice("a"))
+func TestDrillStartsOnceAndReportsProgress(t *testing.T) {
+	s := newDrillFixture(t, testDrill("a"))
 	if plan := s.step(false); len(plan.Starts) != 0 {
 		t.Error("expected its status to say that it is starting before it is started")
 	}
-	s.want("Starting, Started=False Starting")
-	s.step(true) // begun, and the writer changes before it says so
+	s.expectStatus(drillSummary{Phase: "Starting", Conditions: []conditionSummary{{Type: "Started", Status: "False", Reason: "Starting"}}})
+	s.step(true) // the drill has started, and the writer changes before it updates the status
 	s.step(true)
-	s.want("Voting, Started=False Voting, Complete=False Voting")
+	s.expectStatus(drillSummary{Phase: "Voting", Conditions: []conditionSummary{
+		{Type: "Started", Status: "False", Reason: "Voting"},
+		{Type: "Complete", Status: "False", Reason: "Voting"},
+	}})
 	if n := s.started["kube-a-uid"]; n != 1 {
 		t.Errorf("expected one start, found %d of %v", n, s.started)
 	}
 	v := s.view("kube-a-uid")
-	if v.Actor != "kubernetes:w1/shop/a" || v.Scope.Service.String() != "shop/checkout" || v.Shape.Hold != catalog.Duration(time.Minute) || v.Objective != catalog.Duration(5*time.Second) || v.Forced {
+	if v.Actor != "kubernetes:w1/shop/a" || v.Scope.Service.String() != "shop/checkout" ||
+		v.Shape.Hold != catalog.Duration(time.Minute) || v.Objective != catalog.Duration(5*time.Second) || v.Forced {
 		t.Errorf("found %+v", v.Drill)
 	}
 	v.State, v.Recorded, v.Phase, v.Begun = catalog.DrillRunning, catalog.DrillRunning, catalog.PhaseHold, t0.Add(3*time.Second)
 	s.step(false)
-	s.want("Hold, Started=True Hold, Complete=False Hold")
+	s.expectStatus(drillSummary{Phase: "Hold", Conditions: []conditionSummary{
+		{Type: "Started", Status: "True", Reason: "Hold"},
+		{Type: "Complete", Status: "False", Reason: "Hold"},
+	}})
 	if plan := s.step(true); len(plan.Statuses) != 0 {
 		t.Error("expected nothing to be written while nothing changes")
 	}
 	v.State, v.Recorded, v.Phase, v.Outcome, v.Ended = catalog.DrillEnded, catalog.DrillEnded, catalog.PhaseOver, catalog.OutcomeSucceeded, t0.Add(2*time.Minute)
 	s.in.Now = t0.Add(2*time.Minute + time.Second)
 	s.step(false)
-	s.want("Over succeeded, Started=True Over, Complete=False Collecting")
+	s.expectStatus(drillSummary{Phase: "Over", Outcome: "succeeded", Conditions: []conditionSummary{
+		{Type: "Started", Status: "True", Reason: "Over"},
+		{Type: "Complete", Status: "False", Reason: "Collecting"},
+	}})
 	s.in.Now = v.Ended.Add(collectFor + time.Second)
 	s.step(false)
-	s.want("Over succeeded, Started=True Over, Complete=True Over")
+	s.expectStatus(drillSummary{Phase: "Over", Outcome: "succeeded", Conditions: []conditionSummary{
+		{Type: "Started", Status: "True", Reason: "Over"},
+		{Type: "Complete", Status: "True", Reason: "Over"},
+	}})
 	s.in.Known = nil
 	s.in.Now = s.in.Now.Add(24 * time.Hour)
 	if plan := s.step(true); len(plan.Statuses)+len(plan.Starts) != 0 {
@@ -140,30 +168,60 @@ func TestADrillBeginsOnceAndTellsHowItGoes(t *testing.T) {
 	}
 }
 
-func TestADrillThatCannotBeginNeverDoes(t *testing.T) {
+func TestDrillThatCannotStartIsNotRetried(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*stage)
-		want   string
+		change func(*drillFixture)
+		want   drillSummary
 	}{
-		"its plan is unsafe":       {func(s *stage) { s.refusal = &Refusal{v1alpha1.ReasonUnsafe, "nothing left"} }, "Over failed, Started=False Unsafe, Complete=True Over"},
-		"another is in its way":    {func(s *stage) { s.refusal = &Refusal{v1alpha1.ReasonTaken, "held"} }, "Over failed, Started=False Taken, Complete=True Over"},
-		"an export rule":           {func(s *stage) { s.rules = []string{"payments"} }, "Over refused, Started=False ExportRules, Complete=True Over"},
-		"its shape is too long":    {func(s *stage) { s.in.Objects[0].Spec.Shape.Hold = "25h" }, "Over failed, Started=False Invalid, Complete=True Over"},
-		"no replica was available": {func(s *stage) { s.in.Now = t0.Add(startWithin + time.Second) }, "Over failed, Started=False Missed, Complete=True Over"},
+		"its plan is unsafe": {
+			change: func(s *drillFixture) { s.refusal = &Refusal{v1alpha1.ReasonUnsafe, "nothing left"} },
+			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
+				{Type: "Started", Status: "False", Reason: "Unsafe"},
+				{Type: "Complete", Status: "True", Reason: "Over"},
+			}},
+		},
+		"another is in its way": {
+			change: func(s *drillFixture) { s.refusal = &Refusal{v1alpha1.ReasonTaken, "held"} },
+			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
+				{Type: "Started", Status: "False", Reason: "Taken"},
+				{Type: "Complete", Status: "True", Reason: "Over"},
+			}},
+		},
+		"an export rule": {
+			change: func(s *drillFixture) { s.rules = []string{"payments"} },
+			want: drillSummary{Phase: "Over", Outcome: "refused", Conditions: []conditionSummary{
+				{Type: "Started", Status: "False", Reason: "ExportRules"},
+				{Type: "Complete", Status: "True", Reason: "Over"},
+			}},
+		},
+		"its shape is too long": {
+			change: func(s *drillFixture) { s.in.Objects[0].Spec.Shape.Hold = "25h" },
+			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
+				{Type: "Started", Status: "False", Reason: "Invalid"},
+				{Type: "Complete", Status: "True", Reason: "Over"},
+			}},
+		},
+		"no replica was available": {
+			change: func(s *drillFixture) { s.in.Now = t0.Add(startWithin + time.Second) },
+			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
+				{Type: "Started", Status: "False", Reason: "Missed"},
+				{Type: "Complete", Status: "True", Reason: "Over"},
+			}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t, practice("a"))
+			s := newDrillFixture(t, testDrill("a"))
 			c.change(s)
 			for range 4 {
 				s.step(false)
 			}
-			s.want(c.want)
+			s.expectStatus(c.want)
 			starts := s.started["kube-a-uid"]
-			s.refusal, s.rules, s.in.Now = nil, nil, t0.Add(time.Minute) // nothing is against it any more
+			s.refusal, s.rules, s.in.Now = nil, nil, t0.Add(time.Minute) // nothing prevents the start any more
 			for range 4 {
 				s.step(true)
 			}
-			s.want(c.want)
+			s.expectStatus(c.want)
 			if s.started["kube-a-uid"] != starts || len(s.in.Known) > 0 {
 				t.Error("expected it to stay as it is")
 			}
@@ -171,38 +229,47 @@ func TestADrillThatCannotBeginNeverDoes(t *testing.T) {
 	}
 }
 
-func TestADrillThatCannotReachTheFederationIsTriedAgainForAWhile(t *testing.T) {
-	s := newStage(t, practice("a"))
+func TestDrillStartIsRetriedWhileFederationIsUnreachable(t *testing.T) {
+	s := newDrillFixture(t, testDrill("a"))
 	s.stuck = true
 	for range 3 {
 		s.step(false)
 	}
-	s.want("Starting, Started=False Starting")
+	s.expectStatus(drillSummary{Phase: "Starting", Conditions: []conditionSummary{{Type: "Started", Status: "False", Reason: "Starting"}}})
 	if got := s.in.Objects[0].Status.Detail; got != "no majority" {
-		t.Errorf("expected to be told why, found %q", got)
+		t.Errorf("expected the reason in the status, found %q", got)
 	}
 	s.in.Now = t0.Add(startWithin + time.Second)
 	s.step(false)
-	s.want("Over failed, Started=False Missed, Complete=True Over")
+	s.expectStatus(drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
+		{Type: "Started", Status: "False", Reason: "Missed"},
+		{Type: "Complete", Status: "True", Reason: "Over"},
+	}})
 	if got := s.in.Objects[0].Status.Detail; !strings.Contains(got, "within 10m0s of its creation: no majority") {
 		t.Errorf("found %q", got)
 	}
 }
 
-func TestADrillWhoseObjectIsDeletedEnds(t *testing.T) {
+func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 	for name, c := range map[string]struct {
-		gone func(*stage)
+		gone func(*drillFixture)
 		ends bool
 	}{
-		"it is gone":                         {func(s *stage) { s.in.Objects = nil }, true},
-		"a finalizer holds it":               {func(s *stage) { s.in.Objects[0].DeletionTimestamp = new(metav1.NewTime(t0)) }, true},
-		"the API server is not read in full": {func(s *stage) { s.in.Objects, s.in.Whole = nil, false }, false},
-		"another of its name came":           {func(s *stage) { s.in.Objects[0].UID = "other" }, true},
-		"it is another cluster's":            {func(s *stage) { s.in.Objects = nil; s.in.Known[0].Actor = "kubernetes:w10/shop/a" }, false},
-		"it is an operator's":                {func(s *stage) { s.in.Objects = nil; s.in.Known[0].Actor = "unix:root" }, false},
+		"it is gone": {gone: func(s *drillFixture) { s.in.Objects = nil }, ends: true},
+		"a finalizer holds it": {
+			gone: func(s *drillFixture) { s.in.Objects[0].DeletionTimestamp = new(metav1.NewTime(t0)) },
+			ends: true,
+		},
+		"the API server is not read in full": {gone: func(s *drillFixture) { s.in.Objects, s.in.Whole = nil, false }, ends: false},
+		"another of its name came":           {gone: func(s *drillFixture) { s.in.Objects[0].UID = "other" }, ends: true},
+		"it is another cluster's": {
+			gone: func(s *drillFixture) { s.in.Objects = nil; s.in.Known[0].Actor = "kubernetes:w10/shop/a" },
+			ends: false,
+		},
+		"it is an operator's": {gone: func(s *drillFixture) { s.in.Objects = nil; s.in.Known[0].Actor = "unix:root" }, ends: false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t, practice("a"))
+			s := newDrillFixture(t, testDrill("a"))
 			for range 3 {
 				s.step(false)
 			}
@@ -220,8 +287,8 @@ func TestADrillWhoseObjectIsDeletedEnds(t *testing.T) {
 	}
 }
 
-func TestADrillOfAServiceThatTheClusterMayNoLongerExportEnds(t *testing.T) {
-	s := newStage(t, practice("a"))
+func TestDrillOfAServiceThatTheClusterMayNoLongerExportEnds(t *testing.T) {
+	s := newDrillFixture(t, testDrill("a"))
 	for range 3 {
 		s.step(false)
 	}
@@ -229,7 +296,8 @@ func TestADrillOfAServiceThatTheClusterMayNoLongerExportEnds(t *testing.T) {
 	v.State, v.Recorded, v.Phase, v.Begun = catalog.DrillRunning, catalog.DrillRunning, catalog.PhaseHold, t0.Add(time.Second)
 	s.step(false)
 	s.rules = []string{"payments"}
-	if plan := s.step(false); len(plan.Stops) != 1 || !strings.Contains(plan.Stops[0].Reason, "cluster w1 export shop/checkout any more; rules that match the service: payments") {
+	if plan := s.step(false); len(plan.Stops) != 1 ||
+		!strings.Contains(plan.Stops[0].Reason, "cluster w1 export shop/checkout any more; rules that match the service: payments") {
 		t.Errorf("expected it to be ended, found %+v", plan.Stops)
 	}
 	if plan := s.step(false); len(plan.Stops) != 0 {
@@ -237,17 +305,24 @@ func TestADrillOfAServiceThatTheClusterMayNoLongerExportEnds(t *testing.T) {
 	}
 }
 
-func TestADrillThatTheFederationForgotSaysSoAndIsNotBegunAgain(t *testing.T) {
-	s := newStage(t, practice("a"))
+func TestDrillMissingFromFederationIsNotRestarted(t *testing.T) {
+	s := newDrillFixture(t, testDrill("a"))
 	for range 3 {
 		s.step(false)
 	}
 	s.in.Known = nil
 	s.step(true)
-	s.want("Voting, Started=False Voting, Complete=False Voting") // a new writer may lag
+	// A new writer may lag, so the drill does not count as gone yet.
+	s.expectStatus(drillSummary{Phase: "Voting", Conditions: []conditionSummary{
+		{Type: "Started", Status: "False", Reason: "Voting"},
+		{Type: "Complete", Status: "False", Reason: "Voting"},
+	}})
 	s.in.Now = s.in.Now.Add(goneAfter)
 	s.step(false)
-	s.want("Over unknown, Started=False Voting, Complete=True Gone")
+	s.expectStatus(drillSummary{Phase: "Over", Outcome: "unknown", Conditions: []conditionSummary{
+		{Type: "Started", Status: "False", Reason: "Voting"},
+		{Type: "Complete", Status: "True", Reason: "Gone"},
+	}})
 	if s.started["kube-a-uid"] != 1 {
 		t.Errorf("expected one start, found %v", s.started)
 	}

@@ -9,12 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
-func TestEachNamespaceHasItsTurn(t *testing.T) {
+func TestRoundRobinAlternatesNamespaces(t *testing.T) {
 	var objects []*v1alpha1.ResolutionPolicy
 	for _, of := range []struct {
 		namespace string
@@ -26,22 +27,27 @@ func TestEachNamespaceHasItsTurn(t *testing.T) {
 			objects = append(objects, p)
 		}
 	}
-	for turn, want := range []string{"a0 b0 c0 a1 c1 a2 a3 a4", "b0 c0 a0 c1 a1 a2 a3 a4", "c0 a0 b0 c1 a1 a2 a3 a4", "a0 b0 c0 a1 c1 a2 a3 a4"} {
+	for turn, want := range [][]string{
+		{"a/p0", "b/p0", "c/p0", "a/p1", "c/p1", "a/p2", "a/p3", "a/p4"},
+		{"b/p0", "c/p0", "a/p0", "c/p1", "a/p1", "a/p2", "a/p3", "a/p4"},
+		{"c/p0", "a/p0", "b/p0", "c/p1", "a/p1", "a/p2", "a/p3", "a/p4"},
+		{"a/p0", "b/p0", "c/p0", "a/p1", "c/p1", "a/p2", "a/p3", "a/p4"},
+	} {
 		var got []string
 		for _, p := range roundRobin(objects, turn) {
-			got = append(got, p.Namespace+strings.TrimPrefix(p.Name, "p"))
+			got = append(got, p.Namespace+"/"+p.Name)
 		}
-		if strings.Join(got, " ") != want {
-			t.Errorf("turn %d: expected %s, found %s", turn, want, strings.Join(got, " "))
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("turn %d (-want +got):\n%s", turn, diff)
 		}
 	}
 	if roundRobin([]*v1alpha1.ResolutionPolicy{}, 7) != nil {
-		t.Error("expected nothing of nothing")
+		t.Error("expected nil for no objects")
 	}
 }
 
-func TestANamespaceThatChangesItsPoliciesAllTheTimeIsSlowedDownAndTold(t *testing.T) {
-	o := newOffice(t)
+func TestPolicyChangesAreRateLimitedPerNamespace(t *testing.T) {
+	o := newRegistrarFixture(t)
 	o.create("a")
 	ctx := t.Context()
 	for i := range changeBurst + 20 {
@@ -50,7 +56,7 @@ func TestANamespaceThatChangesItsPoliciesAllTheTimeIsSlowedDownAndTold(t *testin
 		next.Generation, next.Spec.OverprovisioningPercent = int64(i+2), int32(100+i)
 		o.server.have["a"] = next
 		o.server.mu.Unlock()
-		o.show()
+		o.syncInformer()
 		o.stepPolicies(ctx)
 	}
 	if o.federation.puts < changeBurst || o.federation.puts > changeBurst+5 {
@@ -60,18 +66,19 @@ func TestANamespaceThatChangesItsPoliciesAllTheTimeIsSlowedDownAndTold(t *testin
 		for _, w := range o.stuck {
 			yield(w)
 		}
-	}); len(why) != 1 || !strings.Contains(why[0], "the policies in namespace shop or in the cluster change too often; a namespace can make one change every 10s") {
-		t.Errorf("expected to be told why it waits, found %q", why)
+	}); len(why) != 1 || !strings.Contains(why[0],
+		"the policies in namespace shop or in the cluster change too often; a namespace can make one change every 10s") {
+		t.Errorf("expected the reason for the delay, found %q", why)
 	}
 }
 
-func TestARegionThatDoesNotAnswerIsAskedOnceAndNotForEachPolicy(t *testing.T) {
-	o := newOffice(t)
+func TestRegistrarSkipsRemainingWritesAfterTimeout(t *testing.T) {
+	o := newRegistrarFixture(t)
 	for i := range 5 {
 		o.create(fmt.Sprintf("p%d", i))
 	}
 	o.federation.fails, o.federation.slow = errors.New("no majority"), true
-	// On a clock of its own, so that nothing hangs on how long its last second lasts.
+	// The fake clock makes the timeout independent of the machine's speed.
 	synctest.Test(t, func(t *testing.T) { o.stepPolicies(t.Context()) })
 	if o.federation.puts != 1 || len(o.stuck) != 5 || !strings.Contains(o.stuck[o.origin("p4")], "cannot accept writes") {
 		t.Errorf("expected one attempt, and all five to say why, found %d and %q", o.federation.puts, o.stuck)
@@ -79,9 +86,9 @@ func TestARegionThatDoesNotAnswerIsAskedOnceAndNotForEachPolicy(t *testing.T) {
 }
 
 func TestDrillsBeginInTheOrderOfTheirAge(t *testing.T) {
-	old, young := practice("z"), practice("a")
+	old, young := testDrill("z"), testDrill("a")
 	young.CreationTimestamp.Time = t0.Add(time.Second)
-	s := newStage(t, young, old)
+	s := newDrillFixture(t, young, old)
 	s.step(false)
 	var order []types.UID
 	for _, start := range s.in.Plan().Starts {

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
-func TestAWriteOverlaysTheInformerUntilItIsSuperseded(t *testing.T) {
+func TestMutationCacheOverlaysInformerUntilSuperseded(t *testing.T) {
 	type drills = *mutationCache[*v1alpha1.Drill]
 	at := func(version string) *v1alpha1.Drill {
 		return &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a", ResourceVersion: version}}

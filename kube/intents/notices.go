@@ -42,7 +42,7 @@ func policyNotice(old, next *v1alpha1.ResolutionPolicy) (Notice, bool) {
 const (
 	DrillStarted = "DrillStarted"
 	DrillEnded   = "DrillEnded"
-	DrillRefused = "DrillRefused" // by the vote of the regions
+	DrillRefused = "DrillRefused" // the regions have voted against the drill
 )
 
 // drillNotice returns the Event for a change of a drill's status: it started, ended or cannot

@@ -1,102 +1,146 @@
 package intents
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
-// heard is what a plan tells of an object, as kubectl shows Events.
-func heard(n Notice, ok bool) string {
-	if !ok {
-		return ""
+func TestPolicyEvents(t *testing.T) {
+	elsewhere := PolicyPut{
+		Origin: catalog.PolicyOrigin{Cluster: "e1", Namespace: "shop", Name: "theirs"},
+		Policy: catalog.ClusterPolicy{Service: "checkout", CreatedAt: t0},
 	}
-	return fmt.Sprintf("%s %s: %s", map[bool]string{true: "Warning", false: "Normal"}[n.Warning], n.Reason, n.Message)
-}
-
-func TestWhatIsToldOfAPolicy(t *testing.T) {
-	elsewhere := PolicyPut{Origin: catalog.PolicyOrigin{Cluster: "e1", Namespace: "shop", Name: "theirs"}, Policy: catalog.ClusterPolicy{Service: "checkout", CreatedAt: t0}}
 	p := resolution("mine", "checkout", 5, "west")
 	w := newWorld(t, p)
-	var said []string
-	// tell carries out what there is to do, and collects what is told with it.
-	tell := func() string {
-		said = nil
+	// reconcile executes the pending plans, and returns their Events.
+	reconcile := func() (events []Notice) {
 		for range 3 {
-			w.look()
+			w.refresh()
 			plan := w.in.Plan()
 			for _, put := range plan.Puts {
 				w.write("west", put, false)
 			}
 			for _, s := range plan.Statuses {
-				n, ok := plan.Notices[s.UID]
-				said = append(said, heard(n, ok))
+				events = append(events, plan.Notices[s.UID])
 				w.in.Objects = []*v1alpha1.ResolutionPolicy{s}
 			}
 		}
-		return strings.Join(said, "; ")
+		return events
 	}
 	for _, step := range []struct {
 		what   string
 		change func()
-		want   string
+		want   []Notice // each message may be only the beginning
 	}{
-		{"it is taken up", func() {}, "Normal InForce: the policy is in effect for shop/checkout in every region"},
-		{"nothing changes", func() {}, ""},
-		{"an older one comes", func() { w.write("east", elsewhere, false) }, "Warning Conflict: ResolutionPolicy shop/theirs of cluster e1 is older and takes precedence for shop/checkout"},
-		{"an export rule refuses it", func() {
-			w.law.Refuses = func(_, cluster string, _ catalog.ServiceName) []string {
-				return map[string][]string{"w1": {"payments"}}[cluster]
-			}
-		}, "Warning ExportRules: no export rule of the federation lets cluster w1 export shop/checkout, so the cluster cannot set its policy; rules that match the service: payments"},
-		{"all is well again", func() {
-			w.law.Refuses = func(string, string, catalog.ServiceName) []string { return nil }
-			w.write("east", elsewhere, true)
-		}, "Normal InForce: the policy is in effect for shop/checkout in every region"},
-		{"it is changed into nonsense", func() {
-			next := w.in.Objects[0].DeepCopy()
-			next.Generation, next.Spec.RegionOrder = 2, v1alpha1.Labels{"West"}
-			w.in.Objects = []*v1alpha1.ResolutionPolicy{next}
-		}, `Warning Invalid: regionOrder[0]: region "West": expected a DNS label`},
+		{
+			what:   "the policy is accepted",
+			change: func() {},
+			want:   []Notice{{Reason: "InForce", Message: "the policy is in effect for shop/checkout in every region"}},
+		},
+		{what: "nothing changes", change: func() {}, want: nil},
+		{
+			what:   "an older one comes",
+			change: func() { w.write("east", elsewhere, false) },
+			want: []Notice{{
+				Warning: true,
+				Reason:  "Conflict",
+				Message: "ResolutionPolicy shop/theirs of cluster e1 is older and takes precedence for shop/checkout",
+			}},
+		},
+		{
+			what: "an export rule refuses it",
+			change: func() {
+				w.rules.Refuses = func(_, cluster string, _ catalog.ServiceName) []string {
+					return map[string][]string{"w1": {"payments"}}[cluster]
+				}
+			},
+			want: []Notice{{
+				Warning: true,
+				Reason:  "ExportRules",
+				Message: "no export rule of the federation lets cluster w1 export shop/checkout, so the cluster cannot set its policy; rules that match the service: payments",
+			}},
+		},
+		{
+			what: "both obstacles are removed",
+			change: func() {
+				w.rules.Refuses = func(string, string, catalog.ServiceName) []string { return nil }
+				w.write("east", elsewhere, true)
+			},
+			want: []Notice{{Reason: "InForce", Message: "the policy is in effect for shop/checkout in every region"}},
+		},
+		{
+			what: "the policy becomes invalid",
+			change: func() {
+				next := w.in.Objects[0].DeepCopy()
+				next.Generation, next.Spec.RegionOrder = 2, v1alpha1.Labels{"West"}
+				w.in.Objects = []*v1alpha1.ResolutionPolicy{next}
+			},
+			want: []Notice{{Warning: true, Reason: "Invalid", Message: `regionOrder[0]: region "West": expected a DNS label`}},
+		},
 	} {
 		step.change()
-		if got := tell(); !strings.HasPrefix(got, step.want) || step.want == "" && got != "" {
-			t.Errorf("%s: expected %q, found %q", step.what, step.want, got)
+		matches := func(got, want Notice) bool {
+			return got.Warning == want.Warning && got.Reason == want.Reason && strings.HasPrefix(got.Message, want.Message)
+		}
+		if got := reconcile(); !slices.EqualFunc(got, step.want, matches) {
+			t.Errorf("%s: expected %+v, found %+v", step.what, step.want, got)
 		}
 	}
 }
 
-func TestWhatIsToldOfADrill(t *testing.T) {
-	over := func(s *stage, outcome catalog.DrillOutcome, detail string) {
+func TestDrillEvents(t *testing.T) {
+	over := func(s *drillFixture, outcome catalog.DrillOutcome, detail string) {
 		v := s.view("kube-a-uid")
 		v.State, v.Recorded, v.Phase, v.Outcome, v.Detail, v.Ended = catalog.DrillEnded, catalog.DrillEnded, catalog.PhaseOver, outcome, detail, t0.Add(2*time.Minute)
 	}
-	run := func(s *stage) {
+	run := func(s *drillFixture) {
 		v := s.view("kube-a-uid")
 		v.State, v.Recorded, v.Phase, v.Begun = catalog.DrillRunning, catalog.DrillRunning, catalog.PhaseHold, t0.Add(3*time.Second)
 	}
-	const started = "Normal DrillStarted: drill kube-a-uid moves the traffic of checkout away from region west: practice"
+	started := Notice{Reason: "DrillStarted", Message: "drill kube-a-uid moves the traffic of checkout away from region west: practice"}
 	for name, c := range map[string]struct {
-		first func(*stage)
-		then  []func(*stage)
-		want  string
+		first func(*drillFixture)
+		then  []func(*drillFixture)
+		want  []Notice
 	}{
-		"it runs to its end":    {nil, []func(*stage){run, func(s *stage) { over(s, catalog.OutcomeSucceeded, "") }}, started + "; Normal DrillEnded: the drill has ended: succeeded"},
-		"an alarm ends it":      {nil, []func(*stage){run, func(s *stage) { over(s, catalog.OutcomeAborted, "errors") }}, started + "; Warning DrillEnded: the drill has ended: aborted, errors"},
-		"the regions refuse it": {nil, []func(*stage){func(s *stage) { over(s, catalog.OutcomeRefused, "0 of 2 regions") }}, "Warning DrillRefused: the drill has ended: refused, 0 of 2 regions"},
-		"its plan is unsafe":    {func(s *stage) { s.refusal = &Refusal{v1alpha1.ReasonUnsafe, "nothing left"} }, nil, "Warning Unsafe: the drill cannot start: nothing left"},
-		"an export rule":        {func(s *stage) { s.rules = []string{"payments"} }, nil, "Warning ExportRules: the drill cannot start: no export rule of the federation lets cluster w1 export shop/checkout, so the cluster cannot run drills for it; rules that match the service: payments"},
+		"it runs to its end": {
+			then: []func(*drillFixture){run, func(s *drillFixture) { over(s, catalog.OutcomeSucceeded, "") }},
+			want: []Notice{started, {Reason: "DrillEnded", Message: "the drill has ended: succeeded"}},
+		},
+		"an alarm ends it": {
+			then: []func(*drillFixture){run, func(s *drillFixture) { over(s, catalog.OutcomeAborted, "errors") }},
+			want: []Notice{started, {Warning: true, Reason: "DrillEnded", Message: "the drill has ended: aborted, errors"}},
+		},
+		"the regions refuse it": {
+			then: []func(*drillFixture){func(s *drillFixture) { over(s, catalog.OutcomeRefused, "0 of 2 regions") }},
+			want: []Notice{{Warning: true, Reason: "DrillRefused", Message: "the drill has ended: refused, 0 of 2 regions"}},
+		},
+		"its plan is unsafe": {
+			first: func(s *drillFixture) { s.refusal = &Refusal{v1alpha1.ReasonUnsafe, "nothing left"} },
+			want:  []Notice{{Warning: true, Reason: "Unsafe", Message: "the drill cannot start: nothing left"}},
+		},
+		"an export rule": {
+			first: func(s *drillFixture) { s.rules = []string{"payments"} },
+			want: []Notice{{
+				Warning: true,
+				Reason:  "ExportRules",
+				Message: "the drill cannot start: no export rule of the federation lets cluster w1 export shop/checkout, so the cluster cannot run drills for it; rules that match the service: payments",
+			}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t, practice("a"))
+			s := newDrillFixture(t, testDrill("a"))
 			if c.first != nil {
 				c.first(s)
 			}
-			var said []string
+			var events []Notice
 			step := func() {
 				for range 4 {
 					plan := s.step(true)
@@ -104,7 +148,7 @@ func TestWhatIsToldOfADrill(t *testing.T) {
 						plan = s.step(false)
 					}
 					if n, ok := plan.Notices["a-uid"]; ok {
-						said = append(said, heard(n, ok))
+						events = append(events, n)
 					}
 				}
 			}
@@ -113,8 +157,8 @@ func TestWhatIsToldOfADrill(t *testing.T) {
 				then(s)
 				step()
 			}
-			if got := strings.Join(said, "; "); got != c.want {
-				t.Errorf("expected %q\nfound %q", c.want, got)
+			if diff := cmp.Diff(c.want, events); diff != "" {
+				t.Errorf("Events (-want +got):\n%s", diff)
 			}
 		})
 	}

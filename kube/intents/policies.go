@@ -25,7 +25,7 @@ const (
 
 // Policies is the input for planning the local cluster's ResolutionPolicies.
 type Policies struct {
-	// Cluster and Region are the own ones.
+	// Cluster and Region identify the local cluster.
 	Cluster, Region string
 	// Objects are the ResolutionPolicies in the API server. Whole is true if the list is
 	// complete.
@@ -86,7 +86,7 @@ func (in *Policies) Plan() PolicyPlan {
 				plan.Puts = append(plan.Puts, PolicyPut{origin, policy, versionOf(o)})
 				if in.Stuck[origin] == "" {
 					plan.Standing[v1alpha1.ReasonPending]++
-					continue // its status comes when it is written
+					continue // the status is set after the write to the federation
 				}
 			}
 			conditions = in.conditions(origin, &policy, standings[origin])
@@ -190,7 +190,7 @@ func (in *Policies) matches(o *catalog.Object, p *catalog.ClusterPolicy) bool {
 	return json.Unmarshal(o.Spec, &have) == nil && same(&have, p)
 }
 
-// same compares two policies as the federation has them.
+// same compares two policies in their stored form.
 func same(a, b *catalog.ClusterPolicy) bool {
 	x, err1 := json.Marshal(a)
 	y, err2 := json.Marshal(b)
@@ -233,7 +233,7 @@ func (in *Policies) conditions(origin catalog.PolicyOrigin, policy *catalog.Clus
 	return []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonClusterNotJoined, fmt.Sprintf("cluster %s is not registered in region %s", in.Cluster, in.Region))}
 }
 
-// maxMessage bounds the message of a condition, in bytes; the API has it at 32 KiB.
+// maxMessage bounds the message of a condition, in bytes. The API's own limit is 32 KiB.
 const maxMessage = 2048
 
 func newCondition(kind string, holds bool, reason, message string) metav1.Condition {

@@ -20,31 +20,38 @@ import (
 
 var t0 = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-// resolution is a ResolutionPolicy of namespace shop, made some minutes after t0.
+// resolution returns a ResolutionPolicy in namespace shop that was created some minutes after t0.
 func resolution(name, service string, minutes int, order ...v1alpha1.Label) *v1alpha1.ResolutionPolicy {
 	return &v1alpha1.ResolutionPolicy{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: name, UID: types.UID(name), Generation: 1, CreationTimestamp: metav1.NewTime(t0.Add(time.Duration(minutes) * time.Minute)),
+			Namespace: "shop", Name: name, UID: types.UID(name), Generation: 1,
+			CreationTimestamp: metav1.NewTime(t0.Add(time.Duration(minutes) * time.Minute)),
 		},
 		Spec: v1alpha1.ResolutionPolicySpec{Service: v1alpha1.Label(service), RegionOrder: order},
 	}
 }
 
-// world is the own cluster w1 of region west and the federation; what is planned
-// happens at once.
+// world holds cluster w1 of region west, and the federation. It executes plans at once.
 type world struct {
 	*testing.T
 	in       Policies
 	objects  map[string]*catalog.Object
-	law      catalog.PolicyLaw
+	rules    catalog.PolicyLaw
 	version  uint64
 	statuses int
 }
 
 func newWorld(t *testing.T, objects ...*v1alpha1.ResolutionPolicy) *world {
 	w := &world{T: t, objects: map[string]*catalog.Object{}}
-	w.in = Policies{Cluster: "w1", Region: "west", Objects: objects, Whole: true, Stuck: map[catalog.PolicyOrigin]string{}, Now: metav1.NewTime(t0.Add(time.Hour))}
-	w.law = catalog.PolicyLaw{
+	w.in = Policies{
+		Cluster: "w1",
+		Region:  "west",
+		Objects: objects,
+		Whole:   true,
+		Stuck:   map[catalog.PolicyOrigin]string{},
+		Now:     metav1.NewTime(t0.Add(time.Hour)),
+	}
+	w.rules = catalog.PolicyLaw{
 		Owns:     func(region, cluster string) bool { return region[0] == cluster[0] },
 		Refuses:  func(string, string, catalog.ServiceName) []string { return nil },
 		Operator: func(catalog.ServiceName) bool { return false },
@@ -52,8 +59,8 @@ func newWorld(t *testing.T, objects ...*v1alpha1.ResolutionPolicy) *world {
 	return w
 }
 
-// look brings what is known of the federation up to date.
-func (w *world) look() {
+// refresh refreshes the planner's view of the federation.
+func (w *world) refresh() {
 	w.in.Written = nil
 	var claims []catalog.PolicyClaim
 	for _, o := range w.objects {
@@ -62,13 +69,17 @@ func (w *world) look() {
 			claims = append(claims, c)
 		}
 	}
-	w.in.Standings = catalog.JudgePolicies(claims, w.law)
+	w.in.Standings = catalog.JudgePolicies(claims, w.rules)
 }
 
 // write writes an object of the federation.
 func (w *world) write(region string, put PolicyPut, deleted bool) {
 	w.version++
-	o := &catalog.Object{ObjectKey: put.Origin.Key(), Version: catalog.ObjectVersion{Generation: w.version, HLC: int64(w.version), Region: region}, Deleted: deleted}
+	o := &catalog.Object{
+		ObjectKey: put.Origin.Key(),
+		Version:   catalog.ObjectVersion{Generation: w.version, HLC: int64(w.version), Region: region},
+		Deleted:   deleted,
+	}
 	if !deleted {
 		o.Spec, _ = json.Marshal(put.Policy)
 	}
@@ -79,7 +90,7 @@ func (w *world) write(region string, put PolicyPut, deleted bool) {
 func (w *world) settle() PolicyPlan {
 	w.Helper()
 	for range 5 {
-		w.look()
+		w.refresh()
 		plan := w.in.Plan()
 		if len(plan.Puts)+len(plan.Deletes)+len(plan.Statuses) == 0 {
 			return plan
@@ -103,25 +114,34 @@ func (w *world) settle() PolicyPlan {
 	return PolicyPlan{}
 }
 
-// told are the conditions of an object, "TYPE=STATUS REASON", and the message of
-// Ready.
-func told(o *v1alpha1.ResolutionPolicy) string {
-	var out []string
-	for _, c := range o.Status.Conditions {
-		if c.ObservedGeneration != o.Generation {
-			out = append(out, "old")
-		}
-		out = append(out, fmt.Sprintf("%s=%s %s", c.Type, c.Status, c.Reason))
-	}
-	return strings.Join(out, ", ")
+// conditionSummary holds the fields of a condition that tests compare.
+type conditionSummary struct {
+	Type     string
+	Status   metav1.ConditionStatus
+	Reason   string
+	Outdated bool // the condition describes an earlier generation of the object
 }
 
-func TestAResolutionPolicyIsTakenToTheFederationAndSaysSo(t *testing.T) {
+var readyInForce = conditionSummary{Type: "Ready", Status: "True", Reason: "InForce"}
+
+func conditionsOf(o *v1alpha1.ResolutionPolicy) (out []conditionSummary) {
+	for _, c := range o.Status.Conditions {
+		out = append(out, conditionSummary{Type: c.Type, Status: c.Status, Reason: c.Reason, Outdated: c.ObservedGeneration != o.Generation})
+	}
+	return out
+}
+
+func TestPolicyIsWrittenToFederationAndReported(t *testing.T) {
 	p := resolution("nearest", "checkout", 1, "west", "east")
 	w := newWorld(t, p)
 	plan := w.settle()
-	if got, want := told(w.in.Objects[0]), "Ready=True InForce, Conflict=False NoConflicts, Refused=False Allowed"; got != want {
-		t.Errorf("expected %s\nfound %s", want, got)
+	wantConditions := []conditionSummary{
+		{Type: "Ready", Status: "True", Reason: "InForce"},
+		{Type: "Conflict", Status: "False", Reason: "NoConflicts"},
+		{Type: "Refused", Status: "False", Reason: "Allowed"},
+	}
+	if diff := cmp.Diff(wantConditions, conditionsOf(w.in.Objects[0])); diff != "" {
+		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
 	if w.statuses != 1 || plan.Standing["InForce"] != 1 {
 		t.Errorf("expected one write of the status, found %d, and %v", w.statuses, plan.Standing)
@@ -153,41 +173,60 @@ func TestAResolutionPolicyIsTakenToTheFederationAndSaysSo(t *testing.T) {
 	}
 }
 
-func TestWhatAResolutionPolicySays(t *testing.T) {
-	elsewhere := PolicyPut{Origin: catalog.PolicyOrigin{Cluster: "e1", Namespace: "shop", Name: "theirs"}, Policy: catalog.ClusterPolicy{Service: "checkout", CreatedAt: t0}}
+func TestPolicyConditions(t *testing.T) {
+	elsewhere := PolicyPut{
+		Origin: catalog.PolicyOrigin{Cluster: "e1", Namespace: "shop", Name: "theirs"},
+		Policy: catalog.ClusterPolicy{Service: "checkout", CreatedAt: t0},
+	}
 	for name, c := range map[string]struct {
 		change  func(*world)
-		want    string
+		want    []conditionSummary
 		message string
 	}{
 		"an older one of another cluster": {
-			func(w *world) { w.write("east", elsewhere, false) },
-			"Ready=False OlderPolicy, Conflict=True OlderPolicy, Refused=False Allowed", "ResolutionPolicy shop/theirs of cluster e1 is older and takes precedence for shop/checkout",
+			change: func(w *world) { w.write("east", elsewhere, false) },
+			want: []conditionSummary{
+				{Type: "Ready", Status: "False", Reason: "OlderPolicy"},
+				{Type: "Conflict", Status: "True", Reason: "OlderPolicy"},
+				{Type: "Refused", Status: "False", Reason: "Allowed"},
+			},
+			message: "ResolutionPolicy shop/theirs of cluster e1 is older and takes precedence for shop/checkout",
 		},
 		"an operator's": {
-			func(w *world) {
-				w.law.Operator = func(s catalog.ServiceName) bool { return s.String() == "shop/checkout" }
+			change: func(w *world) {
+				w.rules.Operator = func(s catalog.ServiceName) bool { return s.String() == "shop/checkout" }
 			},
-			"Ready=False OperatorPolicy, Conflict=True OperatorPolicy, Refused=False Allowed", "federator get resolutionpolicy shop/checkout",
+			want: []conditionSummary{
+				{Type: "Ready", Status: "False", Reason: "OperatorPolicy"},
+				{Type: "Conflict", Status: "True", Reason: "OperatorPolicy"},
+				{Type: "Refused", Status: "False", Reason: "Allowed"},
+			},
+			message: "federator get resolutionpolicy shop/checkout",
 		},
 		"an export rule": {
-			func(w *world) {
-				w.law.Refuses = func(string, string, catalog.ServiceName) []string { return []string{"payments", "default-deny"} }
+			change: func(w *world) {
+				w.rules.Refuses = func(string, string, catalog.ServiceName) []string { return []string{"payments", "default-deny"} }
 			},
-			"Ready=False ExportRules, Refused=True ExportRules", "no export rule of the federation lets cluster w1 export shop/checkout, so the cluster cannot set its policy; rules that match the service: payments, default-deny",
+			want: []conditionSummary{
+				{Type: "Ready", Status: "False", Reason: "ExportRules"},
+				{Type: "Refused", Status: "True", Reason: "ExportRules"},
+			},
+			message: "no export rule of the federation lets cluster w1 export shop/checkout, so the cluster cannot set its policy; rules that match the service: payments, default-deny",
 		},
 		"a cluster that the region does not have yet": {
-			func(w *world) { w.law.Owns = func(string, string) bool { return false } },
-			"Ready=False ClusterNotJoined", "cluster w1 is not registered in region west",
+			change:  func(w *world) { w.rules.Owns = func(string, string) bool { return false } },
+			want:    []conditionSummary{{Type: "Ready", Status: "False", Reason: "ClusterNotJoined"}},
+			message: "cluster w1 is not registered in region west",
 		},
 		"a region that takes nothing": {
-			func(w *world) {
+			change: func(w *world) {
 				w.in.Stuck[catalog.PolicyOrigin{Cluster: "w1", Namespace: "shop", Name: "mine"}] = "a majority of its voters has to run"
 			},
-			"Ready=False Pending", "a majority of its voters has to run",
+			want:    []conditionSummary{{Type: "Ready", Status: "False", Reason: "Pending"}},
+			message: "a majority of its voters has to run",
 		},
 		"more than regions take of an object": {
-			func(w *world) {
+			change: func(w *world) {
 				for i := range 32 {
 					o := v1alpha1.RegionOrderFrom{From: v1alpha1.Label(fmt.Sprintf("r%d", i))}
 					for j := range 32 {
@@ -196,38 +235,44 @@ func TestWhatAResolutionPolicySays(t *testing.T) {
 					w.in.Objects[0].Spec.RegionOrderFrom = append(w.in.Objects[0].Spec.RegionOrderFrom, o)
 				}
 			},
-			"Ready=False Invalid", "expected at most 32768 bytes of JSON",
+			want:    []conditionSummary{{Type: "Ready", Status: "False", Reason: "Invalid"}},
+			message: "expected at most 32768 bytes of JSON",
 		},
 		"a name that is too long together": {
-			func(w *world) {
+			change: func(w *world) {
 				w.in.Cluster = "w" + strings.Repeat("1", 62) + "." + strings.Repeat("1", 63)
 				w.in.Objects[0].Name, w.in.Objects[0].Namespace = strings.Repeat("p", 63), strings.Repeat("n", 63)
 			},
-			"Ready=False Invalid", "of at most 253 bytes together",
+			want:    []conditionSummary{{Type: "Ready", Status: "False", Reason: "Invalid"}},
+			message: "of at most 253 bytes together",
 		},
 		"what no policy may say": {
-			func(w *world) { w.in.Objects[0].Spec.RegionOrder = v1alpha1.Labels{"west", "West"} },
-			"Ready=False Invalid", `regionOrder[1]: region "West": expected a DNS label`,
+			change:  func(w *world) { w.in.Objects[0].Spec.RegionOrder = v1alpha1.Labels{"west", "West"} },
+			want:    []conditionSummary{{Type: "Ready", Status: "False", Reason: "Invalid"}},
+			message: `regionOrder[1]: region "West": expected a DNS label`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, resolution("mine", "checkout", 5, "west"))
 			c.change(w)
-			if len(w.in.Stuck) > 0 { // nothing arrives
-				w.look()
+			if len(w.in.Stuck) > 0 { // writes to the federation fail
+				w.refresh()
 				w.in.Objects = w.in.Plan().Statuses
 			} else {
 				w.settle()
 			}
 			o := w.in.Objects[0]
-			if got := told(o); got != c.want || !strings.Contains(o.Status.Conditions[0].Message, c.message) {
-				t.Errorf("expected %s: %s\nfound    %s: %s", c.want, c.message, got, o.Status.Conditions[0].Message)
+			if diff := cmp.Diff(c.want, conditionsOf(o)); diff != "" {
+				t.Fatalf("conditions (-want +got):\n%s", diff)
+			}
+			if got := o.Status.Conditions[0].Message; !strings.Contains(got, c.message) {
+				t.Errorf("expected a message with %q, found %q", c.message, got)
 			}
 		})
 	}
 }
 
-func TestWhatAnotherRegionWroteInTheNameOfTheClusterIsWrittenAnew(t *testing.T) {
+func TestPolicyWrittenByAnotherRegionIsReplaced(t *testing.T) {
 	p := resolution("mine", "checkout", 5, "west")
 	w := newWorld(t, p)
 	w.settle()
@@ -237,37 +282,42 @@ func TestWhatAnotherRegionWroteInTheNameOfTheClusterIsWrittenAnew(t *testing.T) 
 	}
 	w.write("east", PolicyPut{Origin: w.in.origin(p), Policy: policy}, false)
 	w.settle()
-	if got := told(w.in.Objects[0]); !strings.HasPrefix(got, "Ready=True InForce") {
-		t.Errorf("expected the policy to stay in force, found %s", got)
+	if got := conditionsOf(w.in.Objects[0]); len(got) == 0 || got[0] != readyInForce {
+		t.Errorf("expected the policy to stay in force, found %+v", got)
 	}
 	if o := w.objects[w.in.origin(p).String()]; o.Version.Region != "west" {
 		t.Errorf("expected the cluster's own region to have written last, found %s", o.Version.Region)
 	}
 }
 
-func TestOfTooManyResolutionPoliciesTheOldestCount(t *testing.T) {
+func TestPolicyLimitKeepsTheOldest(t *testing.T) {
 	var objects []*v1alpha1.ResolutionPolicy
 	for i := range MaxPoliciesPerNamespace + 2 {
 		objects = append(objects, resolution(fmt.Sprintf("p%03d", i), fmt.Sprintf("s%d", i), -i))
 	}
 	w := newWorld(t, objects...)
 	plan := w.settle()
-	if plan.Standing["TooMany"] != 2 || told(w.in.Objects[0]) != "Ready=False TooMany" || told(w.in.Objects[2]) == "Ready=False TooMany" {
-		t.Errorf("found %v; the youngest says %s", plan.Standing, told(w.in.Objects[0]))
+	tooMany := []conditionSummary{{Type: "Ready", Status: "False", Reason: "TooMany"}}
+	if plan.Standing["TooMany"] != 2 || !slices.Equal(conditionsOf(w.in.Objects[0]), tooMany) ||
+		slices.Equal(conditionsOf(w.in.Objects[2]), tooMany) {
+		t.Errorf("found %v; the newest has the conditions %+v", plan.Standing, conditionsOf(w.in.Objects[0]))
 	}
 }
 
-func TestAnotherWritersConditionsStay(t *testing.T) {
+func TestPolicyStatusKeepsForeignConditions(t *testing.T) {
 	p := resolution("mine", "checkout", 1)
 	p.Status.Conditions = []metav1.Condition{{Type: "Reviewed", Status: "True", Reason: "ByHand"}}
 	w := newWorld(t, p)
 	w.settle()
-	if got := told(w.in.Objects[0]); !strings.Contains(got, "Reviewed=True") || !strings.Contains(got, "Ready=True") {
-		t.Errorf("found %s", got)
+	got := conditionsOf(w.in.Objects[0])
+	for _, kind := range []string{"Reviewed", "Ready"} {
+		if !slices.ContainsFunc(got, func(c conditionSummary) bool { return c.Type == kind && c.Status == "True" }) {
+			t.Errorf("expected the condition %s to be true, found %+v", kind, got)
+		}
 	}
 }
 
-func TestEveryFieldOfAResolutionPolicyIsTranslated(t *testing.T) {
+func TestTranslateCoversEveryField(t *testing.T) {
 	p := resolution("all", "checkout", 0, "west", "east")
 	p.Spec.RegionOrderFrom = []v1alpha1.RegionOrderFrom{{From: "asia", Order: v1alpha1.Labels{"east"}}}
 	p.Spec.Weights = []v1alpha1.Weight{{Place: "west/a", Weight: 90}, {Place: "east", Weight: 0}}
@@ -294,7 +344,10 @@ func TestGroupsCapacityAndFailbackAreTranslated(t *testing.T) {
 	p := resolution("all", "checkout", 0)
 	p.Spec.RegionGroups = []v1alpha1.Labels{{"west", "east"}}
 	p.Spec.SpreadWithin = new(v1alpha1.Duration("30ms"))
-	p.Spec.Capacity = &v1alpha1.Capacity{RequestsPerEndpoint: 200, UnreportedDemand: []v1alpha1.UnreportedDemand{{From: "west/a", RequestsPerSecond: 50}}}
+	p.Spec.Capacity = &v1alpha1.Capacity{
+		RequestsPerEndpoint: 200,
+		UnreportedDemand:    []v1alpha1.UnreportedDemand{{From: "west/a", RequestsPerSecond: 50}},
+	}
 	p.Spec.Failback = &v1alpha1.Failback{After: new(v1alpha1.Duration("10m"))}
 	got, err := translate(p)
 	if err != nil {
@@ -311,7 +364,7 @@ func TestGroupsCapacityAndFailbackAreTranslated(t *testing.T) {
 	}
 }
 
-func TestTheOrderInWhichTheAPIServerListsDoesNotMatter(t *testing.T) {
+func TestPolicyPlanIsIndependentOfListOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var objects []*v1alpha1.ResolutionPolicy
 		for i := range rapid.IntRange(1, 8).Draw(rt, "objects") {
@@ -327,7 +380,7 @@ func TestTheOrderInWhichTheAPIServerListsDoesNotMatter(t *testing.T) {
 			w.settle()
 			var lines []string
 			for _, o := range w.in.Objects {
-				lines = append(lines, o.Name+" "+told(o)+" "+o.Status.Conditions[0].Message)
+				lines = append(lines, fmt.Sprintf("%s %+v %s", o.Name, conditionsOf(o), o.Status.Conditions[0].Message))
 			}
 			slices.Sort(lines)
 			return strings.Join(lines, "\n")

@@ -28,8 +28,7 @@ import (
 const (
 	// FieldManager is the name under which the API server records this package's writes.
 	FieldManager = "federator"
-	// statusesPerSecond bounds the writes to the API server, and with statusBurst those
-	// in any second: see [MostWritesPerSecond].
+	// statusesPerSecond and statusBurst limit the writes to the API server; see [MostWritesPerSecond].
 	statusesPerSecond = 6
 	statusBurst       = 2
 	// writeTimeout bounds one write to the API server, recordTimeout one to the
@@ -53,9 +52,9 @@ const (
 
 // MostWritesPerSecond is the maximum number of a Registrar's writes that reach the API server
 // in any second. Events are limited separately, by [Config.Tell].
-const MostWritesPerSecond = statusesPerSecond + statusBurst + 1 // one may have been on its way before
+const MostWritesPerSecond = statusesPerSecond + statusBurst + 1 // one more request may already be in flight
 
-// Federation is where intents are written.
+// Federation is the registrar's interface to the federation's state.
 type Federation interface {
 	// Policies returns the newest version that is known of every object of kind
 	// [catalog.KindClusterPolicy].
@@ -63,8 +62,7 @@ type Federation interface {
 	// PutPolicy writes a policy, or deletes it if p is nil. seen is the version that it
 	// replaces, or zero.
 	PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, p *catalog.ClusterPolicy, seen catalog.ObjectVersion) error
-	// Drills returns the drills that the own region coordinates, and Report how one of
-	// them goes.
+	// Drills returns the drills that the local region coordinates. Report returns the progress of one drill.
 	Drills() []catalog.DrillView
 	Report(*catalog.DrillView) DrillReport
 	// StartDrill starts a drill, unless one with its ID has started. A [Refusal] is permanent.
@@ -75,24 +73,24 @@ type Federation interface {
 
 // Link reports the state of the connection to the API server.
 type Link interface {
-	// State returns an error while what the informers hold may be old.
+	// State returns an error while the informers' caches may be stale.
 	State() (since time.Time, err error)
-	// Lacking returns since when and why a kind of federator.dev cannot be read although
-	// the API server answers; [kube.ErrNotInstalled] if it does not know the kind.
+	// Lacking returns since when and why a kind of federator.dev cannot be read although the API server answers. The error
+	// is [kube.ErrNotInstalled] if the CRD is missing.
 	Lacking(resource string) (since time.Time, err error)
 	// Changed is closed at the next change of State.
 	Changed() <-chan struct{}
 }
 
-// Config is what a [Registrar] works with. Cluster's informers must not run yet.
+// Config configures a [Registrar]. Cluster's informers must not run yet.
 type Config struct {
 	Kube *kube.Cluster
 	Link Link
-	// Cluster and Region are the own ones.
+	// Cluster and Region identify the local cluster.
 	Cluster, Region string
 	Catalog         *catalog.Catalog
 	Federation      Federation
-	// Leading reports whether this replica is the one of the cluster that writes.
+	// Leading reports whether this replica is the cluster's writer.
 	Leading func() bool
 	// Tell records an Event on an object. It must not block.
 	Tell    func(on *corev1.ObjectReference, n Notice)
@@ -121,7 +119,7 @@ type Registrar struct {
 	standing  atomic.Pointer[map[string]int]
 }
 
-// New makes the registrar of a cluster, and asks the cluster for its informers.
+// New creates the registrar of a cluster and registers its informers.
 func New(cfg Config) (*Registrar, error) {
 	r := &Registrar{
 		cfg: cfg, limit: rate.NewLimiter(statusesPerSecond, statusBurst), wake: make(chan struct{}, 1),
@@ -147,7 +145,7 @@ func (r *Registrar) Look() {
 	wait.Wake(r.wake)
 }
 
-// Run works until ctx ends.
+// Run reconciles until ctx ends.
 func (r *Registrar) Run(ctx context.Context) error {
 	watch := r.cfg.Catalog.Watch()
 	defer watch.Close()
@@ -206,7 +204,7 @@ func (r *Registrar) stepPolicies(ctx context.Context) {
 	r.turn++
 	for _, next := range roundRobin(plan.Statuses, r.turn) {
 		if ctx.Err() != nil || !r.cfg.Leading() || !r.limit.Allow() {
-			return // the rest at the next tick, so that nothing waits behind many statuses
+			return // write the remaining statuses at the next tick, so that they delay nothing else
 		}
 		write(ctx, r, v1alpha1.KindResolutionPolicy, r.policies, next, plan.Notices, func(ctx context.Context, o metav1.UpdateOptions) (*v1alpha1.ResolutionPolicy, error) {
 			return r.cfg.Kube.Federator.FederatorV1alpha1().ResolutionPolicies(next.Namespace).UpdateStatus(ctx, next, o)

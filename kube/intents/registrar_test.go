@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
@@ -28,14 +30,25 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// server takes updates of the status of ResolutionPolicies as an API server does: it
-// checks the version and gives the next. What is read is put into the informer by the
-// test.
+// statusWrite is one update of a policy's status.
+type statusWrite struct {
+	Name       string
+	Conditions []conditionSummary
+}
+
+// recordedEvent is an Event with the object that it was recorded on.
+type recordedEvent struct {
+	Kind, Namespace, Name, UID string
+	Reason, Message            string
+}
+
+// server is a fake API server for status updates of ResolutionPolicies. It checks and increments resource versions. Tests
+// fill the informer themselves.
 type server struct {
 	mu      sync.Mutex
 	have    map[string]*v1alpha1.ResolutionPolicy
 	version int
-	writes  []string
+	writes  []statusWrite
 	times   []time.Time
 	forbid  bool
 }
@@ -49,7 +62,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "unexpected "+r.Method+" "+r.URL.Path, http.StatusBadRequest)
 		return
 	}
-	s.writes = append(s.writes, next.Name+" "+told(&next))
+	s.writes = append(s.writes, statusWrite{Name: next.Name, Conditions: conditionsOf(&next)})
 	s.times = append(s.times, time.Now())
 	w.Header().Set("Content-Type", "application/json")
 	if s.forbid {
@@ -71,7 +84,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(stored)
 }
 
-// fakeLink is a link as the test wants it.
+// fakeLink is a Link whose state the test sets.
 type fakeLink struct {
 	away, lacking error
 	since         time.Time
@@ -84,30 +97,29 @@ func (l *fakeLink) lack(err error, since time.Duration) {
 	l.lacking, l.since = err, time.Now().Add(-since)
 }
 
-// federated is a federation that is a catalog, in which what is written is there at
-// once.
-type federated struct {
+// fakeFederation is a Federation that applies writes to a catalog at once.
+type fakeFederation struct {
 	t       *testing.T
 	catalog *catalog.Catalog
 	version uint64
 	objects map[string]*catalog.Object
 	fails   error
-	slow    bool // it fails after a while, a little before the caller's time is up
+	slow    bool // writes fail shortly before the caller's deadline
 	puts    int
 }
 
-func newFederated(t *testing.T) *federated {
-	return &federated{t: t, catalog: catalog.New("west", "west"), objects: map[string]*catalog.Object{}}
+func newFederated(t *testing.T) *fakeFederation {
+	return &fakeFederation{t: t, catalog: catalog.New("west", "west"), objects: map[string]*catalog.Object{}}
 }
 
-func (f *federated) Policies() (out []*catalog.Object) {
+func (f *fakeFederation) Policies() (out []*catalog.Object) {
 	for _, o := range f.objects {
 		out = append(out, o)
 	}
 	return out
 }
 
-func (f *federated) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, p *catalog.ClusterPolicy, _ catalog.ObjectVersion) error {
+func (f *fakeFederation) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, p *catalog.ClusterPolicy, _ catalog.ObjectVersion) error {
 	f.puts++
 	if f.slow {
 		deadline, _ := ctx.Deadline()
@@ -117,7 +129,11 @@ func (f *federated) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, 
 		return f.fails
 	}
 	f.version++
-	o := &catalog.Object{ObjectKey: origin.Key(), Version: catalog.ObjectVersion{Generation: f.version, HLC: int64(f.version), Region: "west"}, Deleted: p == nil}
+	o := &catalog.Object{
+		ObjectKey: origin.Key(),
+		Version:   catalog.ObjectVersion{Generation: f.version, HLC: int64(f.version), Region: "west"},
+		Deleted:   p == nil,
+	}
 	if p != nil {
 		o.Spec, _ = json.Marshal(p)
 	}
@@ -129,28 +145,36 @@ func (f *federated) PutPolicy(ctx context.Context, origin catalog.PolicyOrigin, 
 	return f.catalog.Reset(catalog.Snapshot{Region: "west", Version: catalog.Version{Epoch: 1, Seq: f.version}, Records: records}, time.Now())
 }
 
-func (f *federated) Drills() []catalog.DrillView                     { return nil }
-func (f *federated) Report(*catalog.DrillView) DrillReport           { return DrillReport{} }
-func (f *federated) StartDrill(context.Context, catalog.Drill) error { return errors.New("not here") }
-func (f *federated) StopDrill(_ context.Context, id, reason string) error {
+func (f *fakeFederation) Drills() []catalog.DrillView           { return nil }
+func (f *fakeFederation) Report(*catalog.DrillView) DrillReport { return DrillReport{} }
+func (f *fakeFederation) StartDrill(context.Context, catalog.Drill) error {
+	return errors.New("not here")
+}
+func (f *fakeFederation) StopDrill(_ context.Context, id, reason string) error {
 	return errors.New("not here")
 }
 
-// office is a registrar between a server and a federation.
-type office struct {
+// registrarFixture connects a registrar to a fake API server and a fake federation.
+type registrarFixture struct {
 	*Registrar
 	t          *testing.T
 	server     *server
 	link       *fakeLink
-	federation *federated
+	federation *fakeFederation
 	leading    atomic.Bool
 	metrics    *prometheus.Registry
-	told       []string
+	events     []recordedEvent
 }
 
-func newOffice(t *testing.T) *office {
+func newRegistrarFixture(t *testing.T) *registrarFixture {
 	t.Helper()
-	o := &office{t: t, server: &server{have: map[string]*v1alpha1.ResolutionPolicy{}, version: 10}, link: &fakeLink{}, federation: newFederated(t), metrics: prometheus.NewRegistry()}
+	o := &registrarFixture{
+		t:          t,
+		server:     &server{have: map[string]*v1alpha1.ResolutionPolicy{}, version: 10},
+		link:       &fakeLink{},
+		federation: newFederated(t),
+		metrics:    prometheus.NewRegistry(),
+	}
 	o.leading.Store(true)
 	web := httptest.NewServer(o.server)
 	t.Cleanup(web.Close)
@@ -160,7 +184,8 @@ func newOffice(t *testing.T) *office {
 	}
 	o.Registrar, err = New(Config{
 		Kube: &kube.Cluster{Federator: client, FederatorInformers: kube.NewFederatorInformers(client)}, Link: o.link, Cluster: "w1", Region: "west",
-		Catalog: o.federation.catalog, Federation: o.federation, Leading: o.leading.Load, Tell: o.hear, Logger: slog.New(slog.DiscardHandler), Metrics: o.metrics,
+		Catalog: o.federation.catalog, Federation: o.federation, Leading: o.leading.Load, Tell: o.hear,
+		Logger: slog.New(slog.DiscardHandler), Metrics: o.metrics,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -169,12 +194,12 @@ func newOffice(t *testing.T) *office {
 	return o
 }
 
-func (o *office) hear(on *corev1.ObjectReference, n Notice) {
-	o.told = append(o.told, fmt.Sprintf("%s %s/%s %s: %s, %s", on.Kind, on.Namespace, on.Name, on.UID, n.Reason, n.Message))
+func (o *registrarFixture) hear(on *corev1.ObjectReference, n Notice) {
+	o.events = append(o.events, recordedEvent{on.Kind, on.Namespace, on.Name, string(on.UID), n.Reason, n.Message})
 }
 
-// show puts what the server has into the informer.
-func (o *office) show() {
+// syncInformer copies the server's objects into the informer.
+func (o *registrarFixture) syncInformer() {
 	o.server.mu.Lock()
 	defer o.server.mu.Unlock()
 	var all []any
@@ -186,69 +211,77 @@ func (o *office) show() {
 	}
 }
 
-func (o *office) create(name string) {
+func (o *registrarFixture) create(name string) {
 	p := resolution(name, "checkout", 1, "west")
 	p.ResourceVersion = "5"
 	o.server.mu.Lock()
 	o.server.have[name] = p
 	o.server.mu.Unlock()
-	o.show()
+	o.syncInformer()
 }
 
-func (o *office) origin(name string) catalog.PolicyOrigin {
+func (o *registrarFixture) origin(name string) catalog.PolicyOrigin {
 	return catalog.PolicyOrigin{Cluster: "w1", Namespace: "shop", Name: name}
 }
 
-func (o *office) want(puts int, writes ...string) {
+// expectWrites checks the number of writes to the federation, and the status updates so far.
+func (o *registrarFixture) expectWrites(puts int, statuses ...statusWrite) {
 	o.t.Helper()
-	if got := strings.Join(o.server.writes, "; "); o.federation.puts != puts || got != strings.Join(writes, "; ") {
-		o.t.Errorf("expected %d writes to the federation and the statuses %q; found %d and %q", puts, writes, o.federation.puts, o.server.writes)
+	if o.federation.puts != puts {
+		o.t.Errorf("expected %d writes to the federation, found %d", puts, o.federation.puts)
+	}
+	if diff := cmp.Diff(statuses, o.server.writes); diff != "" {
+		o.t.Errorf("status updates (-want +got):\n%s", diff)
 	}
 }
 
-func TestTheRegistrarWritesOnceWhatHasChanged(t *testing.T) {
-	const inForce = "a Ready=True InForce, Conflict=False NoConflicts, Refused=False Allowed"
-	o := newOffice(t)
+func TestRegistrarWritesEachChangeOnce(t *testing.T) {
+	inForce := statusWrite{Name: "a", Conditions: []conditionSummary{
+		{Type: "Ready", Status: "True", Reason: "InForce"},
+		{Type: "Conflict", Status: "False", Reason: "NoConflicts"},
+		{Type: "Refused", Status: "False", Reason: "Allowed"},
+	}}
+	o := newRegistrarFixture(t)
 	o.create("a")
 	ctx := t.Context()
 	o.stepPolicies(ctx)
-	o.want(1)
+	o.expectWrites(1)
 	o.stepPolicies(ctx)
-	o.want(1, inForce)
+	o.expectWrites(1, inForce)
 	o.stepPolicies(ctx) // the informer does not show the write yet
-	o.want(1, inForce)
-	o.show()
+	o.expectWrites(1, inForce)
+	o.syncInformer()
 	o.stepPolicies(ctx)
-	o.want(1, inForce)
-	if got := o.counts(); got != "InForce 1" {
-		t.Errorf("expected one policy to be counted as in force, found %q", got)
+	o.expectWrites(1, inForce)
+	if got := o.counts(); !maps.Equal(got, map[string]float64{"InForce": 1}) {
+		t.Errorf("expected one policy to be counted as in force, found %v", got)
 	}
 }
 
-// counts are the policies by what has become of them, as the metric has it.
-func (o *office) counts() string {
+// counts returns the number of policies for each reason, from the metric.
+func (o *registrarFixture) counts() map[string]float64 {
 	families, err := o.metrics.Gather()
 	if err != nil {
 		o.t.Fatal(err)
 	}
-	var out []string
+	out := map[string]float64{}
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			if f.GetName() == "federator_kube_resolution_policies" {
-				out = append(out, fmt.Sprint(m.GetLabel()[0].GetValue(), " ", m.GetGauge().GetValue()))
+				out[m.GetLabel()[0].GetValue()] = m.GetGauge().GetValue()
 			}
 		}
 	}
-	return strings.Join(out, ", ")
+	return out
 }
 
-func TestTheRegistrarKeepsPoliciesWhileItCannotReadTheCluster(t *testing.T) {
-	o := newOffice(t)
+func TestRegistrarKeepsPoliciesWhileItCannotReadTheCluster(t *testing.T) {
+	o := newRegistrarFixture(t)
 	o.create("a")
 	ctx := t.Context()
 	o.stepPolicies(ctx)
 	clear(o.server.have)
-	o.show()
+	o.syncInformer()
 	for what, change := range map[string]func(){
 		"the API server is away":           func() { o.link.away = errors.New("away") },
 		"the informer has not read all":    func() { o.policies.synced = func() bool { return false } },
@@ -275,26 +308,26 @@ func TestTheRegistrarKeepsPoliciesWhileItCannotReadTheCluster(t *testing.T) {
 	}
 }
 
-func TestTheRegistrarSaysWhyAPolicyDoesNotArriveAndTriesAgain(t *testing.T) {
-	o := newOffice(t)
+func TestRegistrarReportsAndRetriesFailedWrite(t *testing.T) {
+	o := newRegistrarFixture(t)
 	o.create("a")
 	o.federation.fails = errors.New("no majority")
 	ctx := t.Context()
 	o.stepPolicies(ctx)
 	o.stepPolicies(ctx)
-	o.want(2, "a Ready=False Pending")
+	o.expectWrites(2, statusWrite{Name: "a", Conditions: []conditionSummary{{Type: "Ready", Status: "False", Reason: "Pending"}}})
 	o.stepPolicies(ctx)
-	o.want(3, "a Ready=False Pending")
+	o.expectWrites(3, statusWrite{Name: "a", Conditions: []conditionSummary{{Type: "Ready", Status: "False", Reason: "Pending"}}})
 	o.federation.fails = nil
 	o.stepPolicies(ctx)
 	o.stepPolicies(ctx)
-	if got := told(o.server.have["a"]); !strings.HasPrefix(got, "Ready=True InForce") {
-		t.Errorf("found %s", got)
+	if got := conditionsOf(o.server.have["a"]); len(got) == 0 || got[0] != readyInForce {
+		t.Errorf("expected the policy to be in force, found %+v", got)
 	}
 }
 
-func TestARegistrarThatIsNotTheWriterWritesNothing(t *testing.T) {
-	o := newOffice(t)
+func TestRegistrarThatIsNotTheWriterWritesNothing(t *testing.T) {
+	o := newRegistrarFixture(t)
 	o.leading.Store(false)
 	o.create("a")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -302,25 +335,25 @@ func TestARegistrarThatIsNotTheWriterWritesNothing(t *testing.T) {
 	go func() { done <- o.Run(ctx) }()
 	o.Look()
 	time.Sleep(2 * debounce)
-	if got := o.counts(); got != "" {
-		t.Errorf("expected no counts on a replica that does not write, found %q", got)
+	if got := o.counts(); len(got) > 0 {
+		t.Errorf("expected no counts on a replica that does not write, found %v", got)
 	}
 	cancel()
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	o.want(0)
+	o.expectWrites(0)
 }
 
-func TestManyStatusesAreWrittenLittleByLittle(t *testing.T) {
+func TestStatusWritesAreRateLimited(t *testing.T) {
 	suite.Long.Require(t)
-	o := newOffice(t)
+	o := newRegistrarFixture(t)
 	for i := range 40 {
 		o.create(fmt.Sprintf("p%02d", i))
 	}
 	ctx := t.Context()
 	for o.stepPolicies(ctx); len(o.written()) < 40; o.stepPolicies(ctx) {
-		time.Sleep(5 * time.Millisecond) // as often as somebody makes the registrar look
+		time.Sleep(5 * time.Millisecond) // the interval between triggered reconciliations
 	}
 	if o.federation.puts != 40 {
 		t.Errorf("expected 40 policies to arrive, found %d", o.federation.puts)
@@ -340,29 +373,37 @@ func TestManyStatusesAreWrittenLittleByLittle(t *testing.T) {
 }
 
 // written is when the statuses were written.
-func (o *office) written() []time.Time {
+func (o *registrarFixture) written() []time.Time {
 	o.server.mu.Lock()
 	defer o.server.mu.Unlock()
 	return slices.Clone(o.server.times)
 }
 
-func TestWhatBecomesOfAPolicyIsToldOnceWithItsStatus(t *testing.T) {
-	o := newOffice(t)
+func TestPolicyEventIsRecordedOnceWithItsStatus(t *testing.T) {
+	o := newRegistrarFixture(t)
 	o.create("a")
 	ctx := t.Context()
 	for range 3 {
 		o.stepPolicies(ctx)
-		o.show()
+		o.syncInformer()
 	}
-	if got := strings.Join(o.told, "; "); got != "ResolutionPolicy shop/a a: InForce, the policy is in effect for shop/checkout in every region" {
-		t.Errorf("found %q", got)
+	want := []recordedEvent{{
+		Kind:      "ResolutionPolicy",
+		Namespace: "shop",
+		Name:      "a",
+		UID:       "a",
+		Reason:    "InForce",
+		Message:   "the policy is in effect for shop/checkout in every region",
+	}}
+	if diff := cmp.Diff(want, o.events); diff != "" {
+		t.Errorf("Events (-want +got):\n%s", diff)
 	}
-	o.told = nil
+	o.events = nil
 	o.server.forbid = true
-	o.federation.catalog = catalog.New("west", "west") // nothing is known of it any more
+	o.federation.catalog = catalog.New("west", "west") // the federation has lost the policy
 	o.cfg.Catalog = o.federation.catalog
 	o.stepPolicies(ctx)
-	if len(o.told) > 0 {
-		t.Errorf("expected nothing to be told with a status that could not be written, found %q", o.told)
+	if len(o.events) > 0 {
+		t.Errorf("expected no Event for a status that could not be written, found %v", o.events)
 	}
 }

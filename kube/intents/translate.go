@@ -78,7 +78,7 @@ func names(labels v1alpha1.Labels) []string {
 	return out
 }
 
-// duration reads a duration that may be left out.
+// duration parses an optional duration.
 func duration(field string, d *v1alpha1.Duration) (*catalog.Duration, error) {
 	if d == nil {
 		return nil, nil
