@@ -126,7 +126,7 @@ func subtests(t *testing.T, path, function string) (names []string) {
 }
 
 func TestTheThreatModelIsWhatIsTested(t *testing.T) {
-	const function = "TestAnIntruder"
+	const function = "TestIntruder"
 	var named []string
 	for line := range strings.Lines(page(t, "../federation/TRUST.md")) {
 		if cells := strings.Split(line, "|"); len(cells) == 4 && strings.HasPrefix(cells[2], " `/") {

@@ -34,7 +34,7 @@ const objectsWithCredentials = `
   targetRefs: [{kind: Service, name: web}], rateLimits: [{requests: 1, unit: Hour, header: {name: x-key, value: s3cret}}]}}
 `
 
-func TestAViewerReadsNoValueOfAHeader(t *testing.T) {
+func TestViewerCannotReadHeaderValues(t *testing.T) {
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
 	admin := newViewer(t, a)
@@ -79,10 +79,10 @@ func TestAViewerReadsNoValueOfAHeader(t *testing.T) {
 	refusedWith(t, err, "which a viewer gets instead of the real one")
 }
 
-// A leader may fail between two writes. An entry that comes first cannot be missing afterwards.
-func TestTheAuditEntryOfARotationPrecedesItsChange(t *testing.T) {
+// A leader may fail between two writes. Writing the audit entry first ensures that no change lacks one.
+func TestAuditEntryOfARotationPrecedesItsChange(t *testing.T) {
 	t.Parallel()
-	a, _ := founded(t, time.Now())
+	a, _ := initAt(t, time.Now())
 	a.audited(t, "ca-activate") // the last step of a new region
 	await.Until(t, 2*patience, "a pause", func() error {
 		_, err := a.local(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "pause"})

@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// What one region says holds for itself only.
-func TestAReplicaOfOneRegionCannotTakeTheAuthorityOfAnother(t *testing.T) {
+// A region's statements must affect only that region.
+func TestReplicaCannotObtainAuthorityOfOtherRegion(t *testing.T) {
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")
 	asia := west.admit(t, "asia-east", "a", "")
@@ -21,7 +21,7 @@ func TestAReplicaOfOneRegionCannotTakeTheAuthorityOfAnother(t *testing.T) {
 	})
 	victim := eu.info.Replica
 	for _, r := range asia.members.Of("eu-central") {
-		victim = r // all of it public
+		victim = r // the record contains only public data
 	}
 	victim.PublicKey = eu.info.Replica.PublicKey
 	key, err := identity.NewKey()

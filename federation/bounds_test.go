@@ -38,8 +38,7 @@ func deadline(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// A replica of one region acts for no other one.
-func TestARegionsReplicaActsForNoOtherRegion(t *testing.T) {
+func TestReplicaCannotActForOtherRegion(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
@@ -88,8 +87,8 @@ func TestARegionsReplicaActsForNoOtherRegion(t *testing.T) {
 	}
 }
 
-// A founding that is refused leaves nothing behind.
-func TestAFoundingWithAnotherAuthorityKeyClaimsNoCluster(t *testing.T) {
+// A refused registration of a region must leave no state behind.
+func TestRegisterRegionWithOtherKeyClaimsNoCluster(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	key, err := identity.NewKey()
@@ -110,8 +109,8 @@ func TestAFoundingWithAnotherAuthorityKeyClaimsNoCluster(t *testing.T) {
 	}
 }
 
-// A region can say of any key that it is its own: the revocation hits that region.
-func TestARevocationHoldsForItsRegionAndIsMadeOnce(t *testing.T) {
+// A region can claim any key as its own, so its revocation must apply only to that region.
+func TestRevocationIsScopedToRegionAndIdempotent(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	key := identity.KeyID{1}
@@ -128,8 +127,8 @@ func TestARevocationHoldsForItsRegionAndIsMadeOnce(t *testing.T) {
 	}
 }
 
-// It is the record that is certified, not what a replica says of itself now.
-func TestOnlyTheRecordedKeyIsCertified(t *testing.T) {
+// A certificate is issued for the replica's record, not for what its request claims.
+func TestAdmissionCertifiesOnlyRecordedKey(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	csr, err := west.keys.Source.Request(identity.ReplicaID("test.example", "us-west", "a"), nil, nil)
@@ -153,7 +152,7 @@ func TestOnlyTheRecordedKeyIsCertified(t *testing.T) {
 }
 
 // A replica that was removed gets no certificate, proof or gossip key any more.
-func TestARemovedReplicaIsAnsweredNothingThatMatters(t *testing.T) {
+func TestRemovedReplicaGetsNoSecrets(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
@@ -183,8 +182,8 @@ func TestARemovedReplicaIsAnsweredNothingThatMatters(t *testing.T) {
 	}
 }
 
-// Two replicas that take each other for the leader do not pass a call to and fro.
-func TestACallThatWasForwardedIsNotForwardedAgain(t *testing.T) {
+// Two replicas that each believe that the other leads must not forward a call in a loop.
+func TestForwardedCallIsNotForwardedAgain(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")

@@ -9,12 +9,12 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-func TestAReplicaTellsTheBuildThatRunsAndNotTheOneThatMadeIt(t *testing.T) {
+func TestReplicaReportsRunningBuild(t *testing.T) {
 	t.Parallel()
 	if operator.Build() == "" {
 		t.Fatal("the toolchain wrote no version into this test")
 	}
-	r := initialise(t, "west", "west-0", "") // made by the build "test"
+	r := initialise(t, "west", "west-0", "") // the data directory records the build "test"
 	await.True(t, patience, "the record to name the build that runs", func() bool {
 		var record *catalog.Replica
 		r.region.Read(func(s *state.State) { record = s.Replica("west-0") })

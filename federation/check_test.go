@@ -17,13 +17,13 @@ import (
 )
 
 // reports waits until check on the agent lists a problem whose text contains all the words.
-func (a *agent) reports(t *testing.T, code string, words ...string) {
+func (a *agent) reports(t *testing.T, code string, substrings ...string) {
 	t.Helper()
 	await.Until(t, 2*patience, "check on "+a.info.Replica.Name+" to report "+code, func() error {
 		found := got(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
 		for _, p := range found {
 			text := p.GetSubject() + ": " + p.GetFound()
-			if p.GetCode() == code && !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }) {
+			if p.GetCode() == code && !slices.ContainsFunc(substrings, func(w string) bool { return !strings.Contains(text, w) }) {
 				return nil
 			}
 		}
@@ -33,21 +33,21 @@ func (a *agent) reports(t *testing.T, code string, words ...string) {
 
 // listsTokens waits until a listing on the agent's socket is marked as stale with these words,
 // or is not marked if there are none.
-func (a *agent) listsTokens(t *testing.T, words string) {
+func (a *agent) listsTokens(t *testing.T, text string) {
 	t.Helper()
 	conn := got(rpc.LocalClient(a.cfg.Listen.Socket))(t)
 	defer conn.Close()
-	await.Until(t, 2*patience, fmt.Sprintf("a listing with the warning %q", words), func() error {
+	await.Until(t, 2*patience, fmt.Sprintf("a listing with the warning %q", text), func() error {
 		var header metadata.MD
 		_, err := pb.NewOperatorClient(conn).ListTokens(t.Context(), &pb.ListTokensRequest{}, grpc.Header(&header))
-		if warning := strings.Join(header.Get(rpc.StaleHeader), ""); err == nil && (!strings.Contains(warning, words) || words == "" && warning != "") {
+		if warning := strings.Join(header.Get(rpc.StaleHeader), ""); err == nil && (!strings.Contains(warning, text) || text == "" && warning != "") {
 			err = fmt.Errorf("found %q", warning)
 		}
 		return err
 	})
 }
 
-func TestEveryReplicaReportsWhatOnlyOneOfThemKnows(t *testing.T) {
+func TestCheckSharesLocalProblemsAcrossReplicas(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	rewrite := func(path, text string) {
@@ -61,7 +61,7 @@ func TestEveryReplicaReportsWhatOnlyOneOfThemKnows(t *testing.T) {
 	a := initialise(t, "us-west", "a", files[0])
 	await.True(t, patience, "shop/cart is published", func() bool { return len(backends(a, "shop/cart")) == 1 })
 	b, c := a.admit(t, "us-west", "b", files[1]), a.admit(t, "us-west", "c", "")
-	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	for _, asked := range []*agent{a, b, c} {
 		// On a busy machine b may have taken over already; then the file of a is the one that differs.
 		asked.reports(t, "services-file-differs", "shop/cart")

@@ -30,25 +30,25 @@ func (c *wrongClock) start(t *testing.T, p Place) *agent {
 func (a *agent) issuesValidCertificates(t *testing.T) {
 	t.Helper()
 	await.Until(t, 2*patience, "a valid certificate", func() error {
-		return errors.Join(speak(a), byBundle(t, a, a.svid(t, "checkout").GetChain()))
+		return errors.Join(checkMutualTrust(a), verifyWithBundle(t, a, a.svid(t, "checkout").GetChain()))
 	})
 }
 
-func TestALeaderWhoseClockIsAheadDoesNothingIrreversible(t *testing.T) {
+func TestClockAheadCausesNoIrreversibleChange(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	p, clock := place(t, "west", "a"), &wrongClock{}
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := clock.start(t, p)
-	settled(t, west)
+	awaitSettled(t, west)
 	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
-	settled(t, west, east, south)
+	awaitSettled(t, west, east, south)
 	await.True(t, patience, "heartbeats of both regions", func() bool { return len(west.gossip.Skew()) == 2 })
 	open := west.invite(t)
 
 	// Rotations are due by this clock, and the token has long expired.
 	clock.set(15 * brief.Day)
-	west.invite(t) // which also deletes old tokens
+	west.invite(t) // creating a token also deletes long-expired ones
 	west.issuesValidCertificates(t)
 	west.rotate(t, "intermediate")
 	west.waitsFor(t, "do not confirm the clock")
@@ -91,9 +91,9 @@ func TestCAsThatAreNotValidYetAreRepaired(t *testing.T) {
 	}
 	t.Run("after init with a clock that was ahead", func(t *testing.T) {
 		t.Parallel()
-		west, _ := founded(t, time.Now().Add(2*time.Hour))
+		west, _ := initAt(t, time.Now().Add(2*time.Hour))
 		repaired(t, west)
-		settled(t, west, west.admit(t, "east", "a", ""))
+		awaitSettled(t, west, west.admit(t, "east", "a", ""))
 	})
 	t.Run("after a rotation by a clock that no other replica could contradict", func(t *testing.T) {
 		t.Parallel()

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestTheCauseOfABrokenConfigFileIsNamed(t *testing.T) {
+func TestLoadConfigExplainsErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"log:\n\tlevel: info\n":           "line 2: indented with a tab",
 		"# f\xfcr uns\nzone: a.example\n": "line 1: byte 0xfc is not UTF-8",
@@ -24,7 +24,7 @@ func TestTheCauseOfABrokenConfigFileIsNamed(t *testing.T) {
 	}
 }
 
-func TestABlankConfigFileMeansTheDefaults(t *testing.T) {
+func TestLoadConfigAcceptsBlankFile(t *testing.T) {
 	for _, text := range []string{"", " \r\n", "{}", "# zone: clusterset.local\n"} {
 		path := filepath.Join(t.TempDir(), "agent.yaml")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-func TestADirectoryInUseIsLeftAlone(t *testing.T) {
+func TestDataDirInUseIsNotModified(t *testing.T) {
 	p := place(t, "us-west", "a")
 	lock, err := datadir.Dir(p.DataDir).Lock()
 	if err != nil {
@@ -34,13 +34,13 @@ func TestADirectoryInUseIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestADirectoryIsGivenUpAlsoWhileAProgramIsBeingStarted(t *testing.T) {
+func TestDataDirLockIsReleasedDespiteInheritedDescriptor(t *testing.T) {
 	dir := datadir.Dir(t.TempDir())
 	lock, err := dir.Lock()
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, err := unix.Dup(int(lock.Fd())) // as a program has it until it runs
+	other, err := unix.Dup(int(lock.Fd())) // a child process holds such a copy until its exec
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestADirectoryIsGivenUpAlsoWhileAProgramIsBeingStarted(t *testing.T) {
 	_ = again.Close()
 }
 
-func TestARestoreThatWasCutShortIsRunAgain(t *testing.T) {
+func TestRestoreCanBeRepeatedAfterInterruption(t *testing.T) {
 	west := initialise(t, "us-west", "a", "")
 	key, err := identity.NewSealKey()
 	if err != nil {
@@ -79,11 +79,11 @@ func TestARestoreThatWasCutShortIsRunAgain(t *testing.T) {
 	if err := restore(); err == nil {
 		t.Fatal("a state that is there must not be overwritten")
 	}
-	for _, killed := range []string{"before the card", "after the card"} {
+	for _, killed := range []string{"before replica.json", "after replica.json"} {
 		if err := datadir.WriteFile(dir.RestoreMark(), nil); err != nil {
 			t.Fatal(err)
 		}
-		if killed == "before the card" {
+		if killed == "before replica.json" {
 			if err := os.Remove(dir.ReplicaFile()); err != nil {
 				t.Fatal(err)
 			}
@@ -98,7 +98,7 @@ func TestARestoreThatWasCutShortIsRunAgain(t *testing.T) {
 	start(t, p, "")
 }
 
-func TestAReplicaThatIsStoppedWhileItLeavesIsMarked(t *testing.T) {
+func TestLeaveMarksInterruptedReplica(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
@@ -111,9 +111,9 @@ func TestAReplicaThatIsStoppedWhileItLeavesIsMarked(t *testing.T) {
 	}
 }
 
-// What an init that was cut short wrote for its founder would make the replica the only
-// voter of a Raft of its own, beside that of the region that it joins.
-func TestAnInitThatWasCutShortFoundsNothingInADirectoryThatJoins(t *testing.T) {
+// An interrupted init leaves the initial state of a region behind. If a later join kept it, the replica would start a Raft group
+// of its own.
+func TestJoinDiscardsInterruptedInit(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	p := place(t, "us-west", "b")
@@ -121,7 +121,7 @@ func TestAnInitThatWasCutShortFoundsNothingInADirectoryThatJoins(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := datadir.Dir(p.DataDir)
-	if err := os.Remove(dir.ReplicaFile()); err != nil { // which comes last
+	if err := os.Remove(dir.ReplicaFile()); err != nil { // init writes this file last
 		t.Fatal(err)
 	}
 	if _, err := Join(t.Context(), JoinOptions{Place: p, Token: west.invite(t)}); err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // Loopback has no distances, so the test writes some for a region, as its leader does.
-func TestRegionsRankByTheDistancesOfTheClientsRegionWhoeverIsAsked(t *testing.T) {
+func TestResolveRanksByClientRegionDistances(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
@@ -23,13 +23,13 @@ func TestRegionsRankByTheDistancesOfTheClientsRegionWhoeverIsAsked(t *testing.T)
 	asia := west.admit(t, "asia-east", "a", writeServices(t, "127.0.0.31"))
 	all := []*agent{west, eu, asia}
 	for _, a := range all {
-		await.True(t, longest, a.info.Replica.Region+" knows what every region has published of both others", func() bool {
+		await.True(t, longTimeout, a.info.Replica.Region+" knows what every region has published of both others", func() bool {
 			complete := func(o *catalog.Object) bool { return len(o.Distances()) == 2 }
 			return len(slices.DeleteFunc(a.catalog.Objects(), func(o *catalog.Object) bool { return !complete(o) })) == 3
 		})
 	}
 	for _, order := range [][]string{{"eu-central", "asia-east"}, {"asia-east", "eu-central"}} {
-		tellDistances(t, west, order)
+		publishDistances(t, west, order)
 		for _, a := range all {
 			want := append([]string{"us-west"}, order...)
 			await.True(t, patience, "replica of "+a.info.Replica.Region+" sends clients of us-west on to "+order[0], func() bool {
@@ -39,7 +39,7 @@ func TestRegionsRankByTheDistancesOfTheClientsRegionWhoeverIsAsked(t *testing.T)
 	}
 }
 
-func tellDistances(t *testing.T, a *agent, order []string) {
+func publishDistances(t *testing.T, a *agent, order []string) {
 	t.Helper()
 	d := catalog.Distances{RTT: map[string]catalog.Duration{}}
 	for i, region := range order {
@@ -57,7 +57,7 @@ func tellDistances(t *testing.T, a *agent, order []string) {
 	}
 }
 
-// ranked are the regions to which a replica sends clients in a region, in order.
+// ranked returns the regions to which a replica sends the clients of a region, in priority order.
 func ranked(a *agent, from string) (regions []string) {
 	answer, err := a.operatorServer().Resolve(context.Background(), &pb.ResolveRequest{Service: "shop/checkout", From: from})
 	if err != nil {

@@ -14,8 +14,7 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// occupy listens at an address over UDP and TCP until it is let go, as another DNS server
-// does.
+// occupy listens at an address over UDP and TCP, like another DNS server, until the returned function is called.
 func occupy(t *testing.T, address string) (leave func()) {
 	t.Helper()
 	tcp, err := net.Listen("tcp", address)
@@ -31,7 +30,7 @@ func occupy(t *testing.T, address string) (leave func()) {
 	return leave
 }
 
-func TestHealthChecksGoOnWhileAnotherServerHasTheDNSPort(t *testing.T) {
+func TestDNSPortInUseDoesNotStopHealthChecks(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	p := place(t, "us-west", "a")
@@ -72,46 +71,46 @@ func TestHealthChecksGoOnWhileAnotherServerHasTheDNSPort(t *testing.T) {
 	await.True(t, patience, "DNS answers", func() bool { return answers(t, p.DNSAddress, "127.0.0.11") })
 }
 
-// The machine had another address when the replica was made, so that DNS would listen on
-// every address. The resolver of the machine has the port at one of them.
-func TestDNSListensBesideTheResolverOfItsMachineWhenItsAddressHasChanged(t *testing.T) {
+// The machine does not have the advertised address, so DNS listens on all addresses. The machine's resolver already uses the port
+// on one of them.
+func TestDNSListensBesideLocalResolver(t *testing.T) {
 	t.Parallel()
 	_, port, _ := net.SplitHostPort(freeAddress(t))
 	occupy(t, net.JoinHostPort("127.0.0.53", port))
 	p := place(t, "us-west", "a")
-	p.DNSAddress = net.JoinHostPort("192.0.2.9", port) // of no machine (RFC 5737)
+	p.DNSAddress = net.JoinHostPort("192.0.2.9", port) // reserved for documentation (RFC 5737)
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
-	a := &wanderer{t: t, place: p, config: Config{DataDir: p.DataDir, Services: writeServices(t, "127.0.0.11")}}
+	a := &movingReplica{t: t, place: p, config: Config{DataDir: p.DataDir, Services: writeServices(t, "127.0.0.11")}}
 	a.config.Listen.HTTP, a.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
 	a.config = a.config.WithDefaults()
-	a.start(having("127.0.0.33/32"))
+	a.start(machineWith("127.0.0.33/32"))
 	await.True(t, patience, "the replica is ready", func() bool { ready, _ := a.readiness(); return ready })
 	await.True(t, patience, "DNS answers at the address of the machine", func() bool {
 		return answers(t, net.JoinHostPort("127.0.0.33", port), "127.0.0.11")
 	})
 }
 
-func TestLookupsGoOnWhileAnotherServerHasTheHTTPPort(t *testing.T) {
+func TestHTTPPortInUseDoesNotStopDNS(t *testing.T) {
 	t.Parallel()
 	p := place(t, "us-west", "a")
 	p.DNSAddress = freeAddress(t)
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
 	}
-	a := &wanderer{t: t, place: p, config: Config{DataDir: p.DataDir, Services: writeServices(t, "127.0.0.11")}}
+	a := &movingReplica{t: t, place: p, config: Config{DataDir: p.DataDir, Services: writeServices(t, "127.0.0.11")}}
 	a.config.Listen.HTTP, a.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
 	a.config = a.config.WithDefaults()
 	leave := occupy(t, a.config.Listen.HTTP)
-	a.start(having("127.0.0.1/8"))
+	a.start(machineWith("127.0.0.1/8"))
 	await.True(t, patience, "DNS answers", func() bool { return answers(t, p.DNSAddress, "127.0.0.11") })
 	leave()
 	await.True(t, patience, "HTTP says that it is ready", func() bool { ready, _ := a.readiness(); return ready })
 }
 
-// Docker Swarm has the port of gossip, for example.
-func TestAPortForOtherReplicasThatIsTakenIsSaidWithItsHolder(t *testing.T) {
+// Docker Swarm, for example, uses the default gossip port.
+func TestPortInUseErrorNamesProcess(t *testing.T) {
 	t.Parallel()
 	p := place(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {

@@ -17,14 +17,14 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// practice is a federation of three regions that serve shop/checkout each. The
-// endpoint of eu-central is checked, and dies with workload.
-type practice struct {
+// threeRegions is a federation of three regions that each serve shop/checkout. The endpoint in eu-central has a health check, which
+// fails once workload is closed.
+type threeRegions struct {
 	west, eu, asia *agent
 	workload       net.Listener
 }
 
-// checkedServices is a services file whose endpoint the listener answers for.
+// checkedServices writes a services file whose health check connects to the listener.
 func checkedServices(t *testing.T, l net.Listener) string {
 	t.Helper()
 	host, port, err := net.SplitHostPort(l.Addr().String())
@@ -40,9 +40,9 @@ func checkedServices(t *testing.T, l net.Listener) string {
 	return path
 }
 
-func newPractice(t *testing.T) practice {
+func newThreeRegions(t *testing.T) threeRegions {
 	t.Helper()
-	p := practice{west: initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))}
+	p := threeRegions{west: initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))}
 	var err error
 	if p.workload, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func newPractice(t *testing.T) practice {
 	return p
 }
 
-func (p practice) all() []*agent { return []*agent{p.west, p.eu, p.asia} }
+func (p threeRegions) all() []*agent { return []*agent{p.west, p.eu, p.asia} }
 
 func drillFor(a *agent, id, scope string, hold time.Duration) catalog.Drill {
 	return catalog.Drill{
@@ -85,25 +85,24 @@ func (a *agent) view(id string) *catalog.DrillView {
 	return &v
 }
 
-// untilStopped is the hold of a drill that something ends long before.
+// untilStopped is the hold of a drill that the test ends early.
 const untilStopped = 10 * time.Minute
 
-// everywhere waits until every region sees the drill as ok demands.
-func (p practice) everywhere(t *testing.T, within time.Duration, id, what string, ok func(*agent, *catalog.DrillView) bool) {
+// awaitEverywhere waits until ok accepts every region's view of the drill.
+func (p threeRegions) awaitEverywhere(t *testing.T, within time.Duration, id, what string, ok func(*agent, *catalog.DrillView) bool) {
 	t.Helper()
 	for _, a := range p.all() {
 		await.True(t, within, a.info.Replica.Region+": "+what, func() bool { return ok(a, a.view(id)) })
 	}
 }
 
-// meanwhile waits until the agents see a drill as ok demands. It reports whether that
-// was before its end.
-func meanwhile(t *testing.T, id string, agents []*agent, ok func(*agent, *catalog.DrillView) bool) (all bool) {
+// awaitDuringDrill waits until ok accepts every agent's view of a drill. It returns false if the drill ends first.
+func awaitDuringDrill(t *testing.T, id string, agents []*agent, ok func(*agent, *catalog.DrillView) bool) (all bool) {
 	t.Helper()
 	for _, a := range agents {
-		await.True(t, longest, a.info.Replica.Region+": the end of drill "+id, func() bool {
+		await.True(t, longTimeout, a.info.Replica.Region+": the end of drill "+id, func() bool {
 			over := a.view(id).State == catalog.DrillEnded
-			all = ok(a, a.view(id)) // after that look
+			all = ok(a, a.view(id))
 			return all || over
 		})
 		if !all {
@@ -113,14 +112,14 @@ func meanwhile(t *testing.T, id string, agents []*agent, ok func(*agent, *catalo
 	return true
 }
 
-// longest is the time in which any drill ends that is not stopped, and three replicas
-// vote: whenever the leader changes meanwhile, that begins anew.
-const longest = 3 * time.Minute
+// longTimeout is the timeout for a drill to end, or for three replicas to become voters. It allows for changes of the leader, each of
+// which restarts the work.
+const longTimeout = 3 * time.Minute
 
-// settled waits until a drill has ended everywhere and no region is bound by it.
-func (p practice) settled(t *testing.T, id string) {
+// awaitSettled waits until a drill has ended everywhere and every region has released its vote.
+func (p threeRegions) awaitSettled(t *testing.T, id string) {
 	t.Helper()
-	p.everywhere(t, longest, id, "it has ended, and every vote is free", func(a *agent, v *catalog.DrillView) bool {
+	p.awaitEverywhere(t, longTimeout, id, "it has ended, and every vote is free", func(a *agent, v *catalog.DrillView) bool {
 		free := true
 		for _, b := range v.Ballots {
 			free = free && (b.Released || !b.Granted)
@@ -129,8 +128,8 @@ func (p practice) settled(t *testing.T, id string) {
 	})
 }
 
-// held is a drill that takes all of its traffic away.
-func held(a *agent, v *catalog.DrillView) bool {
+// isHolding reports whether a drill has moved all traffic away from its scope.
+func isHolding(a *agent, v *catalog.DrillView) bool {
 	drills := a.catalog.Conditions().Drills
 	return v.Phase == catalog.PhaseHold && len(drills) == 1 && drills[0].ID == v.ID && drills[0].Share == 1_000_000
 }
@@ -141,16 +140,16 @@ func ended(outcome catalog.DrillOutcome) func(*agent, *catalog.DrillView) bool {
 	}
 }
 
-func TestThreeRegionsVoteOnADrillRunItAndEndIt(t *testing.T) {
+func TestDrillAcrossThreeRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p := newPractice(t)
-	inTime(t, "first", 5*time.Second, p.whole)
+	p := newThreeRegions(t)
+	retryIfTooSlow(t, "first", 5*time.Second, p.runToEnd)
 	t.Run("another may follow, and any region stops it", func(t *testing.T) {
 		p.eu.startDrill(t, drillFor(p.eu, "second", "us-west", untilStopped))
-		p.everywhere(t, patience, "second", "it runs, and has every vote", func(a *agent, v *catalog.DrillView) bool {
+		p.awaitEverywhere(t, patience, "second", "it runs, and has every vote", func(a *agent, v *catalog.DrillView) bool {
 			b := v.Ballot("asia-east")
-			return held(a, v) && b != nil && b.Granted
+			return isHolding(a, v) && b != nil && b.Granted
 		})
 		err := p.asia.drills.Propose(t.Context(), &state.StartDrill{Drill: drillFor(p.asia, "third", "eu-central", untilStopped)})
 		if !errors.Is(err, state.ErrConflict) || !strings.Contains(err.Error(), "second") {
@@ -161,26 +160,26 @@ func TestThreeRegionsVoteOnADrillRunItAndEndIt(t *testing.T) {
 		}}); err != nil {
 			t.Fatal(err)
 		}
-		p.everywhere(t, patience, "second", "it is stopped", ended(catalog.OutcomeStopped))
+		p.awaitEverywhere(t, patience, "second", "it is stopped", ended(catalog.OutcomeStopped))
 	})
-	t.Run("it is extended", func(t *testing.T) { inTime(t, "longer", 4*time.Second, p.extend) })
+	t.Run("it is extended", func(t *testing.T) { retryIfTooSlow(t, "longer", 4*time.Second, p.extend) })
 	t.Run("a real failure ends it everywhere", func(t *testing.T) { p.abortOnFailure(t) })
 	t.Run("without a majority it is refused, and says why", func(t *testing.T) { p.refuse(t) })
 }
 
-// whole is a drill from its start to its end.
-func (p practice) whole(t *testing.T, id string, hold time.Duration) (why string) {
+// runToEnd runs a drill from start to end.
+func (p threeRegions) runToEnd(t *testing.T, id string, hold time.Duration) (why string) {
 	begun := time.Now()
 	d := drillFor(p.west, id, "us-west", hold)
 	d.Shape.Ramp = catalog.Duration(time.Second)
 	p.west.startDrill(t, d)
-	seen := meanwhile(t, id, p.all(), held)
+	seen := awaitDuringDrill(t, id, p.all(), isHolding)
 	t.Logf("held everywhere: %v, %s after the start, of which the ramp takes 1s", seen, time.Since(begun))
-	p.settled(t, id)
+	p.awaitSettled(t, id)
 	if v := p.asia.view(id); !seen || v.Outcome != catalog.OutcomeSucceeded {
 		return fmt.Sprintf("its traffic was seen to have left everywhere: %v; it %s: %s", seen, v.Outcome, v.Detail)
 	}
-	p.everywhere(t, patience, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
+	p.awaitEverywhere(t, patience, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
 	for _, a := range p.all() {
 		err := await.Poll(t.Context(), patience, func() error {
 			v := a.view(id)
@@ -200,12 +199,12 @@ func (p practice) whole(t *testing.T, id string, hold time.Duration) (why string
 	return ""
 }
 
-// extend has a drill last for longer than it was to.
-func (p practice) extend(t *testing.T, id string, hold time.Duration) (why string) {
+// extend runs a drill and extends its hold.
+func (p threeRegions) extend(t *testing.T, id string, hold time.Duration) (why string) {
 	p.eu.startDrill(t, drillFor(p.eu, id, "us-west", hold))
-	seen := meanwhile(t, id, p.all(), held)
+	seen := awaitDuringDrill(t, id, p.all(), isHolding)
 	err := p.west.drills.Propose(t.Context(), &state.MarkBallot{Drill: id, Extend: catalog.Duration(3 * time.Second)})
-	p.settled(t, id)
+	p.awaitSettled(t, id)
 	v := p.asia.view(id)
 	if took := v.Ended.Sub(v.Begun); !seen || err != nil || took < hold+2*time.Second || v.Outcome != catalog.OutcomeSucceeded {
 		return fmt.Sprintf("seen to run everywhere: %v; extended by 3s: %v; it took %s and %s: %s", seen, err, took, v.Outcome, v.Detail)
@@ -213,18 +212,18 @@ func (p practice) extend(t *testing.T, id string, hold time.Duration) (why strin
 	return ""
 }
 
-// abortOnFailure lets the endpoints that are left fail during a drill.
-func (p practice) abortOnFailure(t *testing.T) {
+// abortOnFailure makes the remaining endpoints fail during a drill.
+func (p threeRegions) abortOnFailure(t *testing.T) {
 	policy := state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy},
 		Spec: []byte(`{"safety":{"minEndpointsPercent":60}}`)}
 	if err := p.west.drills.Propose(t.Context(), &policy); err != nil {
 		t.Fatal(err)
 	}
 	p.west.startDrill(t, drillFor(p.west, "failing", "us-west", untilStopped))
-	p.everywhere(t, 30*time.Second, "failing", "it runs", held)
+	p.awaitEverywhere(t, 30*time.Second, "failing", "it runs", isHolding)
 	died := time.Now()
 	_ = p.workload.Close()
-	p.everywhere(t, 30*time.Second, "failing", "it is aborted", ended(catalog.OutcomeAborted))
+	p.awaitEverywhere(t, 30*time.Second, "failing", "it is aborted", ended(catalog.OutcomeAborted))
 	t.Logf("aborted everywhere %s after the endpoint died, which two checks 200ms apart have to find", time.Since(died))
 	if v := p.asia.view("failing"); !strings.Contains(v.Detail, "shop/checkout") {
 		t.Fatalf("the reason does not name the service: %q", v.Detail)
@@ -232,7 +231,7 @@ func (p practice) abortOnFailure(t *testing.T) {
 }
 
 // refuse starts a drill that the other regions find unsafe.
-func (p practice) refuse(t *testing.T) {
+func (p threeRegions) refuse(t *testing.T) {
 	policy := state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}, Spec: []byte(`{"safety":{"minRegions":3}}`)}
 	if err := p.west.drills.Propose(t.Context(), &policy); err != nil {
 		t.Fatal(err)
@@ -244,7 +243,7 @@ func (p practice) refuse(t *testing.T) {
 		})
 	}
 	p.west.startDrill(t, drillFor(p.west, "unsafe", "us-west", untilStopped))
-	p.everywhere(t, 30*time.Second, "unsafe", "it is refused", ended(catalog.OutcomeRefused))
+	p.awaitEverywhere(t, 30*time.Second, "unsafe", "it is refused", ended(catalog.OutcomeRefused))
 	for _, want := range []string{"1 of 3 regions granted it", "region eu-central refuses", "region asia-east refuses", "shop/checkout"} {
 		if v := p.eu.view("unsafe"); !strings.Contains(v.Detail, want) {
 			t.Errorf("expected %q in %q", want, v.Detail)
@@ -256,11 +255,11 @@ func (p practice) refuse(t *testing.T) {
 	})
 }
 
-func TestADrillOutlivesItsCoordinatorAndARestart(t *testing.T) {
+func TestDrillOutlivesItsCoordinatorAndARestart(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	inTime(t, "long", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (why string) {
-		p := newPractice(t)
+	retryIfTooSlow(t, "long", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (why string) {
+		p := newThreeRegions(t)
 		defer func() {
 			for _, a := range p.all() {
 				_ = a.stop()
@@ -271,13 +270,13 @@ func TestADrillOutlivesItsCoordinatorAndARestart(t *testing.T) {
 }
 
 // outlive stops the coordinator of a drill for a while, and restarts another region.
-func (p *practice) outlive(t *testing.T, id string, hold time.Duration) (why string) {
+func (p *threeRegions) outlive(t *testing.T, id string, hold time.Duration) (why string) {
 	p.west.startDrill(t, drillFor(p.west, id, "us-west", hold))
-	if !meanwhile(t, id, p.all(), held) {
+	if !awaitDuringDrill(t, id, p.all(), isHolding) {
 		return "it was not seen to run everywhere"
 	}
 	_ = p.west.stop()
-	if !meanwhile(t, id, []*agent{p.eu}, func(_ *agent, v *catalog.DrillView) bool {
+	if !awaitDuringDrill(t, id, []*agent{p.eu}, func(_ *agent, v *catalog.DrillView) bool {
 		b := v.Ballot("eu-central")
 		return b != nil && b.Elapsed >= catalog.Duration(10*time.Second)
 	}) {
@@ -294,7 +293,7 @@ func (p *practice) outlive(t *testing.T, id string, hold time.Duration) (why str
 		return why
 	}
 	for _, a := range []*agent{p.eu, p.asia} {
-		await.True(t, longest, a.info.Replica.Region+" restores by its own countdown", func() bool {
+		await.True(t, longTimeout, a.info.Replica.Region+" restores by its own countdown", func() bool {
 			v := a.view(id)
 			return v.State == catalog.DrillEnded && v.Recorded == catalog.DrillRunning && v.Outcome == catalog.OutcomeSucceeded && len(a.catalog.Conditions().Drills) == 0
 		})
@@ -310,7 +309,7 @@ func (p *practice) outlive(t *testing.T, id string, hold time.Duration) (why str
 	return ""
 }
 
-func TestAChangeOfLeaderDoesNotDisturbADrill(t *testing.T) {
+func TestDrillSurvivesLeaderChange(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
@@ -318,15 +317,15 @@ func TestAChangeOfLeaderDoesNotDisturbADrill(t *testing.T) {
 	c := west.admit(t, "us-west", "c", "")
 	eu := b.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	all := []*agent{west, b, c}
-	await.True(t, longest, "three voters, and everybody knows both", func() bool {
+	await.True(t, longTimeout, "three voters, and everybody knows both", func() bool {
 		return voters(west) == 3 && len(backends(west, "shop/checkout")) == 2 && len(backends(eu, "shop/checkout")) == 2 && len(b.members.Of("eu-central")) == 1
 	})
-	inTime(t, "handed-over", 6*time.Second, func(t *testing.T, id string, hold time.Duration) (why string) {
+	retryIfTooSlow(t, "handed-over", 6*time.Second, func(t *testing.T, id string, hold time.Duration) (why string) {
 		west.startDrill(t, drillFor(west, id, "eu-central", hold))
-		ran := meanwhile(t, id, []*agent{eu}, func(_ *agent, v *catalog.DrillView) bool { return v.State == catalog.DrillRunning })
+		ran := awaitDuringDrill(t, id, []*agent{eu}, func(_ *agent, v *catalog.DrillView) bool { return v.State == catalog.DrillRunning })
 		handOver(t, all)
 		ran = ran && eu.view(id).State == catalog.DrillRunning
-		await.True(t, longest, "the new leader ends it", func() bool {
+		await.True(t, longTimeout, "the new leader ends it", func() bool {
 			v := eu.view(id)
 			b := v.Ballot("eu-central")
 			return v.Recorded == catalog.DrillEnded && (b == nil || !b.Granted || b.Released)
@@ -339,28 +338,28 @@ func TestAChangeOfLeaderDoesNotDisturbADrill(t *testing.T) {
 	})
 }
 
-func TestAnIsolatedRegionIsCutOffAndComesBackByItself(t *testing.T) {
+func TestIsolationDrillCutsOffAndEnds(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p := newPractice(t)
-	inTime(t, "alone", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (why string) {
+	p := newThreeRegions(t)
+	retryIfTooSlow(t, "alone", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (why string) {
 		d := drillFor(p.west, id, "eu-central", hold)
 		d.Kind = catalog.DrillIsolate
 		p.west.startDrill(t, d)
-		why = p.isolated(t, id)
-		await.True(t, longest, "the isolation is over", func() bool { return p.eu.catalog.Conditions().CutOff == "" })
-		p.settled(t, id)
-		p.reunited(t)
+		why = p.checkIsolated(t, id)
+		await.True(t, longTimeout, "the isolation is over", func() bool { return p.eu.catalog.Conditions().CutOff == "" })
+		p.awaitSettled(t, id)
+		p.awaitReconnected(t)
 		if v := p.asia.view(id); why != "" || v.Outcome != catalog.OutcomeSucceeded {
 			return fmt.Sprintf("%s; it %s: %s", why, v.Outcome, v.Detail)
 		}
-		p.everywhere(t, patience, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
+		p.awaitEverywhere(t, patience, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
 		return ""
 	})
 }
 
-// reunited waits until every region sees all others.
-func (p *practice) reunited(t *testing.T) {
+// awaitReconnected waits until every region sees all others.
+func (p *threeRegions) awaitReconnected(t *testing.T) {
 	t.Helper()
 	for _, a := range p.all() {
 		await.True(t, patience, a.info.Replica.Region+" sees all others again", func() bool {
@@ -373,8 +372,8 @@ func (p *practice) reunited(t *testing.T) {
 	}
 }
 
-// isolated looks at what must be so while eu-central is cut off, and restarts it.
-func (p *practice) isolated(t *testing.T, id string) (why string) {
+// checkIsolated checks the state while eu-central is cut off, and restarts that region.
+func (p *threeRegions) checkIsolated(t *testing.T, id string) (why string) {
 	conditions := func(a *agent) *catalog.Conditions { return a.catalog.Conditions() }
 	for _, step := range []struct {
 		what string
@@ -389,12 +388,12 @@ func (p *practice) isolated(t *testing.T, id string) (why string) {
 			return conditions(p.west).CutOff == "" && !conditions(p.west).Isolated && conditions(p.asia).Reach["us-west"] == catalog.Reachable
 		}},
 	} {
-		if !meanwhile(t, id, []*agent{p.eu}, func(*agent, *catalog.DrillView) bool { return step.is() }) {
+		if !awaitDuringDrill(t, id, []*agent{p.eu}, func(*agent, *catalog.DrillView) bool { return step.is() }) {
 			return "not before its end: " + step.what
 		}
 	}
-	stranger := enroll.Admission{Replica: catalog.Replica{Name: "stranger", Region: "us-west"}}
-	if err := p.eu.admission.Redeem(t.Context(), stranger); !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), id) {
+	outsider := enroll.Admission{Replica: catalog.Replica{Name: "stranger", Region: "us-west"}}
+	if err := p.eu.admission.Redeem(t.Context(), outsider); !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), id) {
 		why = fmt.Sprintf("a token of the region that is cut off let somebody into another: %v", err)
 		if conditions(p.eu).CutOff == id {
 			t.Error(why)

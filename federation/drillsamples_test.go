@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-func TestTheLeaderAsksItsSiblingsForTheirSamples(t *testing.T) {
+func TestDrillSamplesAreCollectedFromAllReplicas(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	at := func(region, name string) Place {
@@ -30,7 +30,7 @@ func TestTheLeaderAsksItsSiblingsForTheirSamples(t *testing.T) {
 		return len(backends(a, "shop/checkout")) == 1 && len(backends(b, "shop/checkout")) == 1 && len(a.members.Siblings()) == 1
 	})
 	d := drillFor(a, "d", "us-west", time.Minute)
-	d.Forced = true // nothing would be left
+	d.Forced = true // the drill would leave no endpoint
 	a.startDrill(t, d)
 	await.True(t, patience, "both replicas' answers are in the sum", func() bool {
 		for _, p := range []Place{first, second} {

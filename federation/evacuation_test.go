@@ -25,7 +25,7 @@ import (
 type percentByRegion map[string]uint32
 
 // awaitShares waits until every replica sends the clients in eu-central to shop/checkout as expected.
-func (p practice) awaitShares(t *testing.T, what string, want percentByRegion) {
+func (p threeRegions) awaitShares(t *testing.T, what string, want percentByRegion) {
 	t.Helper()
 	for _, a := range p.all() {
 		await.Until(t, patience, a.info.Replica.Region+": "+what, func() error {
@@ -58,14 +58,14 @@ func checkoutPolicy(more string) string {
 func TestEvacuationAndFailbackInThreeRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	p := newPractice(t)
+	p := newThreeRegions(t)
 	newViewer(t, p.west).apply(checkoutPolicy(""))
 	p.awaitShares(t, "the clients stay at home", percentByRegion{"eu-central": 100})
 	t.Run("scoped evacuation", p.scopedEvacuation)
 	t.Run("failback", p.failback)
 }
 
-func (p practice) scopedEvacuation(t *testing.T) {
+func (p threeRegions) scopedEvacuation(t *testing.T) {
 	conn, ctx := newViewer(t, p.asia).conn, t.Context()
 	client, older := evacuationpb.NewEvacuationsClient(conn), pb.NewOperatorClient(conn)
 	request := func(scope *evacuationpb.Scope, percent uint32) *evacuationpb.StartRequest {
@@ -118,7 +118,7 @@ func (p practice) scopedEvacuation(t *testing.T) {
 	p.awaitShares(t, "the traffic is back", percentByRegion{"eu-central": 100})
 }
 
-func (p practice) failback(t *testing.T) {
+func (p threeRegions) failback(t *testing.T) {
 	west := newViewer(t, p.west)
 	client, ctx := evacuationpb.NewFailbackClient(west.conn), t.Context()
 	awaitHold := func(state string) {

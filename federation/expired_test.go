@@ -12,9 +12,8 @@ import (
 	"github.com/federator/federator/internal/test/smalldisk"
 )
 
-// A replica that slept until its certificate had ended mints another one, also where that
-// cannot be written: its disk may have filled meanwhile.
-func TestAVoterWhoseCertificateExpiredStartsOnAFullDisk(t *testing.T) {
+// A voter whose certificate expired while it was stopped signs a new one, even if its disk has filled up meanwhile.
+func TestStartWithExpiredCertificateOnFullDisk(t *testing.T) {
 	p := place(t, "us-west", "a")
 	p.DataDir = filepath.Join(t.TempDir(), "small")
 	release, err := smalldisk.Make(p.DataDir, 4)
@@ -46,8 +45,8 @@ func TestAVoterWhoseCertificateExpiredStartsOnAFullDisk(t *testing.T) {
 	await.True(t, patience, "it is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 }
 
-// So it is with a clock that is not set yet: lookups need no certificate.
-func TestAReplicaThatCannotRenewItsCertificateStarts(t *testing.T) {
+// This happens when the clock is not set yet. The replica must still start, because DNS needs no certificate.
+func TestStartWithoutRenewableCertificate(t *testing.T) {
 	t.Parallel()
 	p := place(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {

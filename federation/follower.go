@@ -44,7 +44,7 @@ func (f *follower) run(ctx context.Context) error {
 	var known knownMembers
 	var conditions *catalog.Conditions
 	tick := wait.NextPoll(ctx, time.Second)
-	members := true // may have changed; flips and sets are most of what comes, and change none
+	members := true // whether the members may have changed; most updates concern only health and sets
 	for {
 		if err := f.pull(); err != nil {
 			f.log.Error("could not apply the region's state to the catalog", "error", err)
@@ -57,7 +57,7 @@ func (f *follower) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-			members = false // if it did, the catalog says so
+			members = false // the catalog reports any change of the members
 		case <-watch.Changed():
 			watch.Take()
 			before := conditions

@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// The others find an authority region that was restored on another machine.
-func TestARestoredAuthorityIsFoundUnderANewName(t *testing.T) {
+// The other regions must find an authority region that was restored on another machine.
+func TestRestoredAuthorityIsFoundUnderANewName(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")

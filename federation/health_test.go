@@ -44,8 +44,8 @@ func newViewer(t *testing.T, a *agent) viewer {
 	return viewer{t, conn, livepb.NewLiveClient(conn)}
 }
 
-// look returns the first message of a stream.
-func look[Request, View any](
+// firstMessage returns the first message of a stream.
+func firstMessage[Request, View any](
 	v viewer, watch func(context.Context, *Request, ...grpc.CallOption) (grpc.ServerStreamingClient[View], error), r *Request,
 ) *View {
 	v.t.Helper()
@@ -72,7 +72,7 @@ func (v viewer) apply(documents string) {
 }
 
 func (v viewer) checkout() *livepb.Service {
-	return look(v, v.WatchService, &livepb.ServiceRequest{Resolve: &pb.ResolveRequest{Service: "shop/checkout"}})
+	return firstMessage(v, v.WatchService, &livepb.ServiceRequest{Resolve: &pb.ResolveRequest{Service: "shop/checkout"}})
 }
 
 // agree waits until every view gives the federation and shop/checkout this level. check comes last, so that the other
@@ -81,16 +81,16 @@ func (v viewer) agree(want string) {
 	v.t.Helper()
 	agent, ctx := pb.NewOperatorClient(v.conn), v.t.Context()
 	await.Until(v.t, 2*patience, "every view to say "+want, func() error {
-		nodes := look(v, v.WatchHealth, &livepb.HealthRequest{Services: []string{"shop/checkout"}})
-		overview := look(v, v.WatchOverview, &livepb.OverviewRequest{})
+		nodes := firstMessage(v, v.WatchHealth, &livepb.HealthRequest{Services: []string{"shop/checkout"}})
+		overview := firstMessage(v, v.WatchOverview, &livepb.OverviewRequest{})
 		levels := []string{
 			got(agent.Status(ctx, &pb.StatusRequest{}))(v.t).GetHealth(),
 			overview.GetHealth().GetLevel(),
-			look(v, v.WatchProblems, &livepb.ProblemsRequest{}).GetHealth().GetLevel(),
+			firstMessage(v, v.WatchProblems, &livepb.ProblemsRequest{}).GetHealth().GetLevel(),
 			v.checkout().GetSummary().GetHealth().GetLevel(),
 			nodes.GetServices()["shop/checkout"].GetHealth().GetLevel(),
 		}
-		for _, row := range look(v, v.WatchServices, &livepb.ServicesRequest{}).GetServices() {
+		for _, row := range firstMessage(v, v.WatchServices, &livepb.ServicesRequest{}).GetServices() {
 			levels = append(levels, row.GetHealth().GetLevel())
 		}
 		if slices.Equal(levels, slices.Repeat([]string{want}, 6)) {
@@ -114,7 +114,7 @@ spec:
 `
 }
 
-func TestEveryViewShowsTheSameHealth(t *testing.T) {
+func TestHealthAgreesAcrossViews(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	services := writeServices(t, "127.0.0.11")
@@ -128,12 +128,12 @@ func TestEveryViewShowsTheSameHealth(t *testing.T) {
 	v.agree("unhealthy")
 	// During an election, the missing leader comes first.
 	await.Until(t, 2*patience, "the route to be the first reason and the first problem", func() error {
-		overview := look(v, v.WatchOverview, &livepb.OverviewRequest{})
+		overview := firstMessage(v, v.WatchOverview, &livepb.OverviewRequest{})
 		reason := overview.GetHealth().GetReasons()[0]
 		if reason.GetCode() != "route-without-backend" || reason.GetService() != "shop/checkout" || overview.GetServicesByLevel()["unhealthy"] != 1 {
 			return fmt.Errorf("found %v and %v", reason, overview.GetServicesByLevel())
 		}
-		commands := look(v, v.WatchProblems, &livepb.ProblemsRequest{}).GetProblems()[0].GetCommands()
+		commands := firstMessage(v, v.WatchProblems, &livepb.ProblemsRequest{}).GetProblems()[0].GetCommands()
 		if len(commands) != 1 || commands[0].GetLine() != "federator get httproute shop/canary -o yaml" {
 			return fmt.Errorf("found the commands %v", commands)
 		}
@@ -151,7 +151,7 @@ func TestEveryViewShowsTheSameHealth(t *testing.T) {
 	}
 	await.Until(t, 2*patience, "failing calls in plaintext to be shown", func() error {
 		a.load.ReceiveGolden(signals.Report{Caller: "spiffe://test.example/ns/shop/sa/web", ClientRegion: "us-west", Rows: []signals.Row{row}})
-		summary, calls := v.checkout().GetSummary(), look(v, v.WatchCoverage, &livepb.CoverageRequest{}).GetPlaintext()
+		summary, calls := v.checkout().GetSummary(), firstMessage(v, v.WatchCoverage, &livepb.CoverageRequest{}).GetPlaintext()
 		found := fmt.Sprintf("%s %.1f", summary.GetHealth().GetLevel(), summary.GetTraffic().GetErrorRate())
 		if found != "degraded 0.1" || len(calls) != 1 || calls[0].GetCaller() != "shop/web" {
 			return fmt.Errorf("found %v and %v", summary, calls)
@@ -163,7 +163,7 @@ func TestEveryViewShowsTheSameHealth(t *testing.T) {
 		Source: plaintext.Source{Address: netip.MustParseAddr("127.0.0.99")}, Port: 80, LastSeen: time.Now(), SentData: true,
 	})
 	await.Until(t, 2*patience, "a caller that another replica knows to be shown", func() error {
-		coverage := look(v, v.WatchCoverage, &livepb.CoverageRequest{})
+		coverage := firstMessage(v, v.WatchCoverage, &livepb.CoverageRequest{})
 		if callers := coverage.GetCallers(); len(callers) != 1 || callers[0].GetCaller() != "127.0.0.99" || coverage.GetTotalServices() != 1 {
 			return fmt.Errorf("found %v", coverage)
 		}
@@ -226,7 +226,7 @@ metadata: {name: kernel}
 spec: {endpoint: 127.0.0.11, reason: a new kernel}
 `
 
-func TestTheViewsShowTheConfigurationWithoutTheValuesOfHeaders(t *testing.T) {
+func TestViewsHideHeaderValues(t *testing.T) {
 	t.Parallel()
 	a := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	v := newViewer(t, a)
@@ -255,19 +255,19 @@ func TestTheViewsShowTheConfigurationWithoutTheValuesOfHeaders(t *testing.T) {
 		"header x-b matches (hidden)", "query parameter key is (hidden)", "header authorization: (hidden)", "x-c: (hidden)", "x-d: (hidden)",
 		`"[0].header.value","value":"(hidden)"`, `"value":"1000000"`, `"action":"deny","paths":["/admin/*"]`,
 		"checkout.shop.svc.clusterset.local", "checkout.shop.svc.us-west.region.clusterset.local", `"inMaintenance":1`)
-	shows(func() proto.Message { return look(v, v.WatchIngress, &livepb.IngressRequest{}) },
+	shows(func() proto.Message { return firstMessage(v, v.WatchIngress, &livepb.IngressRequest{}) },
 		`"name":"shop/edge","health":{"level":"unhealthy"`, `"host is shop.example.com","header x-a is (hidden)"`,
 		`"problems":[{"problem":{"severity":"error","code":"ingress-without-backend"`)
-	shows(func() proto.Message { return look(v, v.WatchExternal, &livepb.ExternalRequest{}) },
+	shows(func() proto.Message { return firstMessage(v, v.WatchExternal, &livepb.ExternalRequest{}) },
 		`"name":"shop/payments","health":{"level":"unknown"`, "443 TLS")
-	shows(func() proto.Message { return look(v, v.WatchMaintenance, &livepb.MaintenanceRequest{}) },
+	shows(func() proto.Message { return firstMessage(v, v.WatchMaintenance, &livepb.MaintenanceRequest{}) },
 		"a new kernel", `"endpoints":1,"services":["shop/checkout"]`)
-	shows(func() proto.Message { return look(v, v.WatchProblems, &livepb.ProblemsRequest{}) },
+	shows(func() proto.Message { return firstMessage(v, v.WatchProblems, &livepb.ProblemsRequest{}) },
 		`[{"line":"federator get maintenance kernel"},{"line":"federator delete maintenance kernel","destructive":true}]`)
-	shows(func() proto.Message { return look(v, v.WatchOverview, &livepb.OverviewRequest{}) }, `"maintenanceEntries":1`)
-	shows(func() proto.Message { return look(v, v.WatchAudit, &livepb.AuditRequest{}) }, "httproute/shop/inside", "trafficpolicy/shop/limits")
+	shows(func() proto.Message { return firstMessage(v, v.WatchOverview, &livepb.OverviewRequest{}) }, `"maintenanceEntries":1`)
+	shows(func() proto.Message { return firstMessage(v, v.WatchAudit, &livepb.AuditRequest{}) }, "httproute/shop/inside", "trafficpolicy/shop/limits")
 
-	audit := look(v, v.WatchAudit, &livepb.AuditRequest{Limit: 1})
+	audit := firstMessage(v, v.WatchAudit, &livepb.AuditRequest{Limit: 1})
 	if people := audit.GetByPeople(); len(people) != 1 || !strings.HasPrefix(people[0].GetActor(), fmt.Sprint("uid:", os.Getuid())) {
 		t.Errorf("expected the operator's change although automatic ones are newer, found %v", audit)
 	}

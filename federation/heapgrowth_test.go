@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestOnlyALargeHeapIsCollectedMoreOften(t *testing.T) {
+func TestGCPercent(t *testing.T) {
 	for mebibytes, want := range map[uint64]int{0: 100, 192: 100, 240: 80, 384: 50, 8192: 25} {
 		if got := gcPercent(mebibytes << 20); got != want {
 			t.Errorf("a live heap of %d MiB may grow by %d %%, want %d %%", mebibytes, got, want)

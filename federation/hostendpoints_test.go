@@ -19,7 +19,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestADatabaseWithHostNamesFailsOverAndOutlastsItsResolver(t *testing.T) {
+func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	suite.Long.Require(t)
 	names := nameserver.New(t)
 	// The resolver of the process is replaced while no other test runs. No other test needs a name from DNS.
@@ -92,16 +92,16 @@ func TestADatabaseWithHostNamesFailsOverAndOutlastsItsResolver(t *testing.T) {
 	}
 	await.True(t, patience, "the other region has the new address", func() bool { return hasAddress(east, "db", "127.0.0.12") })
 
-	// The next health owner has never had an answer. Another service in its file shows when it has published that.
+	// The next health owner has never resolved the names. An extra service in its file shows when it has published.
 	names.Fail(mdns.TypeA, mdns.TypeAAAA)
 	nextFile := services("db.west.test", primary, "- {name: shop/next, ports: [{port: 80}], endpoints: [{address: 127.0.0.41}]}")
 	next := west.admit(t, "west", "b", nextFile)
 	west.admit(t, "west", "c", nextFile)
-	await.True(t, longest, "three voters", func() bool { return voters(west) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return voters(west) == 3 })
 	if err := west.stop(); err != nil {
 		t.Fatal(err)
 	}
-	await.True(t, longest, "the next owner has published its file", func() bool { return hasAddress(next, "next", "127.0.0.41") })
+	await.True(t, longTimeout, "the next owner has published its file", func() bool { return hasAddress(next, "next", "127.0.0.41") })
 	if !hasAddress(next, "db", "127.0.0.12") || !hasAddress(next, "cache", "127.0.0.32") {
 		t.Error("a host name has lost its address with the health owner")
 	}

@@ -33,7 +33,7 @@ import (
 
 func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	sibling, used := place(t, "west", "b"), west.invite(t)
 	await.Until(t, 2*patience, "a join", func() error { _, err := Join(t.Context(), JoinOptions{Place: sibling, Token: used}); return err })
 	b := start(t, sibling, "")
@@ -45,7 +45,7 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 		return c
 	}
 	td := west.info.TrustDomain
-	stranger := pb.NewEnrollmentClient(connect(identity.Pins{TrustDomain: td, Roots: used.Pins}.ClientTLS(port.Enroll)))
+	outsider := pb.NewEnrollmentClient(connect(identity.Pins{TrustDomain: td, Roots: used.Pins}.ClientTLS(port.Enroll)))
 	siblings := pb.NewSiblingsClient(connect(b.tls().Client(port.GRPC, identity.AllowReplica(td))))
 	request := func(key crypto.Signer, region, name string, template x509.CertificateRequest) []byte {
 		template.URIs = append(template.URIs, identity.ReplicaID(td, region, name).URL())
@@ -69,7 +69,7 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 		"/federator/east/b": request(own, "east", "b", plain),
 		"20971":             make([]byte, 2<<20),
 	} {
-		_, err := stranger.Renew(t.Context(), &pb.RenewRequest{Region: "west", Name: "b", Csr: csr})
+		_, err := outsider.Renew(t.Context(), &pb.RenewRequest{Region: "west", Name: "b", Csr: csr})
 		refused(reason, err)
 		_, err = siblings.Sign(t.Context(), &pb.SignRequest{Csr: csr})
 		refused(reason, err)
@@ -77,10 +77,10 @@ func TestHostileRequestsAreRefusedAndAudited(t *testing.T) {
 	_, err := Join(t.Context(), JoinOptions{Place: place(t, "west", "c"), Token: used})
 	refused("the token was used already", err)
 
-	// A replica's own key does not speak for the CA of its region.
+	// A replica's own key must not be accepted in place of its region's CA.
 	for reason, signer := range map[string][]byte{"expected the signature of its CA": b.keys.Source.Chain()[1], "is no CA of region": b.keys.Source.Chain()[0]} {
 		report := got(json.Marshal(rotation.Report{Region: "west", Time: time.Now(), Signer: signer}))(t)
-		_, err = stranger.Report(t.Context(), &pb.ReportRequest{Report: report, CaSignature: got(identity.RegionReport.Sign(report, own))(t)})
+		_, err = outsider.Report(t.Context(), &pb.ReportRequest{Report: report, CaSignature: got(identity.RegionReport.Sign(report, own))(t)})
 		refused(reason, err)
 	}
 	next := got(identity.NewKey())(t)

@@ -13,13 +13,13 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-// Replicas behind load balancers are reached by names, which a region that is cut off
-// or just booted cannot look up. No name below invalid is ever found (RFC 6761).
-func TestAReplicaWhoseNameCannotBeLookedUpStartsAndAnswers(t *testing.T) {
+// A replica behind a load balancer advertises a host name, which may not resolve while its region is booting or cut off. Names
+// under .invalid never resolve (RFC 6761).
+func TestStartWithUnresolvableHostName(t *testing.T) {
 	t.Parallel()
 	for name, listen := range map[string]func(p Place) Listen{
 		"in a pod, which says where to listen": func(p Place) Listen {
-			return Listen{Peer: everywhere(t, p.PeerAddress), Gossip: everywhere(t, p.GossipAddress), DNS: []string{p.DNSAddress}}
+			return Listen{Peer: wildcardAddress(t, p.PeerAddress), Gossip: wildcardAddress(t, p.GossipAddress), DNS: []string{p.DNSAddress}}
 		},
 		"on a machine, where only the names are known": func(Place) Listen { return Listen{} },
 	} {
@@ -30,9 +30,9 @@ func TestAReplicaWhoseNameCannotBeLookedUpStartsAndAnswers(t *testing.T) {
 			p.DNSAddress = question
 			cfg := Config{Services: writeServices(t, "127.0.0.11"), Listen: listen(p)}
 			if cfg.Listen.DNS == nil {
-				p.DNSAddress = nowhere(t, question)
+				p.DNSAddress = unresolvableAddress(t, question)
 			}
-			p.PeerAddress, p.GossipAddress = nowhere(t, p.PeerAddress), nowhere(t, p.GossipAddress)
+			p.PeerAddress, p.GossipAddress = unresolvableAddress(t, p.PeerAddress), unresolvableAddress(t, p.GossipAddress)
 			if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 				t.Fatal(err)
 			}
@@ -46,9 +46,8 @@ func TestAReplicaWhoseNameCannotBeLookedUpStartsAndAnswers(t *testing.T) {
 	}
 }
 
-// everywhere is the port of an address on every address of the machine, as a pod
-// listens.
-func everywhere(t *testing.T, address string) string {
+// wildcardAddress replaces the host of an address with the wildcard, on which a pod listens.
+func wildcardAddress(t *testing.T, address string) string {
 	t.Helper()
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -57,10 +56,10 @@ func everywhere(t *testing.T, address string) string {
 	return net.JoinHostPort("", port)
 }
 
-// nowhere is the port of an address behind a name that is never found.
-func nowhere(t *testing.T, address string) string {
+// unresolvableAddress replaces the host of an address with a name that never resolves.
+func unresolvableAddress(t *testing.T, address string) string {
 	t.Helper()
-	return "nowhere.invalid" + everywhere(t, address)
+	return "nowhere.invalid" + wildcardAddress(t, address)
 }
 
 // answers asks the DNS server at an address for the service of [writeServices].
@@ -75,9 +74,9 @@ func answers(t *testing.T, server, want string) bool {
 	return ok && fmt.Sprint(a.A) == want
 }
 
-func TestTheAddressesOfANewReplicaAreThoseThatAPersonWouldGive(t *testing.T) {
+func TestLocateChoosesDefaultAddresses(t *testing.T) {
 	look := func() (interfaces.Machine, error) {
-		m := having("172.17.0.1/16", "10.0.0.5/24")
+		m := machineWith("172.17.0.1/16", "10.0.0.5/24")
 		m.Addresses[0].Link = "docker0"
 		return m, nil
 	}
@@ -97,7 +96,7 @@ func TestTheAddressesOfANewReplicaAreThoseThatAPersonWouldGive(t *testing.T) {
 	}
 }
 
-func TestAnAddressAtWhichNobodyIsReachedIsRefused(t *testing.T) {
+func TestUnreachableAdvertisedAddressIsRejected(t *testing.T) {
 	for address, ok := range map[string]bool{
 		"10.0.0.5:7443": true, "a.invalid:7443": true, "127.0.0.1:7443": true, "[2001:db8::5]:7443": true,
 		"0.0.0.0:7443": false, "[::]:7443": false, ":7443": false, "224.0.0.1:7443": false, "255.255.255.255:7443": false, "[fe80::5]:7443": false, "10.0.0.5:0": false, "10.0.0.5": false,

@@ -39,7 +39,7 @@ type Place struct {
 	// Build is the version of this binary, for display.
 	Build string
 
-	why string // the addresses are what they are
+	why string // explains how the addresses were chosen
 }
 
 // InitOptions describe the trust domain and the replica that [Init] creates.

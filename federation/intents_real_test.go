@@ -29,18 +29,18 @@ import (
 	"github.com/federator/federator/test/controlplane"
 )
 
-// clustered is a federation of real API servers: the regions are named like the
-// clusters. The first region has as many replicas as asked for, the others one.
-type clustered struct {
+// kubeFederation is a federation in which each region has a real API server. The first region has the requested number of replicas, and
+// the other regions have one each.
+type kubeFederation struct {
 	*testing.T
 	world  *controlplane.World
 	agents map[string][]*agent
 }
 
-func cluster(t *testing.T, replicas int, regions ...string) *clustered {
+func newKubeFederation(t *testing.T, replicas int, regions ...string) *kubeFederation {
 	t.Helper()
 	t.Parallel()
-	c := &clustered{T: t, world: controlplane.Need(t, controlplane.Options{Clusters: regions}), agents: map[string][]*agent{}}
+	c := &kubeFederation{T: t, world: controlplane.Need(t, controlplane.Options{Clusters: regions}), agents: map[string][]*agent{}}
 	for i, region := range regions {
 		k := c.world.Cluster(region)
 		for _, ns := range []string{"shop", kubecluster.DefaultNamespace} {
@@ -75,7 +75,7 @@ func cluster(t *testing.T, replicas int, regions ...string) *clustered {
 	return c
 }
 
-func (c *clustered) must(err error) {
+func (c *kubeFederation) must(err error) {
 	c.Helper()
 	if err != nil {
 		c.Fatal(err)
@@ -83,7 +83,7 @@ func (c *clustered) must(err error) {
 }
 
 // writer is the replica that writes into the cluster of a region, nil if none does.
-func (c *clustered) writer(region string) *agent {
+func (c *kubeFederation) writer(region string) *agent {
 	for _, a := range c.agents[region] {
 		if a.kube.Writer.Leading() {
 			return a
@@ -92,8 +92,8 @@ func (c *clustered) writer(region string) *agent {
 	return nil
 }
 
-// install makes federator's own CustomResourceDefinitions.
-func (c *clustered) install(region string) {
+// install creates federator's own CustomResourceDefinitions.
+func (c *kubeFederation) install(region string) {
 	c.Helper()
 	definitions := c.world.Cluster(region).Dynamic.Resource(schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"})
 	for _, resource := range []string{v1alpha1.ResourceResolutionPolicies, v1alpha1.ResourceDrills} {
@@ -112,16 +112,16 @@ func (c *clustered) install(region string) {
 }
 
 // policy creates a ResolutionPolicy for shop/checkout.
-func (c *clustered) policy(region, name string, order ...v1alpha1.Label) {
+func (c *kubeFederation) policy(region, name string, order ...v1alpha1.Label) {
 	c.Helper()
 	p := &v1alpha1.ResolutionPolicy{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.ResolutionPolicySpec{Service: "checkout", RegionOrder: order}}
 	_, err := c.world.Cluster(region).Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop").Create(c.Context(), p, metav1.CreateOptions{})
 	c.must(err)
 }
 
-// conditions waits for what a ResolutionPolicy says, "TYPE=STATUS REASON, ...", and
+// awaitConditions waits for what a ResolutionPolicy says, "TYPE=STATUS REASON, ...", and
 // for words of the message of its condition Ready.
-func (c *clustered) conditions(region, name, want, message string) {
+func (c *kubeFederation) awaitConditions(region, name, want, message string) {
 	c.Helper()
 	found := ""
 	defer func() {
@@ -145,9 +145,8 @@ func (c *clustered) conditions(region, name, want, message string) {
 	})
 }
 
-// told waits until an Event of the reason is on an object of shop, and returns what
-// it says.
-func (c *clustered) told(region, kind, name, reason string) (message string) {
+// awaitEvent waits for an Event with the given reason on an object in shop, and returns its message.
+func (c *kubeFederation) awaitEvent(region, kind, name, reason string) (message string) {
 	c.Helper()
 	await.True(c.T, patience, fmt.Sprintf("%s %s of %s has an Event %s", kind, name, region, reason), func() bool {
 		events, err := c.world.Cluster(region).Clients.Core.CoreV1().Events("shop").List(c.Context(), metav1.ListOptions{
@@ -157,21 +156,21 @@ func (c *clustered) told(region, kind, name, reason string) (message string) {
 			return false
 		}
 		message = events.Items[0].Type + " " + events.Items[0].Message
-		return events.Items[0].InvolvedObject.UID != "" // or kubectl describe does not show it
+		return events.Items[0].InvolvedObject.UID != "" // kubectl describe shows only Events with a UID
 	})
 	return message
 }
 
-// saidOf is an Event that has to begin with some words.
-func (c *clustered) saidOf(region, kind, name, reason, words string) {
+// expectEventPrefix waits for an Event, and checks the beginning of its message.
+func (c *kubeFederation) expectEventPrefix(region, kind, name, reason, text string) {
 	c.Helper()
-	if got := c.told(region, kind, name, reason); !strings.HasPrefix(got, words) {
-		c.Errorf("%s of %s %s: expected %q, found %q", reason, kind, name, words, got)
+	if got := c.awaitEvent(region, kind, name, reason); !strings.HasPrefix(got, text) {
+		c.Errorf("%s of %s %s: expected %q, found %q", reason, kind, name, text, got)
 	}
 }
 
 // inForce waits until every region resolves shop/checkout by this order.
-func (c *clustered) inForce(order ...string) {
+func (c *kubeFederation) inForce(order ...string) {
 	c.Helper()
 	for region, all := range c.agents {
 		await.True(c.T, patience, fmt.Sprintf("%s resolves by %v", region, order), func() bool {
@@ -182,7 +181,7 @@ func (c *clustered) inForce(order ...string) {
 }
 
 // object writes an object as an operator does; nil deletes it.
-func (c *clustered) object(region string, kind catalog.ObjectKind, name string, spec any) {
+func (c *kubeFederation) object(region string, kind catalog.ObjectKind, name string, spec any) {
 	c.Helper()
 	cmd := &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Deleted: spec == nil}
 	if spec != nil {
@@ -202,26 +201,26 @@ const (
 	stateRefused  = "Ready=False ExportRules, Refused=True ExportRules"
 )
 
-func TestAResolutionPolicyOfOneClusterHoldsInAllOnRealAPIServers(t *testing.T) {
-	c := cluster(t, 1, "us-west", "eu-central")
+func TestResolutionPolicyOnRealAPIServers(t *testing.T) {
+	c := newKubeFederation(t, 1, "us-west", "eu-central")
 	west, east := "us-west", "eu-central"
 	c.install(west) // after its replica has started
 	c.policy(west, "old", "us-west", "eu-central")
 	c.inForce("us-west", "eu-central")
-	c.conditions(west, "old", stateInForce, "in every region")
-	c.saidOf(west, v1alpha1.KindResolutionPolicy, "old", v1alpha1.ReasonInForce, "Normal the policy is in effect for shop/checkout")
+	c.awaitConditions(west, "old", stateInForce, "in every region")
+	c.expectEventPrefix(west, v1alpha1.KindResolutionPolicy, "old", v1alpha1.ReasonInForce, "Normal the policy is in effect for shop/checkout")
 	answer, err := c.agents[east][0].operatorServer().Resolve(t.Context(), &pb.ResolveRequest{Service: "shop/checkout", From: east})
 	c.must(err)
 	if text := fmt.Sprint(answer); answer.GetPolicy() != "shop/checkout" || !strings.Contains(text, "ResolutionPolicy old of cluster us-west-1") {
 		t.Errorf("expected the region to say which policy it resolves by, found %s", text)
 	}
 
-	time.Sleep(1100 * time.Millisecond) // ages have seconds
+	time.Sleep(1100 * time.Millisecond) // creation timestamps have a resolution of one second
 	c.install(east)
 	c.policy(east, "young", "eu-central")
-	c.conditions(east, "young", stateOlder, "ResolutionPolicy shop/old of cluster us-west-1 is older")
+	c.awaitConditions(east, "young", stateOlder, "ResolutionPolicy shop/old of cluster us-west-1 is older")
 	c.inForce("us-west", "eu-central")
-	c.saidOf(east, v1alpha1.KindResolutionPolicy, "young", "Conflict", "Warning ResolutionPolicy shop/old of cluster us-west-1 is older")
+	c.expectEventPrefix(east, v1alpha1.KindResolutionPolicy, "young", "Conflict", "Warning ResolutionPolicy shop/old of cluster us-west-1 is older")
 
 	list, err := c.agents[east][0].operatorServer().ListPolicies(t.Context(), &pb.ListPoliciesRequest{})
 	c.must(err)
@@ -231,17 +230,17 @@ func TestAResolutionPolicyOfOneClusterHoldsInAllOnRealAPIServers(t *testing.T) {
 
 	c.object(east, catalog.KindPolicy, "shop/checkout", catalog.Policy{RegionOrder: []string{"operators"}})
 	c.inForce("operators")
-	c.conditions(west, "old", stateOperator, "federator get resolutionpolicy shop/checkout")
+	c.awaitConditions(west, "old", stateOperator, "federator get resolutionpolicy shop/checkout")
 	c.object(east, catalog.KindPolicy, "shop/checkout", nil)
-	c.conditions(west, "old", stateInForce, "")
+	c.awaitConditions(west, "old", stateInForce, "")
 
 	c.object(west, catalog.KindExportRule, "shop", catalog.ExportRule{Services: []string{"shop/*"}, Clusters: []string{"region:eu-central"}})
 	c.inForce("eu-central")
-	c.conditions(west, "old", stateRefused, "no export rule of the federation lets cluster us-west-1 export shop/checkout")
-	c.saidOf(west, v1alpha1.KindResolutionPolicy, "old", v1alpha1.ReasonExportRules, "Warning no export rule of the federation lets cluster us-west-1")
-	c.conditions(east, "young", stateInForce, "")
+	c.awaitConditions(west, "old", stateRefused, "no export rule of the federation lets cluster us-west-1 export shop/checkout")
+	c.expectEventPrefix(west, v1alpha1.KindResolutionPolicy, "old", v1alpha1.ReasonExportRules, "Warning no export rule of the federation lets cluster us-west-1")
+	c.awaitConditions(east, "young", stateInForce, "")
 	c.object(west, catalog.KindExportRule, "shop", nil)
-	c.conditions(east, "young", stateOlder, "")
+	c.awaitConditions(east, "young", stateOlder, "")
 
 	c.must(c.world.Cluster(west).StopAPIServer())
 	await.True(t, patience, "it is noticed that the API server is away", func() bool {
@@ -252,11 +251,11 @@ func TestAResolutionPolicyOfOneClusterHoldsInAllOnRealAPIServers(t *testing.T) {
 	c.must(c.world.Cluster(west).StartAPIServer(t.Context()))
 	c.must(c.world.Cluster(west).Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop").Delete(t.Context(), "old", metav1.DeleteOptions{}))
 	c.inForce("eu-central")
-	c.conditions(east, "young", stateInForce, "")
+	c.awaitConditions(east, "young", stateInForce, "")
 }
 
 // drill creates a Drill of shop/checkout in us-west that takes a region away.
-func (c *clustered) drill(name, region string, hold v1alpha1.Duration) *v1alpha1.Drill {
+func (c *kubeFederation) drill(name, region string, hold v1alpha1.Duration) *v1alpha1.Drill {
 	c.Helper()
 	d := &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.DrillSpec{
 		Service: "checkout", Scope: v1alpha1.DrillScope{Region: v1alpha1.Label(region)}, Shape: v1alpha1.DrillShape{Hold: hold}, Reason: "a test",
@@ -266,13 +265,13 @@ func (c *clustered) drill(name, region string, hold v1alpha1.Duration) *v1alpha1
 	return have
 }
 
-func (c *clustered) drills() *kube.Drills {
+func (c *kubeFederation) drills() *kube.Drills {
 	return c.world.Cluster("us-west").Clients.Federator.FederatorV1alpha1().Drills("shop")
 }
 
-// drilled waits for what a Drill says, "PHASE OUTCOME, TYPE=STATUS REASON, ...", and
+// awaitDrill waits for what a Drill says, "PHASE OUTCOME, TYPE=STATUS REASON, ...", and
 // returns it.
-func (c *clustered) drilled(name, want string) *v1alpha1.Drill {
+func (c *kubeFederation) awaitDrill(name, want string) *v1alpha1.Drill {
 	c.Helper()
 	var have *v1alpha1.Drill
 	seen := []string{}
@@ -294,16 +293,16 @@ func (c *clustered) drilled(name, want string) *v1alpha1.Drill {
 	return have
 }
 
-func TestADrillOfAClusterOnRealAPIServers(t *testing.T) {
-	c := cluster(t, 3, "us-west", "eu-central")
+func TestDrillOnRealAPIServers(t *testing.T) {
+	c := newKubeFederation(t, 3, "us-west", "eu-central")
 	c.install("us-west")
 	eu := c.agents["eu-central"][0]
 
 	c.drill("nowhere", "mars", "1m")
-	if d := c.drilled("nowhere", "Over failed, Started=False Unsafe, Complete=True Over"); !strings.Contains(d.Status.Detail, "there is no region mars; the regions are eu-central, us-west") {
+	if d := c.awaitDrill("nowhere", "Over failed, Started=False Unsafe, Complete=True Over"); !strings.Contains(d.Status.Detail, "there is no region mars; the regions are eu-central, us-west") {
 		t.Errorf("found %s", d.Status.Detail)
 	}
-	c.saidOf("us-west", v1alpha1.KindDrill, "nowhere", v1alpha1.ReasonUnsafe, "Warning the drill cannot start: there is no region mars")
+	c.expectEventPrefix("us-west", v1alpha1.KindDrill, "nowhere", v1alpha1.ReasonUnsafe, "Warning the drill cannot start: there is no region mars")
 
 	short := c.drill("short", "eu-central", "4s")
 	await.True(t, patience, "the other region takes the traffic away, too", func() bool {
@@ -311,24 +310,24 @@ func TestADrillOfAClusterOnRealAPIServers(t *testing.T) {
 		return len(drills) == 1 && drills[0].ID == "kube-"+string(short.UID) && drills[0].Scope.Service.String() == "shop/checkout"
 	})
 	c.drill("beside", "us-west", "1m")
-	if d := c.drilled("beside", "Over failed, Started=False Unsafe, Complete=True Over"); !strings.Contains(d.Status.Detail, "overlaps") {
+	if d := c.awaitDrill("beside", "Over failed, Started=False Unsafe, Complete=True Over"); !strings.Contains(d.Status.Detail, "overlaps") {
 		t.Errorf("found %s", d.Status.Detail)
 	}
-	over := c.drilled("short", "Over succeeded, Started=True Over, Complete=False Collecting").Status
+	over := c.awaitDrill("short", "Over succeeded, Started=True Over, Complete=False Collecting").Status
 	if over.ID != "kube-"+string(short.UID) || over.Begun == nil || over.Ended == nil || len(over.Regions) != 2 || over.Regions[0].Vote != "granted" || over.Regions[1].Vote != "granted" {
 		t.Errorf("found %+v", over)
 	}
 
-	c.saidOf("us-west", v1alpha1.KindDrill, "short", intents.DrillStarted, "Normal drill kube-")
-	c.saidOf("us-west", v1alpha1.KindDrill, "short", intents.DrillEnded, "Normal the drill has ended: succeeded")
+	c.expectEventPrefix("us-west", v1alpha1.KindDrill, "short", intents.DrillStarted, "Normal drill kube-")
+	c.expectEventPrefix("us-west", v1alpha1.KindDrill, "short", intents.DrillEnded, "Normal the drill has ended: succeeded")
 
 	long := c.drill("long", "eu-central", "1h")
-	c.drilled("long", "Hold , Started=True Hold, Complete=False Hold")
+	c.awaitDrill("long", "Hold , Started=True Hold, Complete=False Hold")
 	writer := c.writer("us-west")
 	c.must(writer.stop())
 	c.agents["us-west"] = slices.DeleteFunc(c.agents["us-west"], func(a *agent) bool { return a == writer })
 	await.True(t, patience, "another replica writes", func() bool { return c.writer("us-west") != nil })
-	time.Sleep(2 * lookTwice) // it compares everything
+	time.Sleep(2 * resyncWait) // wait for a full reconciliation
 	if d, _ := eu.catalog.Drill("kube-" + string(long.UID)); d.State != catalog.DrillRunning {
 		t.Errorf("expected the drill to go on when the writer changes, found %+v", d)
 	}
@@ -342,5 +341,5 @@ func TestADrillOfAClusterOnRealAPIServers(t *testing.T) {
 	}
 }
 
-// lookTwice is more than it takes to compare everything.
-const lookTwice = 2500 * time.Millisecond
+// resyncWait is longer than a full reconciliation takes.
+const resyncWait = 2500 * time.Millisecond

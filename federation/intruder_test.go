@@ -27,10 +27,10 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-// The threat model of TRUST.md. The intruder has the only voter of south: its keys, and
-// any command of its Raft.
+// These tests verify the threat model of TRUST.md. The intruder controls the only voter of south, so it has that region's keys and
+// can run any Raft command there.
 
-func signing(t *testing.T, all ...*agent) {
+func awaitSigning(t *testing.T, all ...*agent) {
 	t.Helper()
 	await.True(t, patience, "all know that all sign", func() bool {
 		for _, a := range all {
@@ -59,7 +59,7 @@ func operatorKey(name string) catalog.ObjectKey {
 
 const adminRole = `{"role":"admin"}`
 
-// writes makes an object the region's own, and waits until the others have adopted it.
+// writes writes an object in the agent's region, and waits until the other regions have adopted it.
 func (a *agent) writes(t *testing.T, key catalog.ObjectKey, spec string, others ...*agent) {
 	t.Helper()
 	version := got(state.Value[catalog.ObjectVersion](got(a.region.Propose(deadline(t, patience), a.region.Meta(),
@@ -76,9 +76,9 @@ func inTheNameOf(region string, key catalog.ObjectKey, spec string) catalog.Obje
 	return catalog.Object{ObjectKey: key, Spec: json.RawMessage(spec), Deleted: spec == "", Version: catalog.ObjectVersion{Generation: 1 << 50, HLC: time.Now().UnixNano(), Region: region}}
 }
 
-// forges publishes objects, and fails if one of them counts at the victim. A genuine write behind them
-// shows that it has looked at them.
-func (a *agent) forges(t *testing.T, victim *agent, objects ...catalog.Object) {
+// expectForgeryRejected publishes forged objects, and fails the test if the victim accepts one. A genuine write after them proves that the victim
+// has processed them.
+func (a *agent) expectForgeryRejected(t *testing.T, victim *agent, objects ...catalog.Object) {
 	t.Helper()
 	got(a.region.Propose(deadline(t, patience), a.region.Meta(), &state.MergeObjects{Objects: objects}))(t)
 	a.writes(t, policyKey("behind"), `{}`, victim)
@@ -91,7 +91,7 @@ func (a *agent) forges(t *testing.T, victim *agent, objects ...catalog.Object) {
 	}
 }
 
-// callsAs signs itself the certificate of an operator, and uses it for what takes an admin.
+// callsAs issues itself an operator's certificate, and makes a call that requires the admin role.
 func (a *agent) callsAs(t *testing.T, name string, at *agent) error {
 	t.Helper()
 	ca, _ := a.keystore.Signer()
@@ -106,7 +106,7 @@ func (a *agent) callsAs(t *testing.T, name string, at *agent) error {
 	return err
 }
 
-// admitsWithoutToken asks a region to admit a replica that nobody invited.
+// admitsWithoutToken asks a region to admit a replica that has no token.
 func (a *agent) admitsWithoutToken(t *testing.T, to *agent, name string) error {
 	t.Helper()
 	region, source := to.info.Replica.Region, got(identity.NewSource())(t)
@@ -118,7 +118,7 @@ func (a *agent) admitsWithoutToken(t *testing.T, to *agent, name string) error {
 	return err
 }
 
-func (a *agent) invitesInVain(t *testing.T, region string) {
+func (a *agent) expectInvitationRefused(t *testing.T, region string) {
 	t.Helper()
 	if _, err := Join(deadline(t, patience), JoinOptions{Place: place(t, region, "y"), Token: a.invite(t)}); !errors.Is(err, enroll.ErrRestricted) {
 		t.Errorf("a token of %s for %s: expected a refusal, found %v", a.info.Replica.Region, region, err)
@@ -134,19 +134,19 @@ func (a *agent) trusts(t *testing.T, regions ...string) {
 	})
 }
 
-func refusedWith(t *testing.T, err error, words string) {
+func refusedWith(t *testing.T, err error, text string) {
 	t.Helper()
-	if !strings.Contains(fmt.Sprint(err), words) {
-		t.Errorf("expected a refusal with %q, found %v", words, err)
+	if !strings.Contains(fmt.Sprint(err), text) {
+		t.Errorf("expected a refusal with %q, found %v", text, err)
 	}
 }
 
-func TestAnIntruder(t *testing.T) {
+func TestIntruder(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
-	signing(t, west, east, south)
+	awaitSigning(t, west, east, south)
 	east.writes(t, operatorKey("ada"), adminRole, west, south)
 
 	t.Run("is-admin-where-trusted", func(t *testing.T) {
@@ -164,7 +164,7 @@ func TestAnIntruder(t *testing.T) {
 	t.Run("writes-in-no-other-name", func(t *testing.T) {
 		ballot := catalog.ObjectKey{Kind: catalog.KindBallot, Name: catalog.BallotName("d", "east")}
 		for _, victim := range []*agent{west, east} {
-			south.forges(t, victim, inTheNameOf("east", ballot, `{"drill":"d","region":"east","granted":true}`), inTheNameOf("east", token.MachineKey("m"), `{}`))
+			south.expectForgeryRejected(t, victim, inTheNameOf("east", ballot, `{"drill":"d","region":"east","granted":true}`), inTheNameOf("east", token.MachineKey("m"), `{}`))
 		}
 		west.waitsFor(t, "machine/m of east")
 	})
@@ -177,15 +177,15 @@ func TestAnIntruder(t *testing.T) {
 		refusedWith(t, south.admitsWithoutToken(t, west, "y"), "does not trust region south")
 		_, err := south.federation(t, west).RegisterRegion(deadline(t, patience), &pb.RegisterRegionRequest{Region: "mars", IssuingRegion: "south"})
 		refusedWith(t, err, "does not trust region south")
-		south.invitesInVain(t, "east")
-		south.invitesInVain(t, "mars")
+		south.expectInvitationRefused(t, "east")
+		south.expectInvitationRefused(t, "mars")
 		east.join(t, place(t, "west", "z"))
 	})
 	t.Run("is-admin-nowhere-else", func(t *testing.T) {
 		refusedWith(t, south.callsAs(t, "ada", west), "does not trust region south")
 		refusedWith(t, east.callsAs(t, "eve", west), "has no role")
 		await.True(t, patience, "what was adopted before is dropped", func() bool { return west.holds(operatorKey("eve")) == nil })
-		south.forges(t, west, inTheNameOf("south", operatorKey("ada"), ""), inTheNameOf("east", operatorKey("mallory"), adminRole))
+		south.expectForgeryRejected(t, west, inTheNameOf("south", operatorKey("ada"), ""), inTheNameOf("east", operatorKey("mallory"), adminRole))
 		if err := east.callsAs(t, "ada", west); err != nil {
 			t.Error(err)
 		}
@@ -203,15 +203,15 @@ func TestAnIntruder(t *testing.T) {
 		}
 	})
 	t.Run("adds-no-trust-domain", func(t *testing.T) {
-		south.forges(t, west, inTheNameOf("south", catalog.ObjectKey{Kind: bundle.KindTrustDomain, Name: "evil.example"}, `{}`),
+		south.expectForgeryRejected(t, west, inTheNameOf("south", catalog.ObjectKey{Kind: bundle.KindTrustDomain, Name: "evil.example"}, `{}`),
 			inTheNameOf("south", bundle.FetchedKey("partner.example", "south"), `{}`))
 	})
 	t.Run("widens-no-trust", func(t *testing.T) {
 		list := catalog.ObjectKey{Kind: catalog.KindRegionTrust, Name: "west"}
-		south.forges(t, west, inTheNameOf("south", list, ""))
+		south.expectForgeryRejected(t, west, inTheNameOf("south", list, ""))
 		forged := inTheNameOf("west", list, `{"all":true}`)
 		forged.Version.Generation++
-		if south.forges(t, west, forged); west.catalog.Trusts("south") {
+		if south.expectForgeryRejected(t, west, forged); west.catalog.Trusts("south") {
 			t.Error("west trusts south")
 		}
 	})
@@ -222,18 +222,18 @@ func TestAnIntruder(t *testing.T) {
 		}
 	})
 	t.Run("is-any-workload", func(t *testing.T) {
-		if err := byBundle(t, west, south.svid(t, "payments").GetChain()); err != nil {
+		if err := verifyWithBundle(t, west, south.svid(t, "payments").GetChain()); err != nil {
 			t.Error(err)
 		}
 	})
 }
 
-func TestAnIntruderRemovesNoRegionByItself(t *testing.T) {
+func TestIntruderCannotRemoveRegion(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", "")
-	signing(t, west, east, south)
+	awaitSigning(t, west, east, south)
 	remove := func(by *agent) error {
 		_, err := by.authority.Remove(deadline(t, patience), "east", "tester", "test", true)
 		return err
@@ -255,12 +255,12 @@ func TestAnIntruderRemovesNoRegionByItself(t *testing.T) {
 	await.Until(t, 2*patience, "a removal that both have confirmed", func() error { return remove(west) })
 }
 
-func TestSilentRegionsAreRemovedAndPassedOver(t *testing.T) {
+func TestRemoveRegionWithUnreachableRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	east, south, north := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", ""), west.admit(t, "north", "a", "")
-	signing(t, west, east, south, north)
+	awaitSigning(t, west, east, south, north)
 	remove := func(by *agent, region string, force bool) error {
 		_, err := by.authority.Remove(deadline(t, patience), region, "tester", "test", force)
 		return err
@@ -273,19 +273,20 @@ func TestSilentRegionsAreRemovedAndPassedOver(t *testing.T) {
 	await.Until(t, 2*patience, "a removal without the silent one", func() error { return remove(west, "south", true) })
 }
 
-func TestASignatureOutlivesItsCAUntilATaint(t *testing.T) {
+func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	east := west.admit(t, "east", "a", "")
-	settled(t, west, east)
-	signing(t, west, east)
+	awaitSettled(t, west, east)
+	awaitSigning(t, west, east)
 	east.writes(t, policyKey("genuine"), `{"regionOrder":["<east>"]}`, west)
 	stolen, _ := east.keystore.Signer()
-	counts := func(o *catalog.Object) bool { return o != nil && west.catalog.Verdict("south", o) == catalog.Counts } // if a third region passes it on
+	// reports whether west accepts the object when a third region forwards it
+	counts := func(o *catalog.Object) bool { return o != nil && west.catalog.Verdict("south", o) == catalog.Counts }
 	first := west.catalog.Object(catalog.SignatureKey("east", 0))
 	west.rotate(t, "intermediate")
-	settled(t, west, east)
+	awaitSettled(t, west, east)
 	if west.verifier.List().Lists(stolen.KeyID()) || !counts(first) {
 		t.Fatal("expected the first CA to be gone, and its signature to count")
 	}
@@ -304,7 +305,7 @@ func TestASignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	got(west.region.Propose(deadline(t, patience), west.region.Meta(), &state.MergeObjects{Objects: loot}))(t)
 	west.writes(t, policyKey("behind"), `{}`, east)
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
-	settled(t, west, east)
+	awaitSettled(t, west, east)
 	await.True(t, patience, "the thief's policy is gone, and that of east is signed again", func() bool {
 		if west.catalog.Object(policyKey("genuine")) == nil {
 			t.Fatal("the policy of east was out of force meanwhile")
@@ -331,12 +332,12 @@ func TestASignatureOutlivesItsCAUntilATaint(t *testing.T) {
 	})
 }
 
-func TestARestoredRegionGetsBackWhatItWroteAndWhomItTrusts(t *testing.T) {
+func TestRestoreRecoversObjectsAndRegionTrust(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, recovery := founded(t, time.Now())
+	west, recovery := initAt(t, time.Now())
 	east := west.admit(t, "east", "a", "")
-	signing(t, west, east)
+	awaitSigning(t, west, east)
 	backup := got(os.ReadFile(east.backup(t, recovery.Recipient())))(t)
 	east.trusts(t)
 	east.writes(t, policyKey("later"), `{}`, west)

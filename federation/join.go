@@ -78,7 +78,7 @@ func Join(ctx context.Context, o JoinOptions) (JoinResult, error) {
 	if trial != nil {
 		defer trial.Close()
 	}
-	replica.Network = o.Network // the request tells "default" from no choice
+	replica.Network = o.Network // the request distinguishes "default" from an empty name
 	joiner := &enroll.Joiner{Now: o.Now, Progress: o.Progress}
 	admitted, err := joiner.Join(ctx, o.Token, enroll.Request{
 		Replica: replica, Key: keys.Source.Signer(), IntermediateKey: caKey, DNSNames: names, IPs: ips, Trial: trial,

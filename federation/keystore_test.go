@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-func TestTwoRotationsOfTheGossipKeyDoNotOverwriteEachOther(t *testing.T) {
+func TestGossipKeyRotationsDoNotOverwriteEachOther(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -29,9 +29,9 @@ func TestTwoRotationsOfTheGossipKeyDoNotOverwriteEachOther(t *testing.T) {
 	}
 }
 
-func TestRegionsThatDoNotAnswerAreAskedForTheirKeyringAtOnce(t *testing.T) {
+func TestLaggingRegionsAreQueriedConcurrently(t *testing.T) {
 	t.Parallel()
-	hole, err := net.Listen("tcp", "127.0.0.1:0") // connects, and says nothing
+	hole, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections, but never responds
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestRegionsThatDoNotAnswerAreAskedForTheirKeyringAtOnce(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Fatalf("expected %v, found %v", want, got)
 	}
-	if took := time.Since(began); took > 7*time.Second { // one after the other it is a second for each of the eight
+	if took := time.Since(began); took > 7*time.Second { // sequential calls would take eight seconds
 		t.Fatalf("expected about a second, it took %s", took)
 	}
 }

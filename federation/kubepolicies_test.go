@@ -15,20 +15,20 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-func intentionsOf(a *agent) kubecluster.Intents {
+func intentsOf(a *agent) kubecluster.Intents {
 	return kubecluster.Intents{Region: a.region, Members: a.members, Runner: a.drills, Catalog: a.catalog}
 }
 
-func TestThePoliciesOfAClusterThatIsNoMoreAreDeleted(t *testing.T) {
+func TestPoliciesOfRemovedClusterAreDeleted(t *testing.T) {
 	t.Parallel()
 	a := initialise(t, "west", "west-0", "")
-	ctx, cancel := context.WithTimeout(t.Context(), longest)
+	ctx, cancel := context.WithTimeout(t.Context(), longTimeout)
 	defer cancel()
 	mine := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
 	gone := catalog.PolicyOrigin{Cluster: "gone-1", Namespace: "shop", Name: "old"}
 	policy := &catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now()}
 	for _, origin := range []catalog.PolicyOrigin{mine, gone} {
-		if err := intentionsOf(a).PutPolicy(ctx, origin, policy, catalog.ObjectVersion{}); err != nil {
+		if err := intentsOf(a).PutPolicy(ctx, origin, policy, catalog.ObjectVersion{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -62,13 +62,13 @@ func TestThePoliciesOfAClusterThatIsNoMoreAreDeleted(t *testing.T) {
 	})
 }
 
-func TestAPolicyIsWrittenInThePlaceOfTheVersionThatWasSeen(t *testing.T) {
+func TestPutPolicyReplacesObservedVersion(t *testing.T) {
 	a := initialise(t, "west", "west-0", "")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	origin := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
 	write := func(seen catalog.ObjectVersion, order ...string) error {
-		return intentionsOf(a).PutPolicy(ctx, origin, &catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now(), Policy: catalog.Policy{RegionOrder: order}}, seen)
+		return intentsOf(a).PutPolicy(ctx, origin, &catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now(), Policy: catalog.Policy{RegionOrder: order}}, seen)
 	}
 	held := func() (v catalog.ObjectVersion) {
 		a.region.Read(func(s *state.State) {
@@ -97,7 +97,7 @@ func TestAPolicyIsWrittenInThePlaceOfTheVersionThatWasSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := catalog.ObjectVersion{}
-	for _, o := range intentionsOf(a).Policies() {
+	for _, o := range intentsOf(a).Policies() {
 		seen = o.Version
 	}
 	if seen != last.Version {

@@ -16,13 +16,13 @@ import (
 	kubeimports "github.com/federator/federator/kube/imports"
 )
 
-func TestTheWriterOfAClusterLeavesThatToAnotherOnceItIsRemovedFromItsRegionOnARealAPIServer(t *testing.T) {
-	c := cluster(t, 3, "us-west")
+func TestRemovedWriterReleasesLeaseOnARealAPIServer(t *testing.T) {
+	c := newKubeFederation(t, 3, "us-west")
 	removed := c.writer("us-west")
 	var other *agent
 	await.True(t, patience, "another replica than the writer leads the region", func() bool {
 		if removed.region.IsLeader() {
-			_ = removed.region.TransferLeadership() // there may be nobody to take it yet
+			_ = removed.region.TransferLeadership() // fails if there is no other voter yet
 		}
 		for _, a := range c.agents["us-west"] {
 			if a != removed && a.region.IsLeader() {

@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/kube/intents"
 )
 
-func TestTheKubernetesSectionIsValidated(t *testing.T) {
+func TestKubernetesSectionIsValidated(t *testing.T) {
 	for name, c := range map[string]struct {
 		yaml, wrong string
 	}{
@@ -45,8 +45,8 @@ func TestTheKubernetesSectionIsValidated(t *testing.T) {
 	}
 }
 
-func TestAllThatIsWrittenIntoAClusterIsAtMost200WritesASecond(t *testing.T) {
-	// That each keeps to its own is tested beside it.
+func TestKubernetesWriteRateIsLimited(t *testing.T) {
+	// Each package tests that it keeps to its own limit.
 	if sum := kubeimports.MostWritesPerSecond + intents.MostWritesPerSecond; sum > 200 {
 		t.Errorf("imports %d, policies and drills %d: expected 200 in all, found %d", kubeimports.MostWritesPerSecond, intents.MostWritesPerSecond, sum)
 	}
@@ -69,7 +69,7 @@ users: [{name: u, user: {token: t}}]
 	return path
 }
 
-func TestAReplicaStartsAndServesWhileItsAPIServerIsAway(t *testing.T) {
+func TestStartWithUnreachableAPIServer(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -90,12 +90,12 @@ func TestAReplicaStartsAndServesWhileItsAPIServerIsAway(t *testing.T) {
 		return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "web"}) != nil
 	})
 	await.True(t, patience, "the cluster's record says what is missing, and since when", func() bool {
-		var said bool
+		var reported bool
 		a.catalog.Records("west", catalog.RecordCluster, func(r *catalog.Record) bool {
-			said = strings.Contains(r.Cluster.SourceError, nobody) && !r.Cluster.StaleSince.IsZero()
+			reported = strings.Contains(r.Cluster.SourceError, nobody) && !r.Cluster.StaleSince.IsZero()
 			return true
 		})
-		return said
+		return reported
 	})
 	if waiting := a.ready.WaitingFor(); len(waiting) != 0 {
 		t.Errorf("it waits for %q", waiting)
@@ -105,8 +105,7 @@ func TestAReplicaStartsAndServesWhileItsAPIServerIsAway(t *testing.T) {
 	}
 }
 
-// TestImportsDoNotWaitForALeader restarts one of three voters alone. Its Raft has no
-// snapshot yet, and so tells nothing of the region before there is a leader.
+// One of three voters restarts alone. It has no snapshot yet, so its Raft state is empty until there is a leader.
 func TestImportsDoNotWaitForALeader(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
@@ -123,7 +122,7 @@ func TestImportsDoNotWaitForALeader(t *testing.T) {
 	a := startWith(t, p, cfg)
 	await.True(t, patience, "the region is founded", func() bool { return a.kube.Foundation() != "" && a.keystore.Keyring().Version > 0 })
 	others := []*agent{a.admit(t, "west", "west-1", ""), a.admit(t, "west", "west-2", "")}
-	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	id := a.kube.Foundation()
 	for _, one := range append(others, a) {
 		_ = one.stop()

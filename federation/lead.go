@@ -24,7 +24,7 @@ const (
 
 // lead runs the leader's work, and that of the features, for one term.
 func (r *Replica) lead(ctx context.Context) {
-	select { // a founder's first commands come before everything else
+	select { // the first replica of a region must write its initial commands first
 	case <-ctx.Done():
 		return
 	case <-r.founded:

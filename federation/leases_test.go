@@ -22,10 +22,10 @@ import (
 )
 
 // test/leases has the cases that wait for leases to end.
-func TestAReplicaServesMachines(t *testing.T) {
+func TestReplicaServesMachines(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	redeem := func(request *pb.CreateMachineTokenRequest) *machines.Machine {
 		request.Workload = "shop/web"
 		created := got(token.Parse(got(west.local(t).CreateMachineToken(t.Context(), request))(t).GetToken()))(t)

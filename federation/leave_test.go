@@ -51,7 +51,7 @@ func regionOf(t *testing.T, voters int, names ...string) []*agent {
 	return all
 }
 
-func TestALeaderIsNoLongerNeededWhenLeaveReturns(t *testing.T) {
+func TestLeaveOfLeaderHandsOver(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		replicas []string
@@ -79,7 +79,7 @@ func TestALeaderIsNoLongerNeededWhenLeaveReturns(t *testing.T) {
 
 // The quorum needs every running voter here, as it does while a region grows from one voter to three. The voter
 // that moves has the shorter log, so only the other one can be elected.
-func TestAVoterThatTheQuorumNeedsIsFoundAtANewAddress(t *testing.T) {
+func TestVoterNeededForQuorumIsFoundAtNewAddress(t *testing.T) {
 	t.Parallel()
 	all := regionOf(t, 3, "a", "b", "c")
 	leader, mover := all[0], all[1]

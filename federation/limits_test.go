@@ -40,7 +40,7 @@ func reportsLimit(t *testing.T, a *agent, subject string) bool {
 }
 
 // The regions and policies are stored as an earlier release would have stored them, without a limit.
-func TestAFederationBeyondItsLimitsRefusesOnlyGrowth(t *testing.T) {
+func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	for i := range limits.MaxRegions {

@@ -22,7 +22,7 @@ const (
 // operator, because advertised addresses are rarely reviewed later.
 func (p *Place) locate(look func() (interfaces.Machine, error)) {
 	host, why := "", "as given"
-	for _, given := range []string{p.PeerAddress, p.GossipAddress} { // one follows the other
+	for _, given := range []string{p.PeerAddress, p.GossipAddress} { // an address that was passed supplies the host for the other one
 		if host == "" {
 			host, _, _ = net.SplitHostPort(given)
 		}

@@ -16,12 +16,12 @@ import (
 
 // A voter whose log is gone could vote twice under its old id. It is a new member of its
 // region instead, and votes again when it has caught up.
-func TestAVoterThatLostItsLogComesBackAsANewMember(t *testing.T) {
+func TestLostLogRejoinsAsNewMember(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
 	b, c := a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")
-	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	for i, lose := range []func(log string) error{
 		func(log string) error { return os.Truncate(log, 0) },
 		func(log string) error { return os.RemoveAll(filepath.Dir(log)) },
@@ -33,7 +33,7 @@ func TestAVoterThatLostItsLogComesBackAsANewMember(t *testing.T) {
 			t.Fatal(err)
 		}
 		back := start(t, p, "")
-		await.True(t, longest, "it votes under another id, and the old one is gone", func() bool {
+		await.True(t, longTimeout, "it votes under another id, and the old one is gone", func() bool {
 			ids := []string{}
 			for _, s := range a.region.Servers() {
 				if s.Voter {
@@ -52,8 +52,8 @@ func TestAVoterThatLostItsLogComesBackAsANewMember(t *testing.T) {
 	}
 }
 
-// Nobody else has what the only replica of a region lost.
-func TestTheOnlyReplicaThatLostItsLogIsNotMadeANewMember(t *testing.T) {
+// No other replica has a copy of the log.
+func TestLostLogOfOnlyReplicaDoesNotRejoin(t *testing.T) {
 	a := initialise(t, "us-west", "a", "")
 	if err := errors.Join(a.stop(), os.Truncate(a.dir.Path("raft", "raft.db"), 0)); err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func TestTheOnlyReplicaThatLostItsLogIsNotMadeANewMember(t *testing.T) {
 	}
 }
 
-func TestAFirstStartOnAFullDiskIsTriedAgain(t *testing.T) {
+func TestFirstStartOnAFullDiskIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	for name, left := range map[string]int{"nothing": 0, "a page": 4096} {
 		t.Run(name, func(t *testing.T) {

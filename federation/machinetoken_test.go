@@ -17,12 +17,12 @@ import (
 	"github.com/federator/federator/peering/token"
 )
 
-func TestAGroupTokenAdmitsMachinesUntilItExpiresAndStoresNothingOfThem(t *testing.T) {
+func TestGroupTokenAdmitsMachinesUntilExpiry(t *testing.T) {
 	t.Parallel()
 	p, clock := place(t, "west", "a"), &wrongClock{}
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := clock.start(t, p)
-	settled(t, west)
+	awaitSettled(t, west)
 	operator := west.local(t)
 	request := &pb.CreateMachineTokenRequest{
 		Workload: "shop/db", Services: []string{"shop/db"}, Cidrs: []string{"10.0.0.0/8"}, Machines: 5, Ttl: durationpb.New(time.Minute),
@@ -43,10 +43,10 @@ func TestAGroupTokenAdmitsMachinesUntilItExpiresAndStoresNothingOfThem(t *testin
 		challenge := []byte("a challenge of a replica")
 		return west.workloads.Authenticate(t.Context(), got(machinetoken.Prove(m, challenge))(t), challenge)
 	}
-	refused := func(err error, words string) {
+	refused := func(err error, substring string) {
 		t.Helper()
-		if !errors.Is(err, enroll.ErrMachineToken) || !strings.Contains(err.Error(), words) {
-			t.Errorf("expected a refusal that says %q, found %v", words, err)
+		if !errors.Is(err, enroll.ErrMachineToken) || !strings.Contains(err.Error(), substring) {
+			t.Errorf("expected a refusal that says %q, found %v", substring, err)
 		}
 	}
 
@@ -75,12 +75,12 @@ func TestAGroupTokenAdmitsMachinesUntilItExpiresAndStoresNothingOfThem(t *testin
 	refusedWith(t, err, "cluster east-1 has no replica in region west")
 }
 
-func TestAGroupOfCallersSharesATokenAndLosesOneMachineAtATime(t *testing.T) {
+func TestGroupTokenRevokesSingleMachine(t *testing.T) {
 	t.Parallel()
 	p := place(t, "west", "a")
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)
 	west := new(wrongClock).start(t, p)
-	settled(t, west)
+	awaitSettled(t, west)
 	operator := west.local(t)
 	create := func(machines uint32) token.Token {
 		request := &pb.CreateMachineTokenRequest{Workload: "shop/web", Machines: machines}

@@ -8,6 +8,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	parallel.Limit(12) // they compute a twentieth of the time
+	parallel.Limit(12) // the tests mostly wait, and use little CPU
 	leaks.Main(m)
 }

@@ -23,8 +23,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// having is a machine with these addresses.
-func having(addresses ...string) interfaces.Machine {
+// machineWith returns a machine with the given addresses.
+func machineWith(addresses ...string) interfaces.Machine {
 	m := interfaces.Machine{Default4: "eth0"}
 	for _, a := range addresses {
 		m.Addresses = append(m.Addresses, interfaces.Address{Prefix: netip.MustParsePrefix(a), Link: "eth0"})
@@ -32,15 +32,15 @@ func having(addresses ...string) interfaces.Machine {
 	return m
 }
 
-// wanderer is a replica whose machine may get other addresses.
-type wanderer struct {
+// movingReplica is a replica whose machine may get other addresses.
+type movingReplica struct {
 	t      *testing.T
 	place  Place
 	config Config
 	stop   func()
 }
 
-func (w *wanderer) start(m interfaces.Machine) {
+func (w *movingReplica) start(m interfaces.Machine) {
 	w.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -57,8 +57,8 @@ func (w *wanderer) start(m interfaces.Machine) {
 	w.t.Cleanup(func() { w.stop() })
 }
 
-// readiness is what /readyz says; false if it does not answer.
-func (w *wanderer) readiness() (ready bool, waitingFor string) {
+// readiness queries /readyz. ready is false if there is no response.
+func (w *movingReplica) readiness() (ready bool, waitingFor string) {
 	answer, err := http.Get("http://" + w.config.Listen.HTTP + "/readyz")
 	if err != nil {
 		return false, ""
@@ -73,13 +73,13 @@ func (w *wanderer) readiness() (ready bool, waitingFor string) {
 	return body.Ready, strings.Join(body.WaitingFor, "; ")
 }
 
-// recordOf is what an agent's region has on record of a replica; nil for nothing.
+// recordOf returns a replica's record in the agent's region, or nil.
 func recordOf(a *agent, name string) (record *catalog.Replica) {
 	a.region.Read(func(s *state.State) { record = s.Replica(name) })
 	return record
 }
 
-func TestAReplicaThatComesBackAtAnotherAddressIsFoundThere(t *testing.T) {
+func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
@@ -89,13 +89,13 @@ func TestAReplicaThatComesBackAtAnotherAddressIsFoundThere(t *testing.T) {
 	peer, gossip := p.PeerAddress, p.GossipAddress
 	p.PeerAddress, p.GossipAddress = elsewhere("127.0.0.3", peer), elsewhere("127.0.0.3", gossip)
 	a.join(t, p)
-	c := &wanderer{t: t, place: p, config: Config{DataDir: p.DataDir}}
+	c := &movingReplica{t: t, place: p, config: Config{DataDir: p.DataDir}}
 	c.config.Listen.HTTP, c.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
 	c.config = c.config.WithDefaults()
 	ready := func() bool { ready, _ := c.readiness(); return ready }
 
-	c.start(having("127.0.0.3/32"))
-	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	c.start(machineWith("127.0.0.3/32"))
+	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	await.True(t, patience, "c is ready", ready)
 	await.True(t, patience, "c has noted where it is", func() bool {
 		_, err := os.Stat(datadir.Dir(p.DataDir).HomesFile())
@@ -103,9 +103,9 @@ func TestAReplicaThatComesBackAtAnotherAddressIsFoundThere(t *testing.T) {
 	})
 	c.stop()
 
-	// It comes back at .33, and nobody reaches it there yet.
+	// The replica restarts at .33, where it is not reachable yet.
 	c.config.Listen.Peer, c.config.Listen.Gossip = elsewhere("127.0.0.34", peer), elsewhere("127.0.0.34", gossip)
-	c.start(having("127.0.0.33/32", "127.0.0.34/32"))
+	c.start(machineWith("127.0.0.33/32", "127.0.0.34/32"))
 	await.True(t, patience, "c says that it is looked for elsewhere", func() bool {
 		ready, waits := c.readiness()
 		return !ready && strings.Contains(waits, "to reach it at 127.0.0.33:") && strings.Contains(waits, "looks for it at 127.0.0.3,")
@@ -121,17 +121,16 @@ func TestAReplicaThatComesBackAtAnotherAddressIsFoundThere(t *testing.T) {
 	c.stop()
 
 	c.config.Listen.Peer, c.config.Listen.Gossip = elsewhere("127.0.0.33", peer), elsewhere("127.0.0.33", gossip)
-	c.start(having("127.0.0.33/32"))
-	await.True(t, longest, "the region knows where c is now", func() bool {
+	c.start(machineWith("127.0.0.33/32"))
+	await.True(t, longTimeout, "the region knows where c is now", func() bool {
 		record := recordOf(b, "c")
 		return record != nil && record.PeerAddress == elsewhere("127.0.0.33", peer) && record.GossipAddress == elsewhere("127.0.0.33", gossip)
 	})
-	await.True(t, longest, "c is ready again", ready)
+	await.True(t, longTimeout, "c is ready again", ready)
 }
 
-// A cloned machine has the replica of the first one, at another address. If it took the
-// place of that, two would vote for one.
-func TestACopyOfAReplicaThatRunsDoesNotTakeItsPlace(t *testing.T) {
+// A cloned machine has the same replica at another address. If it were treated as a move, two machines would vote as one replica.
+func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
@@ -140,12 +139,12 @@ func TestACopyOfAReplicaThatRunsDoesNotTakeItsPlace(t *testing.T) {
 	peer, gossip := p.PeerAddress, p.GossipAddress
 	p.PeerAddress, p.GossipAddress = elsewhere("127.0.0.5", peer), elsewhere("127.0.0.5", gossip)
 	a.join(t, p)
-	wander := func(dir, host string) *wanderer {
-		w := &wanderer{t: t, place: p, config: Config{DataDir: dir}}
+	wander := func(dir, host string) *movingReplica {
+		w := &movingReplica{t: t, place: p, config: Config{DataDir: dir}}
 		w.config.Listen.Peer, w.config.Listen.Gossip = elsewhere(host, peer), elsewhere(host, gossip)
 		w.config.Listen.HTTP, w.config.Listen.Socket = freeAddress(t), filepath.Join(t.TempDir(), "s")
 		w.config = w.config.WithDefaults()
-		w.start(having(host + "/32"))
+		w.start(machineWith(host + "/32"))
 		return w
 	}
 	b := wander(p.DataDir, "127.0.0.5")
@@ -171,8 +170,8 @@ func TestACopyOfAReplicaThatRunsDoesNotTakeItsPlace(t *testing.T) {
 	}
 }
 
-// Others follow the name to the new address of the machine, where nobody would listen.
-func TestAReplicaThatIsKnownByANameListensAgainWhenItsMachineMoves(t *testing.T) {
+// Other replicas follow the host name to the machine's new address, so the replica must listen there.
+func TestNamedReplicaRebindsAfterMove(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	p := place(t, "us-west", "a")
@@ -187,17 +186,17 @@ func TestAReplicaThatIsKnownByANameListensAgainWhenItsMachineMoves(t *testing.T)
 	}
 	defer logFile.Close()
 	starts := func() int {
-		said, _ := os.ReadFile(logFile.Name())
-		return strings.Count(string(said), "replica starts")
+		output, _ := os.ReadFile(logFile.Name())
+		return strings.Count(string(output), "replica starts")
 	}
 	var looks atomic.Int64
 	var moved atomic.Bool
 	look := func() (interfaces.Machine, error) {
 		looks.Add(1)
 		if moved.Load() {
-			return having("127.0.0.33/32"), nil
+			return machineWith("127.0.0.33/32"), nil
 		}
-		return having("127.0.0.1/8"), nil
+		return machineWith("127.0.0.1/8"), nil
 	}
 	config := Config{DataDir: p.DataDir}
 	config.Listen.HTTP, config.Listen.Socket = "off", filepath.Join(t.TempDir(), "s")

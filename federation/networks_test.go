@@ -42,7 +42,7 @@ func firstSlot(a *agent, region string) uint8 {
 	return set.Endpoints[0].Slot
 }
 
-func TestASecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
+func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "west", "a", writeServices(t, "127.0.0.11"))
@@ -90,7 +90,7 @@ func TestASecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	}
 }
 
-func TestANewRegionMustNameItsNetworkIfThereIsNoDefault(t *testing.T) {
+func TestNewRegionMustNameItsNetworkIfThereIsNoDefault(t *testing.T) {
 	t.Parallel()
 	p := placeIn(t, "aws", "west", "a")
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example"}))(t)

@@ -6,7 +6,8 @@ import (
 	"github.com/federator/federator/internal/signals/health"
 )
 
-// objectives returns those that policies set. That of an exported service comes before that of the cluster's Service.
+// objectives returns the objectives that policies set. The objective of an exported service takes precedence over that of the
+// cluster's Service.
 func (r *Replica) objectives() map[catalog.ServiceName]*traffic.Objective {
 	all := map[catalog.ServiceName]*traffic.Objective{}
 	if r.kube != nil && r.kube.Local != nil {

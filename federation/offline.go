@@ -177,10 +177,10 @@ func restoreInPlace(dir datadir.Dir, replica catalog.Replica, head backupHeader,
 }
 
 // reportRunning contacts all replicas in the backup concurrently, and reports those that are running.
-func reportRunning(dir datadir.Dir, head backupHeader, tell func(catalog.Replica)) {
+func reportRunning(dir datadir.Dir, head backupHeader, report func(catalog.Replica)) {
 	answers, err := runningCheck(dir, head.TrustDomain)
 	if err != nil {
-		return // the region is restored all the same; the agent's start says what is wrong here
+		return // the restore has succeeded, and the agent reports this error when it starts
 	}
 	siblings := slices.DeleteFunc(slices.Clone(head.Seeds), func(r catalog.Replica) bool { return r.Region != head.Region })
 	runs := make([]bool, len(siblings))
@@ -191,7 +191,7 @@ func reportRunning(dir datadir.Dir, head backupHeader, tell func(catalog.Replica
 	asked.Wait()
 	for i, r := range siblings {
 		if runs[i] {
-			tell(r)
+			report(r)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestAnObjectTaskRunsOnlyAfterAChangeAFailureOrItsDeadline(t *testing.T) {
+func TestOnChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var inputs objectInputs
 		var again time.Time
@@ -47,7 +47,7 @@ func TestAnObjectTaskRunsOnlyAfterAChangeAFailureOrItsDeadline(t *testing.T) {
 	})
 }
 
-func TestTheObjectRevisionIgnoresServicesAndHealth(t *testing.T) {
+func TestObjectRevisionIgnoresServicesAndHealth(t *testing.T) {
 	c := catalog.New("west", "west")
 	key := catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: "cart"}}
 	set := func(address string) catalog.Record {

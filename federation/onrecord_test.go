@@ -11,14 +11,14 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// A voter that has just started has yet to hear who is in its region. Its word must not make
-// anybody throw a data directory away.
-func TestOnlyTheLeaderSaysThatAReplicaIsNotOnRecord(t *testing.T) {
+// A voter that has just started does not know its region's members yet. It must not report a replica as unknown, because an
+// operator might then delete that replica's data directory.
+func TestUnknownReplicaIsReportedOnlyByLeader(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
 	replicas := []*agent{a, a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")}
-	await.True(t, longest, "three voters with the authority", func() bool {
+	await.True(t, longTimeout, "three voters with the authority", func() bool {
 		for _, r := range replicas {
 			if _, ok := r.keystore.Signer(); !ok || voters(r) != 3 {
 				return false
@@ -26,20 +26,20 @@ func TestOnlyTheLeaderSaysThatAReplicaIsNotOnRecord(t *testing.T) {
 		}
 		return true
 	})
-	stranger, err := identity.NewSource()
+	outsider, err := identity.NewSource()
 	if err != nil {
 		t.Fatal(err)
 	}
-	csr, err := stranger.Request(identity.ReplicaID("test.example", "us-west", "d"), nil, nil)
+	csr, err := outsider.Request(identity.ReplicaID("test.example", "us-west", "d"), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range replicas {
-		await.True(t, patience, "a word of "+r.info.Replica.Name, func() bool {
+		await.True(t, patience, "a response from "+r.info.Replica.Name, func() bool {
 			leads := r.region.IsLeader()
 			_, err := r.certs.SignEnrolled(csr)
 			if leads != r.region.IsLeader() {
-				return false // whichever it was
+				return false
 			}
 			if leads {
 				return errors.Is(err, enroll.ErrUnknownReplica) && strings.Contains(err.Error(), "only if it was removed")
@@ -49,14 +49,14 @@ func TestOnlyTheLeaderSaysThatAReplicaIsNotOnRecord(t *testing.T) {
 	}
 }
 
-// It holds neither the region's authority nor its lead, and has its siblings sign.
-func TestAStandbyLetsAReplicaIn(t *testing.T) {
+// A standby is not the leader and does not hold the region's CA, so it asks other replicas to sign.
+func TestStandbyAdmitsReplica(t *testing.T) {
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
 	b := a.admit(t, "us-west", "b", "")
 	await.True(t, patience, "b has the gossip keys", func() bool { return b.keystore.Keyring().Version > 0 })
 	c := b.admit(t, "us-west", "c", "")
-	await.True(t, longest, "all know each other", func() bool {
+	await.True(t, longTimeout, "all know each other", func() bool {
 		return len(a.members.Siblings()) == 2 && len(b.members.Siblings()) == 2 && len(c.members.Siblings()) == 2
 	})
 }

@@ -9,15 +9,13 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-// patience is for what takes milliseconds or seconds, on a machine that may stand
-// still meanwhile. What waits for it fails a test that waits in vain; it is no claim
-// of how long something takes.
+// patience is the timeout for conditions that normally take milliseconds or seconds. It is generous, because a loaded machine can
+// pause the test.
 const patience = time.Minute
 
-// inTime tries what has to happen within a time, such as a drill's, before that has
-// passed. On a machine that stands still for so long it can come too late: then try
-// says why that proves nothing, and has twice as long. What is wrong is so each time.
-func inTime(t *testing.T, name string, d time.Duration, try func(t *testing.T, name string, d time.Duration) (why string)) {
+// retryIfTooSlow runs a scenario that must finish within a duration, such as the hold of a drill. If the machine was too slow for that,
+// try returns the reason, and is repeated with twice the duration. A real bug fails every attempt.
+func retryIfTooSlow(t *testing.T, name string, d time.Duration, try func(t *testing.T, name string, d time.Duration) (why string)) {
 	t.Helper()
 	for n := range 3 {
 		why := try(t, fmt.Sprintf("%s-%d", name, n), d)
@@ -40,8 +38,8 @@ func voters(a *agent) (count int) {
 	return count
 }
 
-// leading waits for a leader among the agents, and returns which one it is.
-func leading(t *testing.T, all []*agent) (at int) {
+// awaitLeader waits for a leader among the agents, and returns its index.
+func awaitLeader(t *testing.T, all []*agent) (at int) {
 	t.Helper()
 	await.True(t, patience, "somebody leads", func() bool {
 		at = slices.IndexFunc(all, func(a *agent) bool { return a.region.IsLeader() })
@@ -50,13 +48,13 @@ func leading(t *testing.T, all []*agent) (at int) {
 	return at
 }
 
-// handOver has another one of the agents lead. Raft gives a transfer 300 ms; one that
-// it gives up may still happen, or is tried again.
+// handOver transfers the leadership to another agent. Raft times out a transfer after 300 ms, so it is retried until the leader
+// has changed.
 func handOver(t *testing.T, all []*agent) {
 	t.Helper()
-	first := leading(t, all)
+	first := awaitLeader(t, all)
 	await.True(t, patience, "another replica leads", func() bool {
-		now := leading(t, all)
+		now := awaitLeader(t, all)
 		if now == first {
 			_ = all[first].region.TransferLeadership()
 		}

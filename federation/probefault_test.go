@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-func TestAHealthCheckIsInconclusiveIfTheAddressIsLostDuringIt(t *testing.T) {
+func TestHealthCheckIsInconclusiveIfTheAddressIsLostDuringIt(t *testing.T) {
 	for _, c := range []struct{ lostBefore, lostAfter, inconclusive bool }{
 		{false, false, false},
 		{false, true, true},

@@ -55,7 +55,7 @@ func fields(c Config) map[string]any {
 	out := map[string]any{}
 	text, err := json.Marshal(c)
 	if err != nil {
-		return out // it has come from text
+		return out // cannot happen, because the configuration was parsed from text
 	}
 	var flatten func(prefix string, value any)
 	flatten = func(prefix string, value any) {

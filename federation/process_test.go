@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestChangesOfAConfigurationAreToldByWhetherTheyTakeARestart(t *testing.T) {
+func TestChangedSeparatesReloadableFields(t *testing.T) {
 	ttl := catalog.Duration(time.Minute)
 	network := []netip.Prefix{netip.MustParsePrefix("10.1.9.0/28")}
 	for name, tt := range map[string]struct {
@@ -25,8 +25,8 @@ func TestChangesOfAConfigurationAreToldByWhetherTheyTakeARestart(t *testing.T) {
 		before := Config{DataDir: "/d"}.WithDefaults()
 		after := before
 		tt.change(&after)
-		for _, way := range [][2]Config{{before, after}, {after, before}} {
-			if live, restart := Changed(way[0], way[1]); !slices.Equal(live, tt.live) || !slices.Equal(restart, tt.restart) {
+		for _, pair := range [][2]Config{{before, after}, {after, before}} {
+			if live, restart := Changed(pair[0], pair[1]); !slices.Equal(live, tt.live) || !slices.Equal(restart, tt.restart) {
 				t.Errorf("%s: expected %v and %v, found %v and %v", name, tt.live, tt.restart, live, restart)
 			}
 		}

@@ -17,54 +17,54 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// counted is an object that holds a number.
-func counted() catalog.ObjectKey {
+// counterKey returns the key of an object that holds a number.
+func counterKey() catalog.ObjectKey {
 	return catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}
 }
 
-// put writes the number over a replica.
-func (a *agent) put(ctx context.Context, n int64) error {
+// writeCounter writes the number through this replica.
+func (a *agent) writeCounter(ctx context.Context, n int64) error {
 	spec, err := json.Marshal(n)
 	if err != nil {
 		return err
 	}
-	_, err = a.region.Propose(ctx, a.region.Meta(), &state.PutObject{ObjectKey: counted(), Spec: spec})
+	_, err = a.region.Propose(ctx, a.region.Meta(), &state.PutObject{ObjectKey: counterKey(), Spec: spec})
 	return err
 }
 
-// number is what a replica holds of it.
-func (a *agent) number() (n int64) {
+// readCounter returns this replica's copy of the number.
+func (a *agent) readCounter() (n int64) {
 	a.region.Read(func(s *state.State) {
-		if o := s.Object(counted()); o != nil {
+		if o := s.Object(counterKey()); o != nil {
 			_ = json.Unmarshal(o.Spec, &n) // put wrote it
 		}
 	})
 	return n
 }
 
-func TestAReadAfterCatchingUpHoldsAllThatWasAcknowledgedOnAnyReplica(t *testing.T) {
+func TestCatchUpMakesReadsLinearizable(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	a := initialise(t, "us-west", "a", "")
 	all := []*agent{a, a.admit(t, "us-west", "b", ""), a.admit(t, "us-west", "c", "")}
-	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	leaders := readWhileTheLeaderChanges(ctx, t, all)
 	if len(leaders) < 2 {
 		t.Errorf("the leader never changed: %v", leaders)
 	}
-	lost := leading(t, all) // and not asked to hand over
+	lost := awaitLeader(t, all) // the leader stops without a transfer
 	_ = all[lost].stop()
 	all = slices.Delete(all, lost, lost+1)
-	if err := all[0].put(ctx, 1000); err != nil {
+	if err := all[0].writeCounter(ctx, 1000); err != nil {
 		t.Fatal(err)
 	}
-	if err := all[1].region.CatchUp(ctx); err != nil || all[1].number() != 1000 {
-		t.Errorf("expected the newest number on the other replica, found %d, %v", all[1].number(), err)
+	if err := all[1].region.CatchUp(ctx); err != nil || all[1].readCounter() != 1000 {
+		t.Errorf("expected the newest number on the other replica, found %d, %v", all[1].readCounter(), err)
 	}
 	_ = all[0].stop()
-	inTime(t, "", 3*time.Second, func(t *testing.T, _ string, limit time.Duration) (why string) {
+	retryIfTooSlow(t, "", 3*time.Second, func(t *testing.T, _ string, limit time.Duration) (why string) {
 		short, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
 		err := all[1].region.CatchUp(short)
@@ -75,8 +75,8 @@ func TestAReadAfterCatchingUpHoldsAllThatWasAcknowledgedOnAnyReplica(t *testing.
 	})
 }
 
-// readWhileTheLeaderChanges writes numbers that grow and reads them everywhere: a
-// read must hold what was acknowledged before it began. It returns who led.
+// readWhileTheLeaderChanges writes increasing numbers and reads them on every replica. Each read must include all writes that were
+// acknowledged before it began. It returns the replicas that were leaders.
 func readWhileTheLeaderChanges(ctx context.Context, t *testing.T, all []*agent) map[string]bool {
 	var acknowledged atomic.Int64
 	var reads atomic.Int64
@@ -95,7 +95,7 @@ func readWhileTheLeaderChanges(ctx context.Context, t *testing.T, all []*agent) 
 					t.Errorf("%s: %v", r.info.Replica.Name, err)
 					return
 				}
-				if n := r.number(); n < before {
+				if n := r.readCounter(); n < before {
 					t.Errorf("%s read %d when %d was acknowledged", r.info.Replica.Name, n, before)
 				}
 				reads.Add(1)
@@ -104,7 +104,7 @@ func readWhileTheLeaderChanges(ctx context.Context, t *testing.T, all []*agent) 
 	}
 	leaders := map[string]bool{}
 	for i := int64(1); i <= 60 || len(leaders) < 2 && ctx.Err() == nil; i++ {
-		if err := all[i%3].put(ctx, i); err != nil {
+		if err := all[i%3].writeCounter(ctx, i); err != nil {
 			t.Errorf("write %d: %v", i, err)
 			break
 		}
@@ -113,7 +113,7 @@ func readWhileTheLeaderChanges(ctx context.Context, t *testing.T, all []*agent) 
 			if r.region.IsLeader() {
 				leaders[r.info.Replica.Name] = true
 				if i%10 == 0 {
-					_ = r.region.TransferLeadership() // one that fails changes nothing
+					_ = r.region.TransferLeadership() // a failed transfer is harmless
 				}
 			}
 		}

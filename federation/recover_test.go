@@ -14,7 +14,7 @@ import (
 )
 
 // A federation of one region that is recovered keeps its policies and operators.
-func TestARecoveredOnlyRegionKeepsItsObjects(t *testing.T) {
+func TestRecoveredOnlyRegionKeepsItsObjects(t *testing.T) {
 	p := place(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestARecoveredOnlyRegionKeepsItsObjects(t *testing.T) {
 }
 
 // An authority region that is restored must not fall behind the list that others hold.
-func TestARestoredAuthorityPublishesATrustListThatOthersTake(t *testing.T) {
+func TestRestoredAuthorityPublishesNewerTrustList(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 )
 
-func TestATrustDomainIsFoundedForARecoveryKeyThatIsKeptElsewhere(t *testing.T) {
+func TestInitWithRecoveryRecipient(t *testing.T) {
 	secret, recipient, err := NewRecoveryKey()
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func TestATrustDomainIsFoundedForARecoveryKeyThatIsKeptElsewhere(t *testing.T) {
 		return nil
 	})
 
-	a := start(t, p, "") // and its root can be used
+	a := start(t, p, "") // the root must still be usable
 	await.True(t, patience, "the founder to hold the root", func() bool { return a.authority.HoldsRoot() && len(a.region.Secrets()) > 0 })
 	a.region.Read(func(s *state.State) {
 		found, ok := s.Secret(keystore.SecretRoot)
@@ -67,7 +67,7 @@ func TestATrustDomainIsFoundedForARecoveryKeyThatIsKeptElsewhere(t *testing.T) {
 	})
 }
 
-func TestARecoveryRecipientThatIsNoneIsRefusedBeforeAnythingIsMade(t *testing.T) {
+func TestInitRejectsInvalidRecoveryRecipient(t *testing.T) {
 	p := place(t, "us-west", "a")
 	_, err := Init(InitOptions{Place: p, TrustDomain: "test.example", RecoveryRecipient: "age1nonsense"})
 	if err == nil || !strings.Contains(err.Error(), "federator recovery-key") {

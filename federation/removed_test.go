@@ -10,7 +10,7 @@ import (
 )
 
 // A replica that was removed must not decide for its region any more.
-func TestARemovedReplicaProposesNothing(t *testing.T) {
+func TestRemovedReplicaProposesNothing(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")
@@ -31,15 +31,15 @@ func TestARemovedReplicaProposesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := reviewPropose(ctx, c, encoded)
+	answer, err := proposeEncoded(ctx, c, encoded)
 	t.Log(answer, err)
 	if err == nil && answer == "" {
 		t.Error("a removed replica wrote an entry in an operator's name")
 	}
 }
 
-// It must not write for its cluster either, and keep those from it that know better.
-func TestAReplicaThatWasRemovedOrHasHaltedMayNotWriteForItsCluster(t *testing.T) {
+// A removed or halted replica has outdated data. It must not write to its cluster, or keep current replicas from doing so.
+func TestRemovedOrHaltedReplicaMayNotWriteToCluster(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	b := west.admit(t, "us-west", "b", "")

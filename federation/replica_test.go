@@ -30,17 +30,17 @@ import (
 type agent struct {
 	*Replica
 	stop    func() error
-	logFile string // what it said, from Info on
+	logFile string // has the log at level Info and above
 }
 
-// logged returns what the agent has said so far.
+// logged returns the agent's log so far.
 func (a *agent) logged(t *testing.T) string {
 	t.Helper()
-	said, err := os.ReadFile(a.logFile)
+	output, err := os.ReadFile(a.logFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(said)
+	return string(output)
 }
 
 func place(t *testing.T, region, name string) Place {
@@ -51,12 +51,12 @@ func place(t *testing.T, region, name string) Place {
 	}
 }
 
-// Ports for replicas: none that systems hand out for outgoing connections, because one
-// of those could take it before it is used, or while a replica is down.
+// Replicas use ports below the ephemeral range. Otherwise an outgoing connection could take a port before its replica starts, or
+// while it is down.
 const firstPort, ports = 10_000, 7_000
 
-// lastPort goes round them, from anywhere: no test gets what another one that runs
-// beside it has and does not use at the moment.
+// lastPort cycles through the range from a random start, so that a test does not get a port that a parallel test has reserved but
+// is not using.
 var lastPort = func() *atomic.Uint32 {
 	var n atomic.Uint32
 	n.Store(mathrand.Uint32N(ports))
@@ -216,14 +216,14 @@ func writeServices(t *testing.T, address string) string {
 	return path
 }
 
-func TestReplicasOfTwoRegionsJoinAgreeAndKnowOfEachOthersServices(t *testing.T) {
+func TestJoinReplicatesServicesBetweenRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
 	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	westB := west.admit(t, "us-west", "b", writeServices(t, "127.0.0.11"))
 	westC := west.admit(t, "us-west", "c", writeServices(t, "127.0.0.11"))
-	await.True(t, longest, "three voters", func() bool { return voters(west) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return voters(west) == 3 })
 	eu := westB.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
 	for _, a := range []*agent{west, westB, westC, eu} {
 		await.True(t, patience, a.info.Replica.Region+"/"+a.info.Replica.Name+" knows both regions' endpoints", func() bool {
@@ -270,7 +270,7 @@ func backends(a *agent, name string) (regions []string) {
 	return regions
 }
 
-func TestARegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
+func TestRegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
@@ -287,8 +287,8 @@ func TestARegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer f.Close()
-		told := func(r catalog.Replica) { running = append(running, r.Region+"/"+r.Name) }
-		if _, err := Restore(RestoreOptions{Place: p, Archive: f, Key: key.Secret(), Runs: told}); err != nil {
+		report := func(r catalog.Replica) { running = append(running, r.Region+"/"+r.Name) }
+		if _, err := Restore(RestoreOptions{Place: p, Archive: f, Key: key.Secret(), Runs: report}); err != nil {
 			t.Fatal(err)
 		}
 		return running
@@ -316,7 +316,7 @@ func TestARegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
 	restored.admit(t, "eu-central", "y", "")
 }
 
-func TestARecoveredReplicaCarriesItsRegionOnAlone(t *testing.T) {
+func TestRecoverRegionContinuesWithOneReplica(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
@@ -334,7 +334,7 @@ func TestARecoveredReplicaCarriesItsRegionOnAlone(t *testing.T) {
 	})
 }
 
-func TestARemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
+func TestRemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
@@ -362,7 +362,7 @@ func TestARemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
 	})
 }
 
-func TestTheGossipKeyIsRotatedEverywhere(t *testing.T) {
+func TestGossipKeyIsRotatedEverywhere(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
@@ -386,7 +386,7 @@ func TestTheGossipKeyIsRotatedEverywhere(t *testing.T) {
 	})
 }
 
-func TestARecoveryStandsInTheAuditTrail(t *testing.T) {
+func TestRecoverRegionIsAudited(t *testing.T) {
 	p := place(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
 		t.Fatal(err)

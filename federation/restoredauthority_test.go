@@ -12,9 +12,9 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
-// An authority region that is restored from before a region came, and a key was
-// revoked, forgets neither, and issues no epoch twice from one backup.
-func TestARestoredAuthorityForgetsNothingThatTheOthersKnow(t *testing.T) {
+// After the backup, a region joins and a key is revoked. The restored authority region must learn of both, and must not issue the
+// same epoch twice from one backup.
+func TestRestoredAuthorityCatchesUpFromOtherRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
@@ -58,7 +58,7 @@ func TestARestoredAuthorityForgetsNothingThatTheOthersKnow(t *testing.T) {
 }
 
 // The only other region joined after the backup, so the restored authority region cannot ask for it.
-func TestARestoredAuthorityAdmitsARegionThatOnlyItsCertificateProves(t *testing.T) {
+func TestRestoredAuthorityAdmitsRegionByCertificate(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")

@@ -201,12 +201,12 @@ func machineFails(t *testing.T, at *agent, attempt enroll.MachineAttempt) {
 }
 
 // suggests waits until check reports a problem whose remedy has some words.
-func (a *agent) suggests(t *testing.T, code, words string) {
+func (a *agent) suggests(t *testing.T, code, text string) {
 	t.Helper()
 	await.Until(t, 2*patience, "check to report "+code, func() error {
 		found := got(a.operatorServer().Check(t.Context(), &pb.CheckRequest{}))(t).GetProblems()
 		for _, p := range found {
-			if p.GetCode() == code && strings.Contains(p.GetAction(), words) {
+			if p.GetCode() == code && strings.Contains(p.GetAction(), text) {
 				return nil
 			}
 		}

@@ -26,12 +26,12 @@ import (
 // These tests prove "How fast access ends" in docs/security.md. Every client uses one connection,
 // which it opened while its credential was valid, and cannot open another.
 
-func TestARemovalEndsAccessOnOpenConnections(t *testing.T) {
+func TestRemovalEndsAccessOnOpenConnections(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	east := west.admit(t, "east", "a", "")
-	signing(t, west, east)
+	awaitSigning(t, west, east)
 
 	t.Run("operator", func(t *testing.T) {
 		certificate := createOperator(t, west.local(t), "ada")
@@ -85,13 +85,13 @@ func TestARemovalEndsAccessOnOpenConnections(t *testing.T) {
 	})
 }
 
-func TestATaintRevokesWhatItsOperatorsCreated(t *testing.T) {
+func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	east := west.admit(t, "east", "a", "")
-	settled(t, west, east)
-	signing(t, west, east)
+	awaitSettled(t, west, east)
+	awaitSigning(t, west, east)
 	// Only ada has a certificate of the CA of west. Everything else is under the CA of east.
 	ada := connectOperator(t, createOperator(t, west.local(t), "ada"), east)
 	carol := connectOperator(t, createOperator(t, east.local(t), "carol"), east)
@@ -110,7 +110,8 @@ func TestATaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 	atEast, atWest := connectReplica(t, forged, east), connectReplica(t, forged, west)
 
 	got(carol.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/ci"}}))(t)
-	got(ada.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/bob"}}))(t) // which gains nothing
+	// has no effect, because ada is tainted too
+	got(ada.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/bob"}}))(t)
 	taint := &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", DryRun: true}
 	await.Until(t, 2*patience, "a plan that names the credentials and the risk", func() error {
 		return containsAll(strings.Join(west.changeCA(t, taint).GetPlan(), "\n"), "still trust the stolen CA", "--region west --without south",
@@ -151,7 +152,7 @@ func TestATaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 		west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "intermediate", Region: "west", Without: []string{"south"}})
 		atEast.isCutOff(t)
 		ada.isCutOff(t)
-		await.True(t, patience, "the root is replaced too", func() bool { return byBundle(t, east, forged.Chain()) != nil })
+		await.True(t, patience, "the root is replaced too", func() bool { return verifyWithBundle(t, east, forged.Chain()) != nil })
 		_, err := east.workloads.MachineSVID(t.Context(), carolsMachine)
 		if err := errors.Join(err, carol.call(t), ci.call(t)); err != nil {
 			t.Errorf("expected untainted and kept credentials to work, found %v", err)
@@ -165,9 +166,9 @@ func TestATaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 }
 
 // A region that has not heard of a taint still creates tokens for the stolen CA's operators.
-func TestATokenCreatedAfterATaintDoesNotOutliveItsCreator(t *testing.T) {
+func TestTokenCreatedAfterATaintDoesNotOutliveItsCreator(t *testing.T) {
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	ada := connectOperator(t, createOperator(t, west.local(t), "ada"), west)
 	join := newJoinToken(t, ada)
 	plan := west.certs.Plan().Successor()
@@ -180,9 +181,9 @@ func TestATokenCreatedAfterATaintDoesNotOutliveItsCreator(t *testing.T) {
 	}
 }
 
-func TestARevocationThatIsInterruptedIsInTheAuditTrail(t *testing.T) {
+func TestRevocationThatIsInterruptedIsInTheAuditTrail(t *testing.T) {
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	ada := connectOperator(t, createOperator(t, west.local(t), "ada"), west)
 	createOperator(t, ada, "bob")
 	// Only this test's revoker knows of the taint.
@@ -214,15 +215,15 @@ func TestARevocationThatIsInterruptedIsInTheAuditTrail(t *testing.T) {
 	}
 }
 
-func TestATaintedVoterIsRemovedAndTaintsItsOwnRegion(t *testing.T) {
+func TestTaintedVoterIsRemovedAndTaintsItsOwnRegion(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	east, b := west.admit(t, "east", "a", ""), west.admit(t, "west", "b", "")
-	signing(t, west, east)
+	awaitSigning(t, west, east)
 	ada := connectOperator(t, createOperator(t, east.local(t), "ada"), west)
 	voter := enrolAndStart(t, newJoinToken(t, ada), "west", "x")
-	await.True(t, longest, "three voters", func() bool { return voters(west) == 3 && voter.keystore.HoldsCA() })
+	await.True(t, longTimeout, "three voters", func() bool { return voters(west) == 3 && voter.keystore.HoldsCA() })
 	ca, _ := voter.keystore.Signer()
 	open := connectReplica(t, voter.keys.Source, east)
 

@@ -22,13 +22,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// founded is a first replica that was made at a time, and its recovery key.
-func founded(t *testing.T, at time.Time) (*agent, *identity.SealKey) {
+// initAt creates a trust domain at the given time, and returns its running first replica and its recovery key.
+func initAt(t *testing.T, at time.Time) (*agent, *identity.SealKey) {
 	t.Helper()
 	p, recovery := place(t, "west", "a"), got(identity.NewSealKey())(t)
 	got(Init(InitOptions{Place: p, TrustDomain: "test.example", RecoveryRecipient: recovery.Recipient(), Now: func() time.Time { return at }}))(t)
 	a := start(t, p, "")
-	settled(t, a)
+	awaitSettled(t, a)
 	return a, recovery
 }
 
@@ -61,7 +61,7 @@ func (a *agent) rotate(t *testing.T, level string, without ...string) {
 	a.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: level, Without: without})
 }
 
-// useSpare makes a change that takes the recovery key.
+// useSpare makes a change that requires the recovery key.
 func (a *agent) useSpare(t *testing.T, c *pb.ChangeCARequest, recovery *identity.SealKey) {
 	t.Helper()
 	c.DryRun = true
@@ -72,19 +72,19 @@ func (a *agent) useSpare(t *testing.T, c *pb.ChangeCARequest, recovery *identity
 
 func (a *agent) root() identity.KeyID { return a.certs.Plan().Root.Active().ID }
 
-func (a *agent) waitsFor(t *testing.T, words string) {
+func (a *agent) waitsFor(t *testing.T, text string) {
 	t.Helper()
-	await.Until(t, 2*patience, "check to say "+words, func() error {
+	await.Until(t, 2*patience, "check to say "+text, func() error {
 		found := got(a.operatorServer().Check(t.Context(), nil))(t).GetProblems()
-		if !slices.ContainsFunc(found, func(p *pb.Problem) bool { return strings.Contains(p.GetFound(), words) }) {
+		if !slices.ContainsFunc(found, func(p *pb.Problem) bool { return strings.Contains(p.GetFound(), text) }) {
 			return fmt.Errorf("found %v", found)
 		}
 		return nil
 	})
 }
 
-// settled waits until no rotation of the root or of the agents' CAs is under way, and they speak.
-func settled(t *testing.T, all ...*agent) {
+// awaitSettled waits until no rotation of the root or of the agents' CAs is under way, and the agents trust each other.
+func awaitSettled(t *testing.T, all ...*agent) {
 	t.Helper()
 	await.Until(t, 2*patience, "the rotations to end", func() error {
 		for _, a := range all {
@@ -98,7 +98,7 @@ func settled(t *testing.T, all ...*agent) {
 				return err
 			}
 		}
-		return speak(all...)
+		return checkMutualTrust(all...)
 	})
 }
 
@@ -114,8 +114,8 @@ func listFollows(plan *rotation.Plan, list identity.List) error {
 	return nil
 }
 
-// speak is nil if each of the agents accepts the certificates of all.
-func speak(all ...*agent) error {
+// checkMutualTrust returns an error unless every agent accepts the certificates of all agents.
+func checkMutualTrust(all ...*agent) error {
 	for _, a := range all {
 		for _, b := range all {
 			if _, err := a.verifier.VerifyChain(b.keys.Source.Chain(), time.Now()); err != nil {
@@ -136,8 +136,8 @@ func (a *agent) svid(t *testing.T, account string) (answer *pb.SignSVIDResponse)
 	return answer
 }
 
-// byBundle judges a chain as a program does that knows no trust list.
-func byBundle(t *testing.T, a *agent, chain [][]byte) error {
+// verifyWithBundle verifies a chain against the bundle alone, like a program that does not know the trust list.
+func verifyWithBundle(t *testing.T, a *agent, chain [][]byte) error {
 	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
 	o.Roots.AppendCertsFromPEM(identity.PEM(identity.DER(a.verifier.Bundle())...))
 	o.Intermediates.AppendCertsFromPEM(identity.PEM(chain[1]))
@@ -145,13 +145,13 @@ func byBundle(t *testing.T, a *agent, chain [][]byte) error {
 	return err
 }
 
-func (a *agent) audited(t *testing.T, words string) {
+func (a *agent) audited(t *testing.T, text string) {
 	t.Helper()
 	err := await.Poll(t.Context(), patience, func() error {
 		var trail string
 		a.region.Read(func(s *state.State) { trail = fmt.Sprint(s.Audit(0)) })
-		if !strings.Contains(trail, words) {
-			return fmt.Errorf("expected %q in the audit trail, found %s", words, trail)
+		if !strings.Contains(trail, text) {
+			return fmt.Errorf("expected %q in the audit trail, found %s", text, trail)
 		}
 		return nil
 	})
@@ -160,12 +160,12 @@ func (a *agent) audited(t *testing.T, words string) {
 	}
 }
 
-func TestWhoMissedRotationsIsNamedAndCatchesUp(t *testing.T) {
+func TestRotationNamesLaggingReplicasWhichCatchUp(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	standby, east := west.admit(t, "west", "b", ""), west.admit(t, "east", "a", "")
-	settled(t, west, standby, east)
+	awaitSettled(t, west, standby, east)
 	first, oldToken, oldKey := west.root(), west.invite(t), standby.keys.Source.Signer()
 	oldToken.Pins = []identity.KeyID{first}
 	_, _ = standby.stop(), east.stop()
@@ -179,17 +179,17 @@ func TestWhoMissedRotationsIsNamedAndCatchesUp(t *testing.T) {
 	west.changeCA(t, &pb.ChangeCARequest{Action: "rotate", Level: "intermediate", Region: "west", Without: []string{"east", "west"}})
 	for range 2 {
 		west.rotate(t, "root", "east", "west")
-		settled(t, west)
+		awaitSettled(t, west)
 	}
 	if n := len(west.certs.Plan().Root.In(rotation.Removed)); n != 2 {
 		t.Fatalf("expected two former roots, found %d", n)
 	}
 	standby, east = standby.restarted(t), east.restarted(t)
-	settled(t, west, standby, east)
+	awaitSettled(t, west, standby, east)
 	if identity.PublicKeyID(oldKey.Public()) == identity.CertKeyID(standby.keys.Source.Leaf()) {
 		t.Error("the standby has kept its key")
 	}
-	settled(t, west.restarted(t), standby.restarted(t), east) // with other keys than their cards have
+	awaitSettled(t, west.restarted(t), standby.restarted(t), east) // their keys now differ from those in replica.json
 	p := place(t, "south", "a")
 	await.Until(t, 2*patience, "a join by the pin of the first root", func() error {
 		_, err := Join(t.Context(), JoinOptions{Place: p, Token: oldToken})
@@ -197,17 +197,17 @@ func TestWhoMissedRotationsIsNamedAndCatchesUp(t *testing.T) {
 	})
 }
 
-func TestACompromisedVoterTakesItsCAAndTheRootWithIt(t *testing.T) {
+func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	east := west.admit(t, "east", "a", "")
-	settled(t, west, east)
+	awaitSettled(t, west, east)
 	b, stolen := east.admit(t, "east", "b", ""), east.admit(t, "east", "c", "")
-	await.True(t, longest, "three voters", func() bool { return voters(east) == 3 && stolen.keystore.HoldsCA() })
+	await.True(t, longTimeout, "three voters", func() bool { return voters(east) == 3 && stolen.keystore.HoldsCA() })
 	former := identity.CertKeyID(stolen.keys.Source.Leaf())
 	east.rotate(t, "leaf")
-	settled(t, west, east, b, stolen)
+	awaitSettled(t, west, east, b, stolen)
 	// The workloads get their certificates once the next root is published, so that it need not wait.
 	west.changeCA(t, &pb.ChangeCARequest{Action: "pause"})
 	west.rotate(t, "root")
@@ -225,13 +225,13 @@ func TestACompromisedVoterTakesItsCAAndTheRootWithIt(t *testing.T) {
 	for _, a := range []*agent{west, east, b} {
 		await.True(t, 2*patience, "the stolen CA and gossip key are worthless", func() bool {
 			_, err := a.verifier.VerifyTrust(forged)
-			return err != nil && byBundle(t, a, forged) != nil && !slices.Contains(a.keystore.Ring.List(), ring[0])
+			return err != nil && verifyWithBundle(t, a, forged) != nil && !slices.Contains(a.keystore.Ring.List(), ring[0])
 		})
-		if err := byBundle(t, a, untouched); err != nil || byBundle(t, a, hit) == nil || a.certs.IsRevoked() {
+		if err := verifyWithBundle(t, a, untouched); err != nil || verifyWithBundle(t, a, hit) == nil || a.certs.IsRevoked() {
 			t.Errorf("expected the workload of west to count, that of east not, and east to stay a member; found %v", err)
 		}
 	}
-	await.Until(t, 2*patience, "the replicas speak", func() error { return speak(west, east, b) })
+	await.Until(t, 2*patience, "the replicas to trust each other", func() error { return checkMutualTrust(west, east, b) })
 	if !slices.ContainsFunc(west.verifier.List().Revoked, func(r identity.Revocation) bool { return r.KeyID == former }) {
 		t.Error("the key that it had before is not revoked")
 	}
@@ -249,25 +249,25 @@ func TestACompromisedVoterTakesItsCAAndTheRootWithIt(t *testing.T) {
 func TestPodsThatCannotFollowTheRootAreNamed(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
-	first, pods, fetch := west.root(), (&apiServer{}).attends(west), attempt(t, podToken(true), identity.ID{})
+	west, _ := initAt(t, time.Now())
+	first, pods, fetch := west.root(), (&apiServer{}).attachTo(west), attempt(t, podToken(true), identity.ID{})
 	got(pods.IssueSVID(t.Context(), fetch))(t) // without pins, as older builds ask
 	west = west.restarted(t)
 	west.rotate(t, "root")
 	west.waitsFor(t, "root: workloads with an older federator (shop/web) in west")
 
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", WithoutWorkloads: true})
-	settled(t, west)
+	awaitSettled(t, west)
 	fetch.Pins = []identity.KeyID{first}
-	got((&apiServer{}).attends(west).IssueSVID(t.Context(), fetch))(t)
+	got((&apiServer{}).attachTo(west).IssueSVID(t.Context(), fetch))(t)
 	west.waitsFor(t, "workloads with an old pin (shop/web) in west")
 }
 
-func TestAStolenRootSignsNothingAfterItsTaint(t *testing.T) {
+func TestStolenRootSignsNothingAfterItsTaint(t *testing.T) {
 	t.Parallel()
-	west, recovery := founded(t, time.Now())
+	west, recovery := initAt(t, time.Now())
 	east := west.admit(t, "east", "a", "")
-	settled(t, west, east)
+	awaitSettled(t, west, east)
 	workload := east.svid(t, "cart").GetChain()
 	stolen, _ := west.keystore.Root()
 	if _, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "taint", Level: "root"}, "", ""); !strings.Contains(fmt.Sprint(err), "authority region west") {
@@ -284,18 +284,18 @@ func TestAStolenRootSignsNothingAfterItsTaint(t *testing.T) {
 		if changed, err := a.verifier.Learn(got(stolen.SignList(list))(t), lineage); changed || !errors.Is(err, identity.ErrUntrustedList) {
 			t.Errorf("expected the thief's list to be refused, found %v, %v", changed, err)
 		}
-		if err := errors.Join(byBundle(t, a, workload), speak(west, east)); err != nil {
+		if err := errors.Join(verifyWithBundle(t, a, workload), checkMutualTrust(west, east)); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-func TestAnotherRegionTakesOverAndTheOldAuthorityObeys(t *testing.T) {
+func TestTakeoverDemotesFormerAuthority(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, recovery := founded(t, time.Now())
+	west, recovery := initAt(t, time.Now())
 	east, south := west.admit(t, "east", "a", ""), west.admit(t, "south", "a", writeServices(t, "127.0.0.31"))
-	settled(t, west, east, south)
+	awaitSettled(t, west, east, south)
 	await.Until(t, 2*patience, "a refusal while the authority answers", func() error {
 		_, err := east.rotator.Change(t.Context(), &pb.ChangeCARequest{Action: "takeover", DryRun: true}, "", "")
 		if !strings.Contains(fmt.Sprint(err), "still answers") || len(backends(east, "shop/checkout")) == 0 {
@@ -303,7 +303,7 @@ func TestAnotherRegionTakesOverAndTheOldAuthorityObeys(t *testing.T) {
 		}
 		return nil
 	})
-	east.changeCA(t, &pb.ChangeCARequest{Action: "takeover", Force: true, DryRun: true}) // it has the spare
+	east.changeCA(t, &pb.ChangeCARequest{Action: "takeover", Force: true, DryRun: true}) // waits until east has the spare root
 	spare := west.certs.Plan().Spare.Active().ID
 	_ = west.stop()
 	east.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
@@ -313,30 +313,30 @@ func TestAnotherRegionTakesOverAndTheOldAuthorityObeys(t *testing.T) {
 		}
 		return south.members.Authority() == "east" && south.root() == spare
 	})
-	north := south.admit(t, "north", "a", "") // which takes an authority
+	north := south.admit(t, "north", "a", "") // adding a region requires a working authority region
 
 	west = west.restarted(t)
-	settled(t, east, south.restarted(t), north, west)
+	awaitSettled(t, east, south.restarted(t), north, west)
 	await.True(t, patience, "west is an ordinary region, and there is a new spare", func() bool {
 		_, holds := west.keystore.Root()
 		return !holds && !west.region.About().Authority && len(west.members.Regions()) == 4 && east.certs.Plan().Spare.Active() != nil
 	})
 }
 
-func TestABackupThatIsOlderThanItsCAIsRestored(t *testing.T) {
+func TestRestoreFromBackupOlderThanCA(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	for lost, name := range []string{"the authority region", "another region"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			west, recovery := founded(t, time.Now())
+			west, recovery := initAt(t, time.Now())
 			all := []*agent{west, west.admit(t, "east", "a", "")}
-			settled(t, all...)
+			awaitSettled(t, all...)
 			region, other := all[lost].info.Replica.Region, all[1-lost]
 			backup := got(os.ReadFile(all[lost].backup(t, recovery.Recipient())))(t)
 			west.rotate(t, "intermediate")
 			west.rotate(t, "gossip")
-			settled(t, all...)
+			awaitSettled(t, all...)
 			await.True(t, patience, "another gossip key", func() bool { return other.keystore.Keyring().Version == 4 })
 			_ = all[lost].stop()
 
@@ -346,22 +346,22 @@ func TestABackupThatIsOlderThanItsCAIsRestored(t *testing.T) {
 			await.True(t, 2*patience, "it is heard again", func() bool {
 				return other.catalog.Version(region).Epoch == 2 && slices.Equal(all[0].keystore.Ring.List(), all[1].keystore.Ring.List())
 			})
-			settled(t, all...)
+			awaitSettled(t, all...)
 			all[0].audited(t, "ca-revive")
 		})
 	}
 }
 
-func TestAnAuthorityFromBeforeItsRootTakesOverAgain(t *testing.T) {
+func TestTakeoverAfterRestoreFromBeforeRootRotation(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, recovery := founded(t, time.Now())
+	west, recovery := initAt(t, time.Now())
 	east := west.admit(t, "east", "a", "")
-	settled(t, west, east)
+	awaitSettled(t, west, east)
 	backup := got(os.ReadFile(west.backup(t, recovery.Recipient())))(t)
 	south := west.admit(t, "south", "a", "")
 	west.rotate(t, "root")
-	settled(t, west, east, south)
+	awaitSettled(t, west, east, south)
 	_ = west.stop()
 
 	p := place(t, "west", "z")
@@ -370,36 +370,36 @@ func TestAnAuthorityFromBeforeItsRootTakesOverAgain(t *testing.T) {
 	west.waitsFor(t, "an older one, or none")
 	west.useSpare(t, &pb.ChangeCARequest{Action: "takeover"}, recovery)
 	await.True(t, 2*patience, "it knows the region that came after the backup", func() bool { return west.region.Record("south") != nil })
-	settled(t, west, east, south)
+	awaitSettled(t, west, east, south)
 }
 
-func TestAnOldBackupIsRestoredBesideNewerKeys(t *testing.T) {
+func TestOldBackupIsRestoredBesideNewerKeys(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
-	west, _ := founded(t, time.Now())
+	west, _ := initAt(t, time.Now())
 	backup := got(os.ReadFile(west.backup(t)))(t)
 	for range 2 {
 		west.rotate(t, "root")
 		west.rotate(t, "intermediate")
-		settled(t, west)
+		awaitSettled(t, west)
 		if err := errors.Join(west.stop(), os.RemoveAll(west.dir.Raft())); err != nil {
 			t.Fatal(err)
 		}
 		got(Restore(RestoreOptions{Place: Place{DataDir: string(west.dir)}, Archive: bytes.NewReader(backup)}))(t)
 		west = west.restarted(t)
-		settled(t, west)
+		awaitSettled(t, west)
 	}
-	settled(t, west, west.admit(t, "west", "b", ""))
+	awaitSettled(t, west, west.admit(t, "west", "b", ""))
 }
 
-func TestAStartRecoversWhenAllHasEnded(t *testing.T) {
+func TestStartRecoversFromExpiredCAs(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	for name, days := range map[string]int{"the CA": 90, "the root too": 800} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			west, _ := founded(t, time.Now().AddDate(0, 0, -days))
-			settled(t, west, west.admit(t, "east", "a", ""))
+			west, _ := initAt(t, time.Now().AddDate(0, 0, -days))
+			awaitSettled(t, west, west.admit(t, "east", "a", ""))
 			west.audited(t, "CA of west ca-activate")
 		})
 	}

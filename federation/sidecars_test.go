@@ -44,7 +44,7 @@ func TestSidecarsAndGatewaysOutlastTheReplicasByTwelveHours(t *testing.T) {
 			if injected {
 				pod, _ = inject.Pod(pod, inject.Settings{}) // an empty pod has no conflicts
 			}
-			admission := (&apiServer{pods: []runtime.Object{pod}}).attends(replica)
+			admission := (&apiServer{pods: []runtime.Object{pod}}).attachTo(replica)
 			admission.Sidecars.Enabled = true
 			answer, err := admission.IssueSVID(t.Context(), attempt(t, podToken(true), identity.ID{}))
 			expect(name, leafOf(answer.GetSvidChain(), err), injected)

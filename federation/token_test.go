@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// A token lets in one replica; its key may retry that, and nothing else.
-func TestATokenThatWasUsedLetsNothingElseInWithTheSameKey(t *testing.T) {
+// A token admits one replica. The same key may retry that join, but cannot use the token for another.
+func TestUsedTokenAllowsOnlyRetry(t *testing.T) {
 	west := initialise(t, "us-west", "a", "")
 	p := place(t, "us-west", "b")
 	dir, replica, keys, err := p.prepare()

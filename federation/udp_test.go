@@ -10,8 +10,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// behindFilter returns how a replica runs whose UDP does not arrive: nobody listens at its
-// gossip address.
+// behindFilter returns a configuration that simulates blocked UDP: nothing listens at the advertised gossip address.
 func behindFilter(t *testing.T) Config {
 	t.Helper()
 	cfg := Config{}
@@ -19,7 +18,7 @@ func behindFilter(t *testing.T) Config {
 	return cfg
 }
 
-func TestReplicasWhoseUDPIsFilteredJoinServeAndSayWhatIsClosed(t *testing.T) {
+func TestBlockedUDPIsToleratedAndReported(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	p := place(t, "us-west", "a")
@@ -45,39 +44,39 @@ func TestReplicasWhoseUDPIsFilteredJoinServeAndSayWhatIsClosed(t *testing.T) {
 			t.Errorf("expected join to find that UDP arrives here, found %q", result.Warnings)
 		}
 		one := startWith(t, p, behindFilter(t))
-		await.True(t, longest, region+"/"+name+" is ready", func() bool { return len(one.ready.WaitingFor()) == 0 })
+		await.True(t, longTimeout, region+"/"+name+" is ready", func() bool { return len(one.ready.WaitingFor()) == 0 })
 		all = append(all, one)
 	}
-	await.True(t, longest, "three voters", func() bool { return voters(a) == 3 })
+	await.True(t, longTimeout, "three voters", func() bool { return voters(a) == 3 })
 	eu := all[3]
 	await.True(t, patience, "the regions measure how far they are apart", func() bool {
 		return a.gossip.RTT("eu-central") > 0 && eu.gossip.RTT("us-west") > 0
 	})
 	for _, one := range all {
 		who := one.info.Replica.Region + "/" + one.info.Replica.Name
-		var said []string
+		var problems []string
 		ok := func() bool {
 			found, err := one.operatorServer().Check(t.Context(), &pb.CheckRequest{})
-			ways, losses := 0, 0
-			said = nil
+			directions, losses := 0, 0
+			problems = nil
 			for _, p := range found.GetProblems() {
-				said = append(said, p.GetCode()+": "+p.GetFound())
+				problems = append(problems, p.GetCode()+": "+p.GetFound())
 				switch {
 				case p.GetCode() == "udp-blocked" && p.GetSubject() == "replica "+one.info.Replica.Name:
-					ways++
+					directions++
 				case strings.Contains(p.GetAction(), "region recover"), slices.Contains([]string{"replica-dead", "quorum-lost", "region-silent", "region-out", "isolated"}, p.GetCode()):
 					losses++
 				}
 			}
-			return err == nil && ways == 2 && losses == 0
+			return err == nil && directions == 2 && losses == 0
 		}
 		await.True(t, patience, "the check of "+who+" names UDP, both ways, and takes nothing for lost", ok)
-		t.Log(who, said)
+		t.Log(who, problems)
 	}
 }
 
-// Behind a name, too, the addresses are tried while the operator still looks.
-func TestAJoinerWithANameIsTried(t *testing.T) {
+// The join tests the connectivity of a replica that advertises a host name too.
+func TestJoinTestsHostNameAddress(t *testing.T) {
 	t.Parallel()
 	p := place(t, "us-west", "a")
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
@@ -86,7 +85,7 @@ func TestAJoinerWithANameIsTried(t *testing.T) {
 	a := startWith(t, p, behindFilter(t))
 	await.True(t, patience, "the first replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
 	b := place(t, "us-west", "b")
-	b.PeerAddress, b.GossipAddress = "localhost"+everywhere(t, b.PeerAddress), "localhost"+everywhere(t, b.GossipAddress)
+	b.PeerAddress, b.GossipAddress = "localhost"+wildcardAddress(t, b.PeerAddress), "localhost"+wildcardAddress(t, b.GossipAddress)
 	result, err := Join(t.Context(), JoinOptions{Place: b, Token: a.invite(t), Try: true})
 	if err != nil {
 		t.Fatal(err)

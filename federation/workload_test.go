@@ -26,7 +26,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// podToken is a token that apiServer takes for the pod web-0 of shop/web, if good.
+// podToken returns a token for the pod web-0 of shop/web. apiServer accepts it only if good is true.
 func podToken(good bool) string {
 	signature := "c2lnbmF0dXJl"
 	if !good {
@@ -49,7 +49,7 @@ type attesting struct {
 	metrics *prometheus.Registry
 }
 
-func (s *apiServer) attends(a *agent) attesting {
+func (s *apiServer) attachTo(a *agent) attesting {
 	core := fake.NewSimpleClientset(s.pods...)
 	core.PrependReactor("create", "tokenreviews", func(action kubetesting.Action) (bool, runtime.Object, error) {
 		s.mu.Lock()
@@ -80,7 +80,7 @@ func (s *apiServer) attends(a *agent) attesting {
 	return out
 }
 
-// counted is how many requests had that result.
+// counted returns the number of requests with the given result.
 func (s attesting) counted(t *testing.T, result string) float64 {
 	t.Helper()
 	all, err := s.metrics.Gather()
@@ -113,7 +113,7 @@ func attempt(t *testing.T, token string, id identity.ID) enroll.SVIDAttempt {
 	return enroll.SVIDAttempt{Token: token, CSR: csr, Request: parsed, Origin: "10.0.0.9:1"}
 }
 
-// admitInto is admit into a cluster of one's own choice.
+// admitInto is like admit, for the given cluster.
 func (a *agent) admitInto(t *testing.T, cluster, name string) *agent {
 	t.Helper()
 	p := place(t, a.info.Replica.Region, name)
@@ -126,11 +126,11 @@ func (a *agent) admitInto(t *testing.T, cluster, name string) *agent {
 	return b
 }
 
-func TestAVoterGivesAPodTheCertificateOfItsAccountAndSaysSo(t *testing.T) {
+func TestIssueSVIDCertifiesAndLogsPod(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	api := &apiServer{}
-	s := api.attends(west)
+	s := api.attachTo(west)
 	web := identity.WorkloadID("test.example", "shop", "web")
 	for _, id := range []identity.ID{{}, web} {
 		answer, err := s.IssueSVID(t.Context(), attempt(t, podToken(true), id))
@@ -155,10 +155,10 @@ func TestAVoterGivesAPodTheCertificateOfItsAccountAndSaysSo(t *testing.T) {
 	}
 }
 
-func TestAPodGetsNothingThatItsTokenDoesNotSay(t *testing.T) {
+func TestIssueSVIDRejectsUnattestedRequests(t *testing.T) {
 	west := initialise(t, "us-west", "a", "")
 	api := &apiServer{}
-	s := api.attends(west)
+	s := api.attachTo(west)
 	for name, tt := range map[string]struct {
 		token string
 		id    identity.ID
@@ -191,13 +191,13 @@ func TestAPodGetsNothingThatItsTokenDoesNotSay(t *testing.T) {
 }
 
 // Of two replicas one is a voter, and the other a standby without the region's CA.
-func TestTheWordOfAStandbyCountsOnlyWhereItsClusterHasNoVoter(t *testing.T) {
+func TestStandbyAttestsOnlyInClusterWithoutVoter(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	t.Run("in a cluster of its own", func(t *testing.T) {
 		west := initialise(t, "us-west", "a", "")
 		far := west.admitInto(t, "us-west-2", "b")
-		answer, err := (&apiServer{}).attends(far).IssueSVID(t.Context(), attempt(t, podToken(true), identity.ID{}))
+		answer, err := (&apiServer{}).attachTo(far).IssueSVID(t.Context(), attempt(t, podToken(true), identity.ID{}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -233,13 +233,13 @@ func TestTheWordOfAStandbyCountsOnlyWhereItsClusterHasNoVoter(t *testing.T) {
 		west := initialise(t, "us-west", "a", "")
 		near := west.admitInto(t, "us-west-1", "b")
 		api := &apiServer{}
-		_, err := api.attends(near).IssueSVID(t.Context(), attempt(t, podToken(true), identity.ID{}))
+		_, err := api.attachTo(near).IssueSVID(t.Context(), attempt(t, podToken(true), identity.ID{}))
 		if !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), "in its cluster a does") || api.asked != 0 {
 			t.Errorf("expected to be sent to the voter without a look at the token, found %v after %d reviews", err, api.asked)
 		}
 		_, err = near.signer(t, west).SignWorkload(t.Context(), &pb.SignWorkloadRequest{Csr: attempt(t, "", identity.ID{}).CSR, Namespace: "shop", ServiceAccount: "web"})
 		if !errors.Is(enroll.FromStatus(err), enroll.ErrNotAttested) || near.admission.SignsForPods() {
-			t.Errorf("expected its word not to count, found %v", err)
+			t.Errorf("expected its attestation to be refused, found %v", err)
 		}
 	})
 }
@@ -254,7 +254,7 @@ func (a *agent) signer(t *testing.T, to *agent) pb.SiblingsClient {
 	return pb.NewSiblingsClient(c)
 }
 
-func TestTheReplicasOfAnotherRegionHaveNoPodsSigned(t *testing.T) {
+func TestSignWorkloadRejectsOtherRegions(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	eu := west.admit(t, "eu-central", "a", "")

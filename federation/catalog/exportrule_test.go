@@ -120,7 +120,7 @@ func TestValidateExportRule(t *testing.T) {
 	} {
 		errs := ValidateExportRule(tt.name, tt.rule)
 		if len(errs) != len(tt.want) {
-			t.Errorf("expected %d mistakes, found %d: %v", len(tt.want), len(errs), errors.Join(errs...))
+			t.Errorf("expected %d errors, found %d: %v", len(tt.want), len(errs), errors.Join(errs...))
 			continue
 		}
 		for i, err := range errs {

@@ -96,7 +96,7 @@ func TestApplyHealthIgnoresFutureEpoch(t *testing.T) {
 	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, setRecordOf("k", "a", "e"))
 	c.ApplyHealth(healthDeltaOf("a", "e", HealthVersion{Epoch: ^uint64(0), Term: 256, Seq: 1}), t1)
 	if len(c.ApplyHealth(healthDeltaOf("a", "e", HealthVersion{Epoch: 1, Term: 256, Seq: 1}), t1)) != 1 {
-		t.Error("a genuine flip is no news")
+		t.Error("a genuine health change was not reported as new")
 	}
 }
 
@@ -113,7 +113,7 @@ func TestApplyHealthLimitsUnknownEndpoints(t *testing.T) {
 	}
 	version.Seq++
 	if len(c.ApplyHealth(healthDeltaOf("a", "e", version), t1)) != 1 {
-		t.Error("there is no room for the flip of a known endpoint")
+		t.Error("there is no room for the health change of a known endpoint")
 	}
 	if v := c.NewestHealth("k"); v != version {
 		t.Errorf("expected %s as the newest version, found %s", version, v)

@@ -23,7 +23,7 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 	us := w.get("us", 0)
 	w.noDigests.Store(true)
 
-	w.sub("a flip reaches everybody at once", func(t *testing.T) {
+	w.sub("a health change reaches everybody at once", func(t *testing.T) {
 		us.emit(healthDelta("e1", 1))
 		t.Logf("took %v", w.awaitEverywhere("e1"))
 	})
@@ -57,9 +57,9 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 		}
 	})
 	w.sub("keys rotate while gossip goes on", func(t *testing.T) { testKeyRotation(t, w) })
-	w.sub("flips reach asia through eu while us and asia are cut", func(t *testing.T) { testDetour(t, w) })
-	w.sub("flips reach everybody at 20 % loss", func(t *testing.T) { testPacketLoss(t, w) })
-	w.sub("too many flips become a resync", func(t *testing.T) { testFlood(t, w) })
+	w.sub("health changes reach asia through eu while us and asia are cut", func(t *testing.T) { testDetour(t, w) })
+	w.sub("health changes reach everybody at 20 % loss", func(t *testing.T) { testPacketLoss(t, w) })
+	w.sub("too many health changes become a resync", func(t *testing.T) { testFlood(t, w) })
 	w.sub("a region that is killed is silent for all others, and nobody else", func(t *testing.T) {
 		for i := range 2 {
 			w.get("asia", i).kill()
@@ -91,11 +91,11 @@ func emitTen(w *world, name string, first uint64, pairs int) {
 		names = append(names, fmt.Sprint(name, i))
 		w.get("us", 0).emit(healthDelta(names[i], first+i))
 	}
-	took := w.until("nearly all flips by gossip", func() bool { return w.deliveries(names...) >= pairs })
+	took := w.until("nearly all health changes by gossip", func() bool { return w.deliveries(names...) >= pairs })
 	w.t.Logf("took %v", took)
 	w.noDigests.Store(false)
 	defer w.noDigests.Store(true)
-	w.until("all flips everywhere", func() bool { return w.deliveries(names...) == len(names)*len(w.all()) })
+	w.until("all health changes everywhere", func() bool { return w.deliveries(names...) == len(names)*len(w.all()) })
 }
 
 // testDetour cuts one of the two paths between regions.
@@ -162,7 +162,7 @@ func testFlood(t *testing.T, w *world) {
 	us.emit(d)
 	want := us.view.digest()
 	took := w.until("all have all", w.everyone(func(n *node) bool { return slices.Equal(n.view.digest(), want) }))
-	t.Logf("2000 flips took %v", took)
+	t.Logf("2000 health changes took %v", took)
 }
 
 func TestDigestsCatchUpLateReplica(t *testing.T) {
@@ -172,7 +172,7 @@ func TestDigestsCatchUpLateReplica(t *testing.T) {
 	w.until("all see all", w.converged)
 	late := w.add(NodeName{"asia", "r0"})
 	late.start()
-	w.until("the late one has the flip", func() bool { _, ok := late.view.health("before"); return ok })
+	w.until("the late one has the health change", func() bool { _, ok := late.view.health("before"); return ok })
 }
 
 func TestLeaveRemovesMemberImmediately(t *testing.T) {

@@ -113,7 +113,7 @@ func TestResyncIsAnnouncedOncePerVersion(t *testing.T) {
 	}
 	m.Version.Term++
 	if !p.announce(m) {
-		t.Error("a newer version is no news")
+		t.Error("a newer version was not reported as new")
 	}
 }
 

@@ -147,7 +147,7 @@ func TestObserverToleratesPacketLoss(t *testing.T) {
 	f.down[NodeName{"eu", "r1"}] = true
 	f.run(t, 3*time.Second)
 	if len(f.verdicts) != 6 {
-		t.Fatalf("seed %d: three seconds after eu was lost: %v; want the word of six replicas", seed, f.verdicts)
+		t.Fatalf("seed %d: three seconds after eu was lost: %v; want six replicas to report it", seed, f.verdicts)
 	}
 	for _, n := range f.names() {
 		if r := f.observers[n].verdicts(); !r.Silent["eu"] || len(r.Silent) != 2 || r.Isolated {

@@ -43,7 +43,7 @@ func TestPacketsFitMinimumMTU(t *testing.T) {
 	w.until("packets that are full", func() bool {
 		return largest(kindHeartbeat) > maxSafePayload-50 && largest(kindMemberlist) > maxSafePayload-50
 	})
-	w.until("nearly all flips by gossip", func() bool { return w.deliveries(names...) > len(names)*3 })
+	w.until("nearly all health changes by gossip", func() bool { return w.deliveries(names...) > len(names)*3 })
 	for _, kind := range []byte{kindHeartbeat, kindMemberlist} {
 		if size := largest(kind); size > maxSafePayload {
 			t.Errorf("expected packets of at most %d bytes, found one of %d that begins with %d", maxSafePayload, size, kind)

@@ -67,8 +67,7 @@ func (s *Server) backupHead(recipients []string) ([]byte, error) {
 	return head, nil
 }
 
-// regionRecord is the own region's entry in the registry, or what is known of it
-// while the registry is not.
+// regionRecord returns the local region's entry in the registry. Until the registry has arrived, it returns what is known locally.
 func (s *Server) regionRecord() *pb.Region {
 	if record := s.registry()[s.Self.Region]; record != nil {
 		return replication.RegionToPB(record)
@@ -83,7 +82,7 @@ type partWriter struct {
 		Send(*pb.BackupResponse) error
 	}
 	digest hash.Hash
-	region *pb.Region // until it is sent
+	region *pb.Region // nil once it has been sent
 	buffer []byte
 }
 
@@ -101,7 +100,7 @@ func (w *partWriter) Write(b []byte) (int, error) {
 		if err := w.send(&pb.BackupResponse{Data: w.buffer}); err != nil {
 			return 0, err
 		}
-		w.buffer = nil // the message keeps it
+		w.buffer = nil // the sent message retains the buffer
 	}
 	return written, nil
 }

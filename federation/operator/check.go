@@ -12,8 +12,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// [Server.Examine] relies on TLS handshakes that passed for so long, so that neither a script which polls the status nor
-// a replica at rest keeps connecting to the endpoints.
+// [Server.Examine] reuses a successful TLS handshake for this long, so that neither a script that polls the status nor an idle
+// replica keeps connecting to the endpoints.
 const watchedHandshakeInterval, idleHandshakeInterval = 30 * time.Second, 5 * time.Minute
 
 // Check returns the problems that this replica and the other replicas of its region find.

@@ -46,41 +46,41 @@ func tcpServer(t *testing.T, handle func(net.Conn)) string {
 }
 
 // mtlsServer returns the address of a server with a certificate of shop/ACCOUNT for an hour, which was issued some time ago.
-func (w *world) mtlsServer(ca *identity.Intermediate, account string, age time.Duration) string {
+func (f *fixture) mtlsServer(ca *identity.Intermediate, account string, age time.Duration) string {
 	key, err := identity.NewKey()
-	w.must(err)
+	f.must(err)
 	request := identity.WorkloadRequest{Namespace: "shop", ServiceAccount: account, PublicKey: key.Public(), TTL: time.Hour}
 	chain, err := ca.SignWorkload(request, time.Now())
-	w.must(err)
-	w.server.Now = func() time.Time { return time.Now().Add(age) }
-	return tlsServer(w.t, &tls.Config{ClientAuth: tls.RequireAnyClientCert,
+	f.must(err)
+	f.server.Now = func() time.Time { return time.Now().Add(age) }
+	return tlsServer(f.t, &tls.Config{ClientAuth: tls.RequireAnyClientCert,
 		Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}})
 }
 
 func TestCheckJudgesTheCertificatesOfServers(t *testing.T) {
-	w := newWorld(t)
-	w.apply(cart("shop/cart"))
-	_, err := w.server.RequireMTLS(w.as(), &pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}})
-	w.must(err)
+	f := newFixture(t)
+	f.apply(cart("shop/cart"))
+	_, err := f.server.RequireMTLS(f.localContext(), &pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}})
+	f.must(err)
 	otherRoot, err := identity.NewRoot(domain, time.Now())
-	w.must(err)
+	f.must(err)
 	for _, tt := range []struct {
 		ca         *identity.Intermediate
 		account    string
 		age        time.Duration
 		code, want string
 	}{
-		{w.ca, "cart", 40 * time.Minute, "", ""},
-		{w.ca, "cart", 50 * time.Minute, "workload-certificate-expiring", "has not been renewed"},
-		{w.ca, "cart", 2 * time.Hour, "workload-certificate-invalid", `sa/cart" at 10.1.0.1:8443 expired at`},
-		{w.ca, "other", 0, "workload-certificate-invalid", "is not for an identity of the service"},
-		{w.intermediate(otherRoot), "cart", 0, "workload-certificate-invalid", "is not trusted"},
+		{f.ca, "cart", 40 * time.Minute, "", ""},
+		{f.ca, "cart", 50 * time.Minute, "workload-certificate-expiring", "has not been renewed"},
+		{f.ca, "cart", 2 * time.Hour, "workload-certificate-invalid", `sa/cart" at 10.1.0.1:8443 expired at`},
+		{f.ca, "other", 0, "workload-certificate-invalid", "is not for an identity of the service"},
+		{f.intermediate(otherRoot), "cart", 0, "workload-certificate-invalid", "is not trusted"},
 	} {
-		server := w.mtlsServer(tt.ca, tt.account, tt.age)
-		w.server.DialEndpoint = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		server := f.mtlsServer(tt.ca, tt.account, tt.age)
+		f.server.DialEndpoint = func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, server)
 		}
-		problems := w.problems()
+		problems := f.problems()
 		p := cmp.Or(problems["workload-certificate-invalid"], problems["workload-certificate-expiring"])
 		if p.GetCode() != tt.code || !strings.Contains(p.GetFound(), tt.want) {
 			t.Errorf("%s after %s: expected %s with %q, found %v", tt.account, tt.age, tt.code, tt.want, p)
@@ -99,10 +99,10 @@ func TestCheckReportsAnMTLSPortThatDoesNotEnforceIt(t *testing.T) {
 	go func() { _ = plainGRPC.Serve(l) }()
 	defer plainGRPC.Stop()
 
-	w := newWorld(t)
-	w.apply(cart("shop/cart"))
-	_, err = w.server.RequireMTLS(w.as(), &pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}})
-	w.must(err)
+	f := newFixture(t)
+	f.apply(cart("shop/cart"))
+	_, err = f.server.RequireMTLS(f.localContext(), &pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}})
+	f.must(err)
 	for _, tt := range []struct{ name, server, want string }{
 		{"HTTP", web.Listener.Addr().String(), "error: plaintext at 10.1.0.1:8443"},
 		{"gRPC", l.Addr().String(), "error: plaintext at 10.1.0.1:8443"},
@@ -114,7 +114,7 @@ func TestCheckReportsAnMTLSPortThatDoesNotEnforceIt(t *testing.T) {
 		{"TLS that refuses the handshake", tlsServer(t, &tls.Config{NextProtos: []string{"postgresql"}}), ""},
 		{"a closed port", "", ""},
 	} {
-		w.server.DialEndpoint = func(ctx context.Context, network, address string) (net.Conn, error) {
+		f.server.DialEndpoint = func(ctx context.Context, network, address string) (net.Conn, error) {
 			if address != "10.1.0.1:8443" {
 				t.Errorf("%s: expected only the endpoint's mTLS port to be tried, found %s", tt.name, address)
 			}
@@ -124,7 +124,7 @@ func TestCheckReportsAnMTLSPortThatDoesNotEnforceIt(t *testing.T) {
 			return new(net.Dialer).DialContext(ctx, network, tt.server)
 		}
 		found := ""
-		if p := w.problems()["mtls-not-enforced"]; p != nil {
+		if p := f.problems()["mtls-not-enforced"]; p != nil {
 			found = p.GetSeverity() + ": " + p.GetFound()
 		}
 		if !strings.HasPrefix(found, tt.want) || tt.want == "" && found != "" {

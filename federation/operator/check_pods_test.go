@@ -9,17 +9,17 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-func TestPodsThatWaitForAnExpiringCAAreNotBlamedOnTheAPIServer(t *testing.T) {
-	w := newWorld(t)
+func TestCheckDoesNotBlameAPIServerForExpiringCA(t *testing.T) {
+	f := newFixture(t)
 	key, err := identity.NewKey()
-	w.must(err)
-	_, expiring := w.ca.SignPod(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: &key.PublicKey, TTL: time.Hour}, w.ca.Certificate.NotAfter.Add(-30*time.Minute))
+	f.must(err)
+	_, expiring := f.ca.SignPod(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: &key.PublicKey, TTL: time.Hour}, f.ca.Certificate.NotAfter.Add(-30*time.Minute))
 	if expiring == nil {
 		t.Fatal("expected a CA with half an hour left to refuse")
 	}
 	for cause, blamed := range map[error]bool{errors.New("voter b: " + expiring.Error()): false, errors.New("connection refused"): true} {
-		w.server.Signing = func() (time.Time, error) { return time.Now(), cause }
-		action := w.problems()["pods-unsigned"].GetAction()
+		f.server.Signing = func() (time.Time, error) { return time.Now(), cause }
+		action := f.problems()["pods-unsigned"].GetAction()
 		if strings.Contains(action, "API server") != blamed || strings.Contains(action, "federator ca status") == blamed {
 			t.Errorf("%v: found %q", cause, action)
 		}

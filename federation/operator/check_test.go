@@ -11,11 +11,11 @@ import (
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-func TestARegionOfOnePodIsToldToScaleItsStatefulSet(t *testing.T) {
-	w := newWorld(t)
-	w.server.Pods = Pods{"federator-system", "federator"}
-	r, err := w.server.Check(w.as(), nil)
-	w.must(err)
+func TestCheckAdvisesScalingSinglePod(t *testing.T) {
+	f := newFixture(t)
+	f.server.Pods = Pods{"federator-system", "federator"}
+	r, err := f.server.Check(f.localContext(), nil)
+	f.must(err)
 	i := slices.IndexFunc(r.GetProblems(), func(p *pb.Problem) bool { return p.GetCode() == "few-replicas" })
 	if i < 0 {
 		t.Fatalf("found %v", r.GetProblems())

@@ -43,7 +43,7 @@ func (s *Server) GetDrill(ctx context.Context, r *pb.GetDrillRequest) (*pb.Drill
 	return s.drills().GetDrill(ctx, r)
 }
 
-// ReportDrill reports what happened in one.
+// ReportDrill reports what happened in a drill.
 func (s *Server) ReportDrill(ctx context.Context, r *pb.ReportDrillRequest) (*pb.ReportDrillResponse, error) {
 	return s.drills().ReportDrill(ctx, r)
 }

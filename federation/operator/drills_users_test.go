@@ -12,23 +12,23 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestAnOperatorsDrillEndsThoseOfUsersThatAreInItsWayAndNoOthers(t *testing.T) {
-	w := drillable(t)
+func TestStartDrillStopsOverlappingUserDrills(t *testing.T) {
+	f := newDrillFixture(t)
 	users := evacuating("us-west")
 	users.ID, users.Region, users.Actor = "kube-1", "us-west", "kubernetes:west-1/shop/practice"
 	users.Scope.Service = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
-	w.do(&state.StartDrill{Drill: users})
-	d, err := w.start(evacuating("us-west"))
-	w.must(err)
-	old, err := w.server.GetDrill(w.as(), &pb.GetDrillRequest{Id: "kube-1"})
-	w.must(err)
+	f.do(&state.StartDrill{Drill: users})
+	d, err := f.start(evacuating("us-west"))
+	f.must(err)
+	old, err := f.server.GetDrill(f.localContext(), &pb.GetDrillRequest{Id: "kube-1"})
+	f.must(err)
 	if old.GetOutcome() != "interrupted" || old.GetDetail() != "drill "+d.GetId()+", started by an operator, replaces it" || d.GetState() != "pending" {
 		t.Errorf("expected the users' drill to give way, found %v and %v", old, d)
 	}
 	users.ID = "kube-2"
-	if unsafe := drill.Unsafe(drill.Check(w.server.drills().World(), users)); len(unsafe) != 1 || !strings.Contains(unsafe[0], d.GetId()) {
+	if unsafe := drill.Unsafe(drill.Check(f.server.drills().World(), users)); len(unsafe) != 1 || !strings.Contains(unsafe[0], d.GetId()) {
 		t.Errorf("expected an operator's drill to be in the users' way, found %q", unsafe)
 	}
-	_, err = w.start(evacuating("us-west"))
-	wants(t, err, codes.FailedPrecondition, "UNSAFE")
+	_, err = f.start(evacuating("us-west"))
+	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
 }

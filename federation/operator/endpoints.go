@@ -29,16 +29,16 @@ func (s *Server) Endpoints(_ context.Context, r *pb.EndpointsRequest) (*pb.Endpo
 		at            int
 	}
 	var positions []position
-	var said *regionHealth
+	var published *regionHealth
 	for i := range service.Backends {
 		b := withMaintenance(service.Backends[i])
 		if r.GetRegion() != "" && b.Region != r.GetRegion() {
 			continue
 		}
-		if said == nil || said.region != b.Region { // backends are ordered by region
-			said = s.regionHealth(b.Region, service.Name)
+		if published == nil || published.region != b.Region { // backends are ordered by region
+			published = s.regionHealth(b.Region, service.Name)
 		}
-		w := s.healthSources(said, *b)
+		w := s.healthSources(published, *b)
 		for _, at := range byID(b.Set.Endpoints) {
 			positions = append(positions, position{&w, b, at})
 		}

@@ -2,11 +2,11 @@ package operator
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -18,67 +18,106 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// withGateways gives the world a store that follows its catalog, with a cluster that has no objects yet.
-func (w *world) withGateways() *world {
-	follower := compile.NewFollower(w.server.Catalog, "west-1")
-	w.server.Ingress = &ingresscheck.Gateways{Follower: follower}
+// withGateways gives the fixture a store that follows its catalog, with a cluster that has no objects yet.
+func (f *fixture) withGateways() *fixture {
+	follower := compile.NewFollower(f.server.Catalog, "west-1")
+	f.server.Ingress = &ingresscheck.Gateways{Follower: follower}
 	watch := follower.Store.Watch()
 	defer watch.Close()
 	follower.Store.Cluster().SetReady()
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { follower.Run(ctx) })
-	w.t.Cleanup(func() {
+	f.t.Cleanup(func() {
 		cancel()
 		running.Wait()
 	})
 	<-watch.Changed()
-	return w
+	return f
 }
 
 var publicGateway = shopObject("Gateway", "public", `{gatewayClassName: federator, listeners: [
   {name: https, port: 443, protocol: HTTPS, hostname: "*.example.com", tls: {certificateRefs: [{name: shop}]}},
   {name: db, port: 5432, protocol: TCP}]}`)
 
-// explainURL summarizes what the Gateways do with a URL.
-func (w *world) explainURL(url string) string {
-	w.t.Helper()
-	r, err := w.server.RoutesServer().ExplainURL(w.as(), &routespb.ExplainURLRequest{Url: url})
-	if err != nil {
-		return err.Error()
+// urlExplanation says what a Gateway does with a URL.
+type urlExplanation struct {
+	Listener, Outcome string
+	Edge              []string
+	Backends          []urlBackend
+	Warnings          string
+}
+
+type urlBackend struct {
+	Service     string
+	BasisPoints int
+	Problem     string
+	Endpoints   []string // the first one of each priority
+	Policy      []policySection
+}
+
+// explainURL explains a URL that exactly one Gateway serves.
+func (f *fixture) explainURL(url string) urlExplanation {
+	f.t.Helper()
+	r, err := f.server.RoutesServer().ExplainURL(f.localContext(), &routespb.ExplainURLRequest{Url: url})
+	if err != nil || len(r.GetGateways()) != 1 {
+		f.t.Fatalf("%s: expected one Gateway, found %v, %v", url, r, err)
 	}
-	var parts []string
-	for _, g := range r.GetGateways() {
-		parts = append(parts, g.GetListener(), g.GetRouting().GetOutcome())
-		parts = append(parts, g.GetEdge()...)
-		for _, b := range g.GetBackends() {
-			parts = append(parts, fmt.Sprintf("%s=%d%s", b.GetService(), b.GetShareBp(), b.GetProblem()))
-			for _, priority := range b.GetRouting().GetResolution().GetPriorities() {
-				parts = append(parts, priority.GetLocalities()[0].GetEndpoints()[0].GetAddress())
-			}
-			for _, section := range b.GetRouting().GetPolicy() {
-				parts = append(parts, section.GetName()+" of "+section.GetSource().GetName())
-			}
+	g := r.GetGateways()[0]
+	out := urlExplanation{
+		Listener: g.GetListener(),
+		Outcome:  g.GetRouting().GetOutcome(),
+		Edge:     g.GetEdge(),
+		Warnings: strings.Join(r.GetWarnings(), "\n"),
+	}
+	for _, b := range g.GetBackends() {
+		backend := urlBackend{Service: b.GetService(), BasisPoints: int(b.GetShareBp()), Problem: b.GetProblem()}
+		for _, priority := range b.GetRouting().GetResolution().GetPriorities() {
+			backend.Endpoints = append(backend.Endpoints, priority.GetLocalities()[0].GetEndpoints()[0].GetAddress())
 		}
+		for _, section := range b.GetRouting().GetPolicy() {
+			backend.Policy = append(backend.Policy, policySection{Name: section.GetName(), Source: section.GetSource().GetName()})
+		}
+		out.Backends = append(out.Backends, backend)
 	}
-	return strings.Join(append(parts, r.GetWarnings()...), "|")
+	return out
 }
 
-// listed summarizes the objects of a kind as "federator get" shows them.
-func (w *world) listed(kind string) string {
-	w.t.Helper()
-	r, err := w.objectsService().List(w.as(), &kindspb.ListRequest{Kind: kind, FromClusters: true})
-	w.must(err)
-	var parts []string
+func (f *fixture) expectURL(url string, want urlExplanation) {
+	f.t.Helper()
+	if diff := cmp.Diff(want, f.explainURL(url)); diff != "" {
+		f.t.Errorf("%s (-want +got):\n%s", url, diff)
+	}
+}
+
+// listedObject is an object as "federator get" shows it. Problems has one line for each.
+type listedObject struct{ Cluster, Name, Reason, Problems string }
+
+func (f *fixture) listed(kind string) (objects []listedObject) {
+	f.t.Helper()
+	r, err := f.objectsService().List(f.localContext(), &kindspb.ListRequest{Kind: kind, FromClusters: true})
+	f.must(err)
 	for _, o := range r.GetObjects() {
-		parts = append(parts, fmt.Sprint(o.GetCluster(), " ", o.GetName(), " ", o.GetStatus().GetReason(), o.GetStatus().GetProblems()))
+		objects = append(objects, listedObject{
+			Cluster:  o.GetCluster(),
+			Name:     o.GetName(),
+			Reason:   o.GetStatus().GetReason(),
+			Problems: strings.Join(o.GetStatus().GetProblems(), "\n"),
+		})
 	}
-	return strings.Join(parts, "|")
+	return objects
 }
 
-func TestExplainingAURLWithACheckAndPreservedSlashes(t *testing.T) {
-	w := newWorld(t).withGateways()
-	warnings := w.applyDocuments(cartVersions+publicGateway+
+func (f *fixture) expectListed(kind string, want ...listedObject) {
+	f.t.Helper()
+	if diff := cmp.Diff(want, f.listed(kind)); diff != "" {
+		f.t.Errorf("objects of kind %s (-want +got):\n%s", kind, diff)
+	}
+}
+
+func TestExplainURLWithCheckAndPreservedSlashes(t *testing.T) {
+	f := newFixture(t).withGateways()
+	warnings := f.applyDocuments(cartVersions+publicGateway+
 		shopObject("HTTPRoute", "shop", `{parentRefs: [{name: public}], rules: [{backendRefs: [{name: cart}]},
   {matches: [{path: {type: RegularExpression, value: "(?i)/a/admin.*"}}], backendRefs: [{name: cart}],
    filters: [{type: ExternalAuth, externalAuth: {protocol: GRPC, backendRef: {name: cart-v2}}}]}]}`)+
@@ -87,23 +126,30 @@ func TestExplainingAURLWithACheckAndPreservedSlashes(t *testing.T) {
 	if warnings != "" {
 		t.Errorf("expected no warnings, found %s", warnings)
 	}
-	for path, want := range map[string]string{
-		"/A/Admin": "https|forward|the ExternalAuth filter of httproute/shop/shop asks shop/cart-v2:80 over GRPC; a denial counts as " +
-			"edge-auth-denied, and no decision within 5s gets status 503 as auth-unavailable|shop/cart=10000|10.1.0.1",
-		"/a%2Fadmin":  "https|ambiguous-path",
-		"/a//admin":   "https|ambiguous-path",
-		"/x/..%2Fy":   "https|ambiguous-path",
-		"/a%2Fb//cde": "https|forward|shop/cart=10000|10.1.0.1",
+	for path, want := range map[string]urlExplanation{
+		"/A/Admin": {
+			Listener: "https",
+			Outcome:  "forward",
+			Edge: []string{"the ExternalAuth filter of httproute/shop/shop asks shop/cart-v2:80 over GRPC; a denial counts as " +
+				"edge-auth-denied, and no decision within 5s gets status 503 as auth-unavailable"},
+			Backends: []urlBackend{{Service: "shop/cart", BasisPoints: 10000, Endpoints: []string{"10.1.0.1"}}},
+		},
+		"/a%2Fadmin": {Listener: "https", Outcome: "ambiguous-path"},
+		"/a//admin":  {Listener: "https", Outcome: "ambiguous-path"},
+		"/x/..%2Fy":  {Listener: "https", Outcome: "ambiguous-path"},
+		"/a%2Fb//cde": {
+			Listener: "https",
+			Outcome:  "forward",
+			Backends: []urlBackend{{Service: "shop/cart", BasisPoints: 10000, Endpoints: []string{"10.1.0.1"}}},
+		},
 	} {
-		if found := w.explainURL("https://shop.example.com" + path); found != want {
-			t.Errorf("%s:\nexpected %s\nfound    %s", path, want, found)
-		}
+		f.expectURL("https://shop.example.com"+path, want)
 	}
 }
 
-func TestExplainingAURL(t *testing.T) {
-	w := newWorld(t).withGateways()
-	warnings := w.applyDocuments(cartVersions+publicGateway+
+func TestExplainURL(t *testing.T) {
+	f := newFixture(t).withGateways()
+	warnings := f.applyDocuments(cartVersions+publicGateway+
 		shopObject("HTTPRoute", "shop", `{parentRefs: [{name: public}], hostnames: [shop.example.com], rules: [
   {name: admin, matches: [{path: {value: /admin}}], backendRefs: [{name: cart-v2}]},
   {matches: [{path: {value: /cart}}], backendRefs: [{name: cart, weight: 3}, {name: cart-v2}]},
@@ -116,21 +162,43 @@ func TestExplainingAURL(t *testing.T) {
 	if warnings != "" {
 		t.Errorf("expected no warnings, found %s", warnings)
 	}
-	const ofService = "retry of service|timeouts of service"
-	for url, want := range map[string]string{
-		"https://SHOP.example.com/cart?a=b": "https|forward|shop/cart=7500|10.1.0.1|shop/cart-v2=2500|10.1.0.2|" + ofService,
-		"https://shop.example.com/cart/..//admin": "https|forward|edgepolicy/shop/office checks the client's address|" +
-			"shop/cart-v2=10000|10.1.0.2|retry of service|timeouts of route",
-		"https://shop.example.com/admin;a": "https|ambiguous-path",
-		"https://shop.example.com/;/cart":  "https|ambiguous-path",
-		"https://shop.example.com/old":     "https|redirect",
-		"https://shop.example.com/":        "https|no-match",
-		"https://other.example.com/cart":   "https|no-match",
-		"tcp://192.0.2.1:5432":             "db|forward|shop/cart=10000|10.1.0.1",
+	for url, want := range map[string]urlExplanation{
+		"https://SHOP.example.com/cart?a=b": {
+			Listener: "https",
+			Outcome:  "forward",
+			Backends: []urlBackend{
+				{Service: "shop/cart", BasisPoints: 7500, Endpoints: []string{"10.1.0.1"}},
+				{
+					Service:     "shop/cart-v2",
+					BasisPoints: 2500,
+					Endpoints:   []string{"10.1.0.2"},
+					Policy:      []policySection{{Name: "retry", Source: "service"}, {Name: "timeouts", Source: "service"}},
+				},
+			},
+		},
+		"https://shop.example.com/cart/..//admin": {
+			Listener: "https",
+			Outcome:  "forward",
+			Edge:     []string{"edgepolicy/shop/office checks the client's address"},
+			Backends: []urlBackend{{
+				Service:     "shop/cart-v2",
+				BasisPoints: 10000,
+				Endpoints:   []string{"10.1.0.2"},
+				Policy:      []policySection{{Name: "retry", Source: "service"}, {Name: "timeouts", Source: "route"}},
+			}},
+		},
+		"https://shop.example.com/admin;a": {Listener: "https", Outcome: "ambiguous-path"},
+		"https://shop.example.com/;/cart":  {Listener: "https", Outcome: "ambiguous-path"},
+		"https://shop.example.com/old":     {Listener: "https", Outcome: "redirect"},
+		"https://shop.example.com/":        {Listener: "https", Outcome: "no-match"},
+		"https://other.example.com/cart":   {Listener: "https", Outcome: "no-match"},
+		"tcp://192.0.2.1:5432": {
+			Listener: "db",
+			Outcome:  "forward",
+			Backends: []urlBackend{{Service: "shop/cart", BasisPoints: 10000, Endpoints: []string{"10.1.0.1"}}},
+		},
 	} {
-		if found := w.explainURL(url); found != want {
-			t.Errorf("%s:\nexpected %s\nfound    %s", url, want, found)
-		}
+		f.expectURL(url, want)
 	}
 	for url, want := range map[string]string{
 		"http://shop.example.com:443/": "has a listener of protocol HTTP for shop.example.com on port 443",
@@ -139,41 +207,44 @@ func TestExplainingAURL(t *testing.T) {
 		"tcp://shop.example.com":       "expected a URL with a port",
 		"https:///cart":                "expected a URL such as",
 	} {
-		if found := w.explainURL(url); !strings.Contains(found, want) {
-			t.Errorf("%s: expected %q, found %s", url, want, found)
+		_, err := f.server.RoutesServer().ExplainURL(f.localContext(), &routespb.ExplainURLRequest{Url: url})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: expected the error %q, found %v", url, want, err)
 		}
 	}
-	if found := w.listed("TrafficPolicy"); found != " shop/route Accepted[]| shop/service Accepted[]" {
-		t.Errorf("expected the policy of a Gateway's route to be accepted, found %s", found)
-	}
+	f.expectListed("TrafficPolicy",
+		listedObject{Name: "shop/route", Reason: "Accepted"},
+		listedObject{Name: "shop/service", Reason: "Accepted"})
 }
 
-func TestARouteWorksForAServiceAndAGatewayAndSaysWhereItDoesNot(t *testing.T) {
-	w := newWorld(t).withGateways()
+func TestRouteWithServiceAndGatewayParents(t *testing.T) {
+	f := newFixture(t).withGateways()
 	both := shopObject("HTTPRoute", "cart", "{parentRefs: [{group: '', kind: Service, name: cart}, {name: public}], "+
 		"rules: [{backendRefs: [{name: cart-v2}]}]}")
-	if warnings := w.applyDocuments(cartVersions+both, false); !strings.Contains(warnings, "not in effect: gateway/shop/public does not exist") {
+	if warnings := f.applyDocuments(cartVersions+both, false); !strings.Contains(warnings, "not in effect: gateway/shop/public does not exist") {
 		t.Errorf("expected a warning of the missing Gateway, found %q", warnings)
 	}
-	if found := w.listed("HTTPRoute"); found != " shop/cart Accepted[not in effect: gateway/shop/public does not exist]" {
-		t.Errorf("found %s", found)
+	f.expectListed("HTTPRoute",
+		listedObject{Name: "shop/cart", Reason: "Accepted", Problems: "not in effect: gateway/shop/public does not exist"})
+	f.applyDocuments(publicGateway, false)
+	f.expectURL("https://a.example.com", urlExplanation{
+		Listener: "https",
+		Outcome:  "forward",
+		Backends: []urlBackend{{Service: "shop/cart-v2", BasisPoints: 10000, Endpoints: []string{"10.1.0.2"}}},
+	})
+	want := []versionShare{{Service: "shop/cart-v2", BasisPoints: 10000}}
+	if diff := cmp.Diff(want, f.explain(&routespb.ExplainRequest{}).Versions); diff != "" {
+		t.Errorf("versions for clients of the service (-want +got):\n%s", diff)
 	}
-	w.applyDocuments(publicGateway, false)
-	outside, inside := w.explainURL("https://a.example.com"), w.explain(&routespb.ExplainRequest{})
-	if !strings.Contains(outside, "shop/cart-v2=10000") || !strings.Contains(inside, "shop/cart-v2=10000") {
-		t.Errorf("expected both to reach cart-v2, found %s and %s", outside, inside)
-	}
-	_, err := w.objectsService().Delete(w.as(), w.changeRequest(both))
-	w.must(err)
-	w.server.Ingress.Sync()
-	if found := w.explainURL("https://a.example.com"); found != "https|no-match" {
-		t.Errorf("expected the route to be gone, found %s", found)
-	}
+	_, err := f.objectsService().Delete(f.localContext(), f.changeRequest(both))
+	f.must(err)
+	f.server.Ingress.Sync()
+	f.expectURL("https://a.example.com", urlExplanation{Listener: "https", Outcome: "no-match"})
 }
 
-func TestTheObjectsOfTheClustersGatewaysAreListedAndExplained(t *testing.T) {
-	w := newWorld(t).withGateways()
-	cluster, meta := w.server.Ingress.Store.Cluster(), metav1.ObjectMeta{Namespace: "shop", Name: "public"}
+func TestClusterGatewaysAreListedAndExplained(t *testing.T) {
+	f := newFixture(t).withGateways()
+	cluster, meta := f.server.Ingress.Store.Cluster(), metav1.ObjectMeta{Namespace: "shop", Name: "public"}
 	cluster.Set(&gateway.GatewayClass{
 		ObjectMeta: metav1.ObjectMeta{Name: "federator"},
 		Spec:       gateway.GatewayClassSpec{ControllerName: ingress.ControllerName},
@@ -186,15 +257,12 @@ func TestTheObjectsOfTheClustersGatewaysAreListedAndExplained(t *testing.T) {
 		ParentRefs: []gateway.ParentReference{{Name: "public", SectionName: new(gateway.SectionName("https"))}},
 	}}})
 	const lost = "not in effect: gateway/shop/public has no listener named https"
-	for kind, want := range map[traffic.Kind]string{
-		traffic.Gateway:   "west-1 shop/public Accepted[the gateway has not been deployed yet]",
-		traffic.HTTPRoute: "west-1 shop/public NoMatchingParent[" + lost + "]",
-	} {
-		if found := w.listed(string(kind)); found != want {
-			t.Errorf("expected %s, found %s", want, found)
-		}
-	}
-	if found := w.explainURL("http://a.example.com"); !strings.HasPrefix(found, "http|no-match|") || !strings.Contains(found, lost) {
-		t.Errorf("expected the reason why the route does not apply, found %s", found)
+	f.expectListed(string(traffic.Gateway),
+		listedObject{Cluster: "west-1", Name: "shop/public", Reason: "Accepted", Problems: "the gateway has not been deployed yet"})
+	f.expectListed(string(traffic.HTTPRoute),
+		listedObject{Cluster: "west-1", Name: "shop/public", Reason: "NoMatchingParent", Problems: lost})
+	found := f.explainURL("http://a.example.com")
+	if found.Listener != "http" || found.Outcome != "no-match" || !strings.Contains(found.Warnings, lost) {
+		t.Errorf("expected the reason why the route does not apply, found %+v", found)
 	}
 }

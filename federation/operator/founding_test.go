@@ -10,15 +10,15 @@ import (
 	"github.com/federator/federator/internal/kinds/objectapi"
 )
 
-// A replica founds its region once it leads, a moment after it began to answer.
-func TestTheFirstChangeWaitsUntilTheRegionIsFounded(t *testing.T) {
-	w := &world{t: t}
+// A replica creates its region once it is the leader, which is shortly after it starts to accept calls.
+func TestChangeWaitsUntilRegionIsFounded(t *testing.T) {
+	f := &fixture{t: t}
 	self := replicaOf("us-west", "a", "west-1")
-	w.openNode(self)
-	w.server = New(Config{Self: self, Catalog: catalog.New("us-west", "us-west"), Raft: w.node, Proposer: w, Started: time.Now()})
+	f.openNode(self)
+	f.server = New(Config{Self: self, Catalog: catalog.New("us-west", "us-west"), Raft: f.node, Proposer: f, Started: time.Now()})
 	changed := make(chan error, 1)
 	go func() {
-		_, err := w.server.store().Note(w.as(), "test", "first", "")
+		_, err := f.server.store().Note(f.localContext(), "test", "first", "")
 		changed <- err
 	}()
 	select {
@@ -26,17 +26,17 @@ func TestTheFirstChangeWaitsUntilTheRegionIsFounded(t *testing.T) {
 		t.Fatalf("expected it to wait, found %v", err)
 	case <-time.After(100 * time.Millisecond):
 	}
-	_, err := w.node.Propose(t.Context(), state.Meta{Actor: "test"}, &state.Found{TrustDomain: domain, Region: "us-west", Epoch: 1, Authority: true, Founder: "f", Replica: self, Intermediate: []byte("certificate")})
-	w.must(err)
-	w.must(<-changed)
+	_, err := f.node.Propose(t.Context(), state.Meta{Actor: "test"}, &state.Found{TrustDomain: domain, Region: "us-west", Epoch: 1, Authority: true, Founder: "f", Replica: self, Intermediate: []byte("certificate")})
+	f.must(err)
+	f.must(<-changed)
 }
 
-func TestARegionThatIsNotFoundedLongAfterTheStartIsToldOf(t *testing.T) {
-	w := &world{t: t}
+func TestChangeFailsIfRegionStaysUnfounded(t *testing.T) {
+	f := &fixture{t: t}
 	self := replicaOf("us-west", "a", "west-1")
-	w.openNode(self)
-	w.server = New(Config{Self: self, Catalog: catalog.New("us-west", "us-west"), Raft: w.node, Proposer: w, Started: time.Now().Add(-objectapi.FoundingTime)})
-	if _, err := w.server.store().Note(w.as(), "test", "first", ""); err == nil || !strings.Contains(err.Error(), "not founded yet") {
+	f.openNode(self)
+	f.server = New(Config{Self: self, Catalog: catalog.New("us-west", "us-west"), Raft: f.node, Proposer: f, Started: time.Now().Add(-objectapi.FoundingTime)})
+	if _, err := f.server.store().Note(f.localContext(), "test", "first", ""); err == nil || !strings.Contains(err.Error(), "not founded yet") {
 		t.Errorf("expected to be told at once, found %v", err)
 	}
 }

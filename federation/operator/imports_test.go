@@ -11,18 +11,18 @@ import (
 )
 
 func TestResolveTellsAClientInTheClusterItsClustersetIP(t *testing.T) {
-	w := newWorld(t)
-	w.apply(document)
-	w.server.Self.Region, w.server.Self.Cluster = "eu-central", "eu-1" // whose network is 10.2.0.0/16
-	w.server.VIPs = func(name catalog.ServiceName) []netip.Addr {
+	f := newFixture(t)
+	f.apply(document)
+	f.server.Self.Region, f.server.Self.Cluster = "eu-central", "eu-1" // whose network is 10.2.0.0/16
+	f.server.VIPs = func(name catalog.ServiceName) []netip.Addr {
 		if name.Name != "checkout" {
 			return nil
 		}
 		return []netip.Addr{netip.MustParseAddr("10.96.0.7")}
 	}
 	for address, want := range map[string]string{"10.2.9.9": "10.96.0.7", "192.0.2.1": "10.2.0.1", "": "10.2.0.1"} {
-		r, err := w.server.Resolve(w.as(), &pb.ResolveRequest{Service: "shop/checkout", ClientAddress: address})
-		w.must(err)
+		r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", ClientAddress: address})
+		f.must(err)
 		inside := strings.Contains(strings.Join(r.GetExplanation(), "\n"), "clients in cluster eu-1 with its clusterset IP 10.96.0.7")
 		if got := r.GetDnsAnswers(); len(got) == 0 || got[0] != want || inside != (want == "10.96.0.7") || inside != strings.Contains(r.GetFromReason(), "of this cluster") {
 			t.Errorf("a client at %q is told %v, expected %s", address, r, want)
@@ -30,15 +30,14 @@ func TestResolveTellsAClientInTheClusterItsClustersetIP(t *testing.T) {
 	}
 }
 
-// TestResolveTellsOfReturningCapacityWhatDNSDoes: else the two differ for as long as a
-// policy lets it in, which may be minutes.
-func TestResolveTellsOfReturningCapacityWhatDNSDoes(t *testing.T) {
-	w := newWorld(t)
-	w.apply(document)
+// Resolve must apply the same ramp as DNS. Otherwise the two would differ for minutes while capacity recovers.
+func TestResolveAppliesRampOfDNS(t *testing.T) {
+	f := newFixture(t)
+	f.apply(document)
 	home := catalog.Locality{Region: "eu-central", Zone: "a"}
 	shares := func() (home, away uint32, why string) {
-		r, err := w.server.Resolve(w.as(), &pb.ResolveRequest{Service: "shop/checkout", From: "eu-central"})
-		w.must(err)
+		r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", From: "eu-central"})
+		f.must(err)
 		for _, p := range r.GetPriorities() {
 			for _, l := range p.GetLocalities() {
 				if l.GetRegion() != "eu-central" {
@@ -53,7 +52,7 @@ func TestResolveTellsOfReturningCapacityWhatDNSDoes(t *testing.T) {
 	if home, away, why := shares(); home != 10_000 || away != 0 {
 		t.Fatalf("at first: expected all of the traffic to stay, found %d and %d, %q", home, away, why)
 	}
-	w.server.Ramp = func(catalog.ServiceName) locality.Factors { return locality.Factors{home: locality.Unit / 10} }
+	f.server.Ramp = func(catalog.ServiceName) locality.Factors { return locality.Factors{home: locality.Unit / 10} }
 	if home, away, why := shares(); home == 0 || home > 2_000 || away < 8_000 || !strings.Contains(why, "returning: 10 %") {
 		t.Errorf("while a tenth is let in: found %d and %d, %q", home, away, why)
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestApplyWarnsOfWhatANewObjectTakesFromAnOlderOne(t *testing.T) {
+func TestApplyWarnsOfDisplacedObjects(t *testing.T) {
 	route := func(kind, name, match string) string {
 		return shopObject(kind, name, "{parentRefs: [{group: '', kind: Service, name: cart}], rules: [{matches: ["+match+"], backendRefs: [{name: cart}]}]}")
 	}
@@ -25,10 +25,10 @@ func TestApplyWarnsOfWhatANewObjectTakesFromAnOlderOne(t *testing.T) {
 		"another value":      {http("old", header), http("new", "{headers: [{name: a, value: b}]}"), ""},
 		"a later name":       {http("old", path), http("older", path), ""},
 	} {
-		w := newWorld(t)
-		w.applyDocuments(cartVersions+tt.older, false)
+		f := newFixture(t)
+		f.applyDocuments(cartVersions+tt.older, false)
 		for _, dryRun := range []bool{true, false} {
-			found := w.applyDocuments(tt.newer, dryRun)
+			found := f.applyDocuments(tt.newer, dryRun)
 			if !strings.Contains(found, tt.want) || tt.want == "" && (strings.Contains(found, "displaces") || strings.Contains(found, "also match")) {
 				t.Errorf("%s, dry run %t: expected %q, found %q", name, dryRun, tt.want, found)
 			}

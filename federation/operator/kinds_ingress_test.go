@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -16,11 +17,11 @@ func edgePolicyOfAPI(settings string) string {
 	return shopObject("EdgePolicy", "login", "{targetRefs: [{kind: HTTPRoute, name: api}], "+settings+"}")
 }
 
-func (w *world) deleteDocuments(documents string) (warnings string) {
-	w.t.Helper()
-	response, err := w.objectsService().Delete(w.as(), w.changeRequest(documents))
-	w.must(err)
-	w.server.Ingress.Sync()
+func (f *fixture) deleteDocuments(documents string) (warnings string) {
+	f.t.Helper()
+	response, err := f.objectsService().Delete(f.localContext(), f.changeRequest(documents))
+	f.must(err)
+	f.server.Ingress.Sync()
 	for _, change := range response.GetChanges() {
 		warnings += strings.Join(change.GetWarnings(), "\n")
 	}
@@ -34,26 +35,28 @@ func expectText(t *testing.T, what, found, want string) {
 	}
 }
 
-func TestEveryStepOfRenamingAProtectedRouteWarns(t *testing.T) {
-	w, policy := newWorld(t).withGateways(), edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
-	expectText(t, "the start", w.applyDocuments(cartVersions+publicGateway+routeNamed("api")+policy, false), "")
-	expectText(t, "a route that comes first", w.applyDocuments(routeNamed("a"), false),
+func TestRenamingProtectedRouteWarns(t *testing.T) {
+	f, policy := newFixture(t).withGateways(), edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
+	expectText(t, "the start", f.applyDocuments(cartVersions+publicGateway+routeNamed("api")+policy, false), "")
+	expectText(t, "a route that comes first", f.applyDocuments(routeNamed("a"), false),
 		"takes the requests of rule 1 of httproute/shop/api, but edgepolicy/shop/login does not protect it")
-	expectText(t, "deleting the old route", w.deleteDocuments(routeNamed("api")), "edgepolicy/shop/login no longer protects")
+	expectText(t, "deleting the old route", f.deleteDocuments(routeNamed("api")), "edgepolicy/shop/login no longer protects")
 	const orphan = "edgepolicy/shop/login: it protects nothing"
-	expectText(t, "applying the new route again", w.applyDocuments(routeNamed("a"), false), orphan)
-	expectText(t, "resolve", w.explainURL("https://a.example.com"), orphan)
-	expectText(t, "get", w.listed("EdgePolicy"), "TargetNotFound[it protects nothing")
+	expectText(t, "applying the new route again", f.applyDocuments(routeNamed("a"), false), orphan)
+	expectText(t, "resolve", f.explainURL("https://a.example.com").Warnings, orphan)
+	if got := f.listed("EdgePolicy")[0]; got.Reason != "TargetNotFound" || !strings.HasPrefix(got.Problems, "it protects nothing") {
+		t.Errorf("expected a policy without a target, found %+v", got)
+	}
 
-	w.applyDocuments(routeNamed("api"), false)
-	expectText(t, "deleting both", w.deleteDocuments(routeNamed("api")+policy), "")
-	w.applyDocuments(routeNamed("api")+edgePolicyOfAPI("compression: {}"), false)
-	expectText(t, "a policy that restricts nothing", w.deleteDocuments(routeNamed("api")), "")
+	f.applyDocuments(routeNamed("api"), false)
+	expectText(t, "deleting both", f.deleteDocuments(routeNamed("api")+policy), "")
+	f.applyDocuments(routeNamed("api")+edgePolicyOfAPI("compression: {}"), false)
+	expectText(t, "a policy that restricts nothing", f.deleteDocuments(routeNamed("api")), "")
 }
 
-func TestApplySaysWhatAMistakeInAnEdgePolicyDoes(t *testing.T) {
-	w := newWorld(t).withGateways()
-	w.applyDocuments(cartVersions+publicGateway+routeNamed("api"), false)
+func TestApplyExplainsInvalidEdgePolicy(t *testing.T) {
+	f := newFixture(t).withGateways()
+	f.applyDocuments(cartVersions+publicGateway+routeNamed("api"), false)
 	keys := "apiKeys: {sources: [{tier: premium, digests: {acme: " + strings.Repeat("a", 64) + "}}]}, "
 	limit := func(tier string) string {
 		return "rateLimits: [{requests: 1, unit: Hour, tiers: [{name: " + tier + ", requests: 2}]}]"
@@ -64,46 +67,46 @@ func TestApplySaysWhatAMistakeInAnEdgePolicyDoes(t *testing.T) {
 		limit("premium"):                       "neither jwt nor apiKeys",
 		"apiKeys: {sources: [{secret: keys}]}": "get status 500: the Secret keys",
 	} {
-		expectText(t, settings, w.applyDocuments(edgePolicyOfAPI(settings), false), want)
+		expectText(t, settings, f.applyDocuments(edgePolicyOfAPI(settings), false), want)
 	}
 }
 
 func TestGetAndResolveShowTheFaultsOfEnvoys(t *testing.T) {
-	w := newWorld(t).withGateways()
-	w.applyDocuments(publicGateway, false)
-	w.server.Ingress.Faults = func() []ingress.Fault {
+	f := newFixture(t).withGateways()
+	f.applyDocuments(publicGateway, false)
+	f.server.Ingress.Faults = func() []ingress.Fault {
 		return []ingress.Fault{
 			{Gateway: traffic.Name{Namespace: "shop", Name: "public"}, Message: "no files"},
 			{Gateway: traffic.Name{Namespace: "bank", Name: "public"}, Message: "of another Gateway"},
 		}
 	}
-	expectText(t, "get", w.listed("Gateway"), "Accepted[no files]")
-	expectText(t, "resolve", w.explainURL("https://a.example.com"), "gateway/shop/public: no files")
+	f.expectListed("Gateway", listedObject{Name: "shop/public", Reason: "Accepted", Problems: "no files"})
+	expectText(t, "resolve", f.explainURL("https://a.example.com").Warnings, "gateway/shop/public: no files")
 }
 
-func TestADryRunGivesTheWarningsOfGatewaysAndChangesNothing(t *testing.T) {
-	w := newWorld(t).withGateways()
+func TestDryRunGivesTheWarningsOfGatewaysAndChangesNothing(t *testing.T) {
+	f := newFixture(t).withGateways()
 	start := cartVersions + publicGateway + routeNamed("api") + edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
-	expectText(t, "a dry run with the services and the Gateway", w.applyDocuments(start, true), "")
-	w.applyDocuments(start, false)
+	expectText(t, "a dry run with the services and the Gateway", f.applyDocuments(start, true), "")
+	f.applyDocuments(start, false)
 	public := shopObject("HTTPRoute", "pages", `{parentRefs: [{name: public}],
   rules: [{matches: [{path: {type: RegularExpression, value: "/[a-z]+"}}], backendRefs: [{name: cart}]}]}`)
-	dry := w.applyDocuments(public, true)
+	dry := f.applyDocuments(public, true)
 	expectText(t, "the dry run", dry, "edgepolicy/shop/login does not protect it")
-	if listed := w.listed("HTTPRoute"); strings.Contains(listed, "pages") {
+	if listed := f.listed("HTTPRoute"); strings.Contains(fmt.Sprint(listed), "pages") {
 		t.Errorf("the dry run has left %s", listed)
 	}
-	if written := w.applyDocuments(public, false); written != dry {
+	if written := f.applyDocuments(public, false); written != dry {
 		t.Errorf("the dry run warns %q, and the apply %q", dry, written)
 	}
 }
 
 func TestDeletingOneOfTwoTargetsNamesWhatLosesItsProtection(t *testing.T) {
-	w := newWorld(t).withGateways()
+	f := newFixture(t).withGateways()
 	policy := shopObject("EdgePolicy", "login",
 		"{targetRefs: [{kind: HTTPRoute, name: api}, {kind: HTTPRoute, name: pages}], clientAddresses: {allow: [10.0.0.0/8]}}")
-	w.applyDocuments(cartVersions+publicGateway+routeNamed("api")+routeNamed("pages")+policy, false)
-	expectText(t, "the deletion", w.deleteDocuments(routeNamed("pages")),
+	f.applyDocuments(cartVersions+publicGateway+routeNamed("api")+routeNamed("pages")+policy, false)
+	expectText(t, "the deletion", f.deleteDocuments(routeNamed("pages")),
 		"edgepolicy/shop/login no longer protects the requests of httproute/shop/pages;")
-	expectText(t, "get", w.listed("EdgePolicy"), "it does not protect one of its targets")
+	expectText(t, "get", f.listed("EdgePolicy")[0].Problems, "it does not protect one of its targets")
 }

@@ -14,9 +14,9 @@ func maintenanceOf(name, selection string) string {
 // The service checkout has 10.1.0.1 and 10.2.0.1 here, and 10.2.0.1 and 10.2.0.2 in Europe.
 var checkoutHere = shopObject("StaticService", "checkout", "{ports: [{name: http, port: 80}], endpoints: [{address: 10.1.0.1}, {address: 10.2.0.1}]}")
 
-func TestMaintenanceIsRefusedIfItIsUnclearOrTakesTheLastEndpoint(t *testing.T) {
-	w := newWorld(t)
-	w.applyDocuments(cartVersions+checkoutHere, false)
+func TestMaintenanceValidation(t *testing.T) {
+	f := newFixture(t)
+	f.applyDocuments(cartVersions+checkoutHere, false)
 	everyCheckout := maintenanceOf("a", "endpoint: 10.1.0.1, service: shop/checkout") + maintenanceOf("b", "endpoint: 10.2.0.2") +
 		maintenanceOf("c", "endpoint: 10.2.0.1, cluster: eu-1") + maintenanceOf("d", "endpoint: 10.2.0.1, cluster: west-1")
 	for documents, want := range map[string]string{
@@ -26,48 +26,48 @@ func TestMaintenanceIsRefusedIfItIsUnclearOrTakesTheLastEndpoint(t *testing.T) {
 		maintenanceOf("m", "endpoint: 10.1.0.1"):                     "the last healthy endpoint of shop/cart,",
 		everyCheckout:                                                "the last healthy endpoint of shop/checkout,",
 	} {
-		_, err := w.objectsService().Apply(w.as(), w.changeRequest(documents))
+		_, err := f.objectsService().Apply(f.localContext(), f.changeRequest(documents))
 		expectText(t, documents, fmt.Sprint(err), want)
 	}
-	if entries := w.server.Catalog.Maintenance(); len(entries) > 0 {
+	if entries := f.server.Catalog.Maintenance(); len(entries) > 0 {
 		t.Errorf("refused requests wrote %v", entries)
 	}
-	forced := w.changeRequest(everyCheckout)
+	forced := f.changeRequest(everyCheckout)
 	forced.Force = true
-	response, err := w.objectsService().Apply(w.as(), forced)
-	w.must(err)
+	response, err := f.objectsService().Apply(f.localContext(), forced)
+	f.must(err)
 	expectText(t, "with force", response.String(), "no healthy endpoint is left of shop/checkout")
 }
 
-func TestMaintenanceIsExplainedFromItsStartToItsEnd(t *testing.T) {
-	w := newWorld(t).withGateways()
-	w.applyDocuments(checkoutHere, false)
+func TestMaintenanceLifecycle(t *testing.T) {
+	f := newFixture(t).withGateways()
+	f.applyDocuments(checkoutHere, false)
 	first, again := maintenanceOf("first", "endpoint: 10.1.0.1"), maintenanceOf("again", "endpoint: 10.1.0.1, service: shop/checkout")
-	expectText(t, "one endpoint", w.applyDocuments(first+again, false), "")
-	expectText(t, "the same file", w.applyDocuments(first+again, false), "")
-	expectText(t, "the region's last", w.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.1, cluster: west-1"), true), "another region for shop/checkout")
-	expectText(t, "a future one", w.applyDocuments(maintenanceOf("m", "endpoint: 10.9.9.9, cluster: west-1"), true), "when one appears")
-	expectText(t, "a past one", w.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2020-01-01T00:00:00Z"), true), "it ended at 2020")
+	expectText(t, "one endpoint", f.applyDocuments(first+again, false), "")
+	expectText(t, "the same file", f.applyDocuments(first+again, false), "")
+	expectText(t, "the region's last", f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.1, cluster: west-1"), true), "another region for shop/checkout")
+	expectText(t, "a future one", f.applyDocuments(maintenanceOf("m", "endpoint: 10.9.9.9, cluster: west-1"), true), "when one appears")
+	expectText(t, "a past one", f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2020-01-01T00:00:00Z"), true), "it ended at 2020")
 
-	endpoints, err := w.server.Endpoints(w.as(), &pb.EndpointsRequest{Service: "shop/checkout", Region: "us-west"})
-	w.must(err)
+	endpoints, err := f.server.Endpoints(f.localContext(), &pb.EndpointsRequest{Service: "shop/checkout", Region: "us-west"})
+	f.must(err)
 	var rows string
 	for _, e := range endpoints.GetEndpoints() {
 		rows += fmt.Sprintln(e.GetAddress(), e.GetHealth(), e.GetHealthFrom())
 	}
 	expectText(t, "endpoints", rows, "10.1.0.1 draining maintenance\n10.2.0.1 healthy source\n")
-	resolution, err := w.server.Resolve(w.as(), &pb.ResolveRequest{Service: "shop/checkout"})
-	w.must(err)
+	resolution, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout"})
+	f.must(err)
 	expectText(t, "resolve", fmt.Sprint(resolution.GetExplanation()), "endpoint 10.1.0.1 of cluster west-1 is in maintenance since")
 	expectText(t, "its DNS answers", fmt.Sprint(resolution.GetDnsAnswers()), "[10.2.0.1]")
 
-	services, err := w.server.Services(w.as(), &pb.ServicesRequest{Namespace: "shop"})
-	w.must(err)
+	services, err := f.server.Services(f.localContext(), &pb.ServicesRequest{Namespace: "shop"})
+	f.must(err)
 	expectText(t, "services", services.String(), "in_maintenance:1")
 
-	w.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2200-01-01T00:00:00Z"), false)
-	expectText(t, "dropping the end", w.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2"), true), "no longer ends by itself at 2200")
+	f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2200-01-01T00:00:00Z"), false)
+	expectText(t, "dropping the end", f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2"), true), "no longer ends by itself at 2200")
 
-	expectText(t, "deleting one of two", w.deleteDocuments(first), "stays out of service, because of maintenance/again")
-	expectText(t, "deleting the other", w.deleteDocuments(again), "")
+	expectText(t, "deleting one of two", f.deleteDocuments(first), "stays out of service, because of maintenance/again")
+	expectText(t, "deleting the other", f.deleteDocuments(again), "")
 }

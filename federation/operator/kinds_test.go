@@ -18,7 +18,7 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-func TestEachKindRequiresTheRoleOfItsOwnRPC(t *testing.T) {
+func TestKindsRequireRolesOfTheirRPCs(t *testing.T) {
 	ownRPC := map[string]string{
 		kinds.KindDrillGate:        pb.Operator_CreateGate_FullMethodName,
 		kinds.KindDrillSchedule:    pb.Operator_ApplySchedule_FullMethodName,
@@ -31,7 +31,7 @@ func TestEachKindRequiresTheRoleOfItsOwnRPC(t *testing.T) {
 	}
 	// Each operator is named after its role.
 	access := &rpc.Access{TrustDomain: domain, Region: "us-west", Role: func(name string) (catalog.Role, bool) { return catalog.Role(name), true }}
-	objects := newWorld(t).server.Objects(builtin.Kinds(), access.RequireRole)
+	objects := newFixture(t).server.Objects(builtin.Kinds(), access.RequireRole)
 	methods := map[string]func(context.Context, *kindspb.ChangeRequest) (*kindspb.ChangeResponse, error){
 		kindspb.Objects_Apply_FullMethodName: objects.Apply, kindspb.Objects_Delete_FullMethodName: objects.Delete,
 	}
@@ -54,8 +54,8 @@ func TestEachKindRequiresTheRoleOfItsOwnRPC(t *testing.T) {
 	}
 }
 
-func TestTheAgentValidatesObjectsItself(t *testing.T) {
-	objects := newWorld(t).server.Objects(builtin.Kinds(), func(context.Context, catalog.Role) error { return nil })
+func TestAgentValidatesObjectsItself(t *testing.T) {
+	objects := newFixture(t).server.Objects(builtin.Kinds(), func(context.Context, catalog.Role) error { return nil })
 	gate := &kindspb.Object{Kind: kinds.KindDrillGate, Name: "g", Spec: []byte(`{"operators":["a"]}`)}
 	for name, given := range map[string][]*kindspb.Object{
 		"no object":      nil,

@@ -15,34 +15,34 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestACompromisedReplicaLeavesWithWordOfWhatItKnew(t *testing.T) {
-	w := newWorld(t)
-	w.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
+func TestLeaveCompromisedReportsExposedSecrets(t *testing.T) {
+	f := newFixture(t)
+	f.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
 	rotations, held := 0, [][]byte{[]byte("one")}
-	w.server.Config.Revoke = func(context.Context, catalog.Replica, string, string) error { return nil }
-	w.server.Config.RotateKeyring = func(context.Context, []string) error { rotations++; return nil }
-	w.server.Config.Keyring = func(context.Context) (uint64, [][]byte, []string) { return 1, held, nil }
+	f.server.Config.Revoke = func(context.Context, catalog.Replica, string, string) error { return nil }
+	f.server.Config.RotateKeyring = func(context.Context, []string) error { rotations++; return nil }
+	f.server.Config.Keyring = func(context.Context) (uint64, [][]byte, []string) { return 1, held, nil }
 	leave := func(name string) string {
-		r, err := w.server.Leave(w.as(), &pb.LeaveRequest{Name: name, Force: true, Compromised: true})
-		w.must(err)
+		r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: name, Force: true, Compromised: true})
+		f.must(err)
 		return strings.Join(r.GetWarnings(), "\n")
 	}
-	if said := leave("b"); rotations != 1 || !strings.Contains(said, "a rotation has started") || strings.Contains(said, "certificate authority") {
-		t.Errorf("a standby knew the gossip key only: %d rotations, %s", rotations, said)
+	if warnings := leave("b"); rotations != 1 || !strings.Contains(warnings, "a rotation has started") || strings.Contains(warnings, "certificate authority") {
+		t.Errorf("a standby knew the gossip key only: %d rotations, %s", rotations, warnings)
 	}
 	held = append(held, []byte("two"))
-	if said := leave("a"); rotations != 1 || !strings.Contains(said, "rotate again") || !strings.Contains(said, "certificate authority of region us-west") || !strings.Contains(said, "root key") {
-		t.Errorf("a voter of the authority region knew everything: %d rotations, %s", rotations, said)
+	if warnings := leave("a"); rotations != 1 || !strings.Contains(warnings, "rotate again") || !strings.Contains(warnings, "certificate authority of region us-west") || !strings.Contains(warnings, "root key") {
+		t.Errorf("a voter of the authority region knew everything: %d rotations, %s", rotations, warnings)
 	}
 }
 
-// voting is a region's Raft with these voters, the first of which leads.
-type voting struct {
+// fixedVoters is a region's Raft with these voters, the first of which leads.
+type fixedVoters struct {
 	Raft
 	voters []string
 }
 
-func (v voting) Stats() state.Stats {
+func (v fixedVoters) Stats() state.Stats {
 	out := v.Raft.Stats()
 	out.Servers = nil
 	for _, name := range v.voters {
@@ -53,34 +53,33 @@ func (v voting) Stats() state.Stats {
 	return out
 }
 
-// proposed takes commands, and has something happen once each is applied.
-type proposed struct {
-	*world
+// hookedProposer is a Proposer that calls a hook after each command.
+type hookedProposer struct {
+	*fixture
 	then func() error
 }
 
-func (p *proposed) Propose(ctx context.Context, meta state.Meta, cmd state.Command) (state.Result, error) {
-	result, err := p.world.Propose(ctx, meta, cmd)
+func (p *hookedProposer) Propose(ctx context.Context, meta state.Meta, cmd state.Command) (state.Result, error) {
+	result, err := p.fixture.Propose(ctx, meta, cmd)
 	return result, errors.Join(err, p.then())
 }
 
-// A pod that is killed while it leaves comes back with its disk: without the mark it
-// would be nobody's member for good.
-func TestAReplicaThatLeavesIsMarkedBeforeItIsOutOfRaft(t *testing.T) {
-	w := newWorld(t)
+// A pod that is killed while it leaves restarts with its volume. Without the mark, it would never join again.
+func TestLeaveMarksReplicaBeforeRaftRemoval(t *testing.T) {
+	f := newFixture(t)
 	for _, name := range []string{"b", "c"} {
-		w.do(&state.AdmitReplica{Replica: replicaOf("us-west", name, "west-1")})
+		f.do(&state.AdmitReplica{Replica: replicaOf("us-west", name, "west-1")})
 	}
-	w.server.Raft = voting{w.node, []string{"b", "a", "c"}} // and stays so
-	ctx, stop := context.WithCancel(w.as())
+	f.server.Raft = fixedVoters{f.node, []string{"b", "a", "c"}} // the replica never leaves this configuration
+	ctx, stop := context.WithCancel(f.localContext())
 	defer stop()
 	ended := make(chan error, 1)
 	go func() {
-		_, err := w.server.Leave(ctx, &pb.LeaveRequest{})
+		_, err := f.server.Leave(ctx, &pb.LeaveRequest{})
 		ended <- err
 	}()
 	select {
-	case left := <-w.marked:
+	case left := <-f.marked:
 		if left != 0 {
 			t.Error("it was marked only when the wait was over")
 		}
@@ -90,19 +89,19 @@ func TestAReplicaThatLeavesIsMarkedBeforeItIsOutOfRaft(t *testing.T) {
 		t.Fatal("no mark")
 	}
 	var registered bool
-	w.node.Read(func(s *state.State) { registered = s.Replica("a") != nil })
+	f.node.Read(func(s *state.State) { registered = s.Replica("a") != nil })
 	if registered {
 		t.Error("it was marked before it was removed")
 	}
 	stop()
-	if err := <-ended; err != nil || w.left != 1 {
-		t.Errorf("found %v, left %d times", err, w.left)
+	if err := <-ended; err != nil || f.left != 1 {
+		t.Errorf("found %v, left %d times", err, f.left)
 	}
 }
 
-// Where only the replica that leaves can make others vote, an emptied disk would be the
-// end of the region.
-func TestAReplicaThatIsNeededToBeTakenOutIsNotMarkedBefore(t *testing.T) {
+// The region needs the leaving replica's vote to promote others. If its disk were emptied first, the region would lose its quorum
+// permanently.
+func TestLeaveDelaysMarkWhileVoteIsNeeded(t *testing.T) {
 	for name, test := range map[string]struct {
 		voters  []string
 		dead    string
@@ -114,52 +113,51 @@ func TestAReplicaThatIsNeededToBeTakenOutIsNotMarkedBefore(t *testing.T) {
 		"one of three, of which one leaves":  {[]string{"b", "a", "c"}, "", "c"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			f := newFixture(t)
 			for _, name := range []string{"b", "c", "d"} {
-				w.do(&state.AdmitReplica{Replica: replicaOf("us-west", name, "west-1")})
+				f.do(&state.AdmitReplica{Replica: replicaOf("us-west", name, "west-1")})
 			}
-			w.gossip.dead[test.dead] = true
+			f.gossip.dead[test.dead] = true
 			if test.leaving != "" {
-				w.do(&state.RemoveReplica{Name: test.leaving, DiskID: replicaOf("us-west", test.leaving, "west-1").DiskID, Reason: "left"})
+				f.do(&state.RemoveReplica{Name: test.leaving, DiskID: replicaOf("us-west", test.leaving, "west-1").DiskID, Reason: "left"})
 			}
-			w.server.Raft = voting{w.node, test.voters}
-			ctx, stop := context.WithCancel(w.as())
+			f.server.Raft = fixedVoters{f.node, test.voters}
+			ctx, stop := context.WithCancel(f.localContext())
 			defer stop()
-			w.server.Proposer = &proposed{w, func() error { stop(); return nil }} // nobody waits for the end
-			_, err := w.server.Leave(ctx, &pb.LeaveRequest{Force: true})
-			if err != nil || w.left != 1 || len(w.marked) != 0 {
-				t.Errorf("found %v, left %d times, marked %d times", err, w.left, len(w.marked))
+			f.server.Proposer = &hookedProposer{f, func() error { stop(); return nil }} // do not wait for the removal from Raft
+			_, err := f.server.Leave(ctx, &pb.LeaveRequest{Force: true})
+			if err != nil || f.left != 1 || len(f.marked) != 0 {
+				t.Errorf("found %v, left %d times, marked %d times", err, f.left, len(f.marked))
 			}
 		})
 	}
 }
 
-func TestARemovalWhoseAnswerIsLostHasLeftAtTheNextTry(t *testing.T) {
-	w := newWorld(t)
-	w.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
-	w.server.Raft = voting{w.node, []string{"b"}}
+func TestLeaveRetrySucceedsAfterLostResponse(t *testing.T) {
+	f := newFixture(t)
+	f.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
+	f.server.Raft = fixedVoters{f.node, []string{"b"}}
 	lost := fmt.Errorf("the region did not take the command in time: %w", context.DeadlineExceeded)
-	w.server.Proposer = &proposed{w, func() (err error) { err, lost = lost, nil; return err }}
-	if _, err := w.server.Leave(w.as(), &pb.LeaveRequest{Name: "a"}); err == nil || w.left != 0 {
-		t.Fatalf("expected the answer to be lost, found %v, left %d times", err, w.left)
+	f.server.Proposer = &hookedProposer{f, func() (err error) { err, lost = lost, nil; return err }}
+	if _, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "a"}); err == nil || f.left != 0 {
+		t.Fatalf("expected the answer to be lost, found %v, left %d times", err, f.left)
 	}
-	r, err := w.server.Leave(w.as(), &pb.LeaveRequest{Name: "a"})
-	if err != nil || w.left != 1 || len(w.marked) != 1 || strings.Join(r.GetVoters(), " ") != "b" {
-		t.Errorf("found %v, %v, left %d times, marked %d times", r, err, w.left, len(w.marked))
+	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "a"})
+	if err != nil || f.left != 1 || len(f.marked) != 1 || strings.Join(r.GetVoters(), " ") != "b" {
+		t.Errorf("found %v, %v, left %d times, marked %d times", r, err, f.left, len(f.marked))
 	}
 }
 
-// A replica that was just admitted does not find itself before it has heard of it, and
-// has not left for that.
-func TestAReplicaThatDoesNotFindItselfHasNotLeftUnlessItWasToLeave(t *testing.T) {
-	w := newWorld(t)
-	w.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
-	w.do(&state.RemoveReplica{Name: "a"})
+// A newly admitted replica may not have received its own record yet. That must not be mistaken for having left.
+func TestLeaveDistinguishesMissingRecordFromRemoval(t *testing.T) {
+	f := newFixture(t)
+	f.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
+	f.do(&state.RemoveReplica{Name: "a"})
 	for _, request := range []*pb.LeaveRequest{{}, {Name: "a", Force: true}} {
-		_, err := w.server.Leave(w.as(), request)
-		wants(t, err, codes.NotFound, "NOT_FOUND")
+		_, err := f.server.Leave(f.localContext(), request)
+		expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 	}
-	if w.left != 0 || len(w.marked) != 0 {
-		t.Errorf("left %d times, marked %d times", w.left, len(w.marked))
+	if f.left != 0 || len(f.marked) != 0 {
+		t.Errorf("left %d times, marked %d times", f.left, len(f.marked))
 	}
 }

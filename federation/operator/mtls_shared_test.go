@@ -17,8 +17,8 @@ func payAnd(cart string) string {
 	return fmt.Sprintf("services: [%s, {name: shop/cart, %s}]", payService, cart)
 }
 
-func (w *world) requireMTLS(r *pb.RequireMTLSRequest) error {
-	_, err := w.server.RequireMTLS(w.as(), r)
+func (f *fixture) requireMTLS(r *pb.RequireMTLSRequest) error {
+	_, err := f.server.RequireMTLS(f.localContext(), r)
 	return err
 }
 
@@ -33,14 +33,14 @@ func TestMTLSIsRefusedIfItWouldBreakAnotherService(t *testing.T) {
 		"another protocol":           {"identities: [shop/app], ports: [{port: 9000, protocol: UDP}], endpoints: [{address: 10.1.0.1}]", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.apply(payAnd(c.cart))
-			err := w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay"})
+			f := newFixture(t)
+			f.apply(payAnd(c.cart))
+			err := f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay"})
 			if c.names == "" {
-				w.must(err)
+				f.must(err)
 				return
 			}
-			wants(t, err, codes.FailedPrecondition, "SHARED_SERVERS")
+			expectRefusal(t, err, codes.FailedPrecondition, "SHARED_SERVERS")
 			if !strings.Contains(err.Error(), c.names) || !strings.Contains(err.Error(), "shop/cart") {
 				t.Errorf("expected the error to name shop/cart and %q, found %v", c.names, err)
 			}
@@ -49,49 +49,49 @@ func TestMTLSIsRefusedIfItWouldBreakAnotherService(t *testing.T) {
 }
 
 func TestMTLSIsRefusedIfAPlaintextPortHasTheSameTargetPort(t *testing.T) {
-	w := newWorld(t)
-	w.apply("services: [{name: shop/pay, identities: [shop/app], ports: [{name: old, port: 80}, {name: tls, port: 443}], endpoints: [{address: 10.1.0.1, ports: {old: 8080, tls: 8080}}]}]")
+	f := newFixture(t)
+	f.apply("services: [{name: shop/pay, identities: [shop/app], ports: [{name: old, port: 80}, {name: tls, port: 443}], endpoints: [{address: 10.1.0.1, ports: {old: 8080, tls: 8080}}]}]")
 	request := &pb.RequireMTLSRequest{Service: "shop/pay", Ports: []string{"tls"}}
-	wants(t, w.requireMTLS(request), codes.FailedPrecondition, "SHARED_SERVERS")
+	expectRefusal(t, f.requireMTLS(request), codes.FailedPrecondition, "SHARED_SERVERS")
 	request.Redirect = map[string]string{"old": "tls"}
-	w.must(w.requireMTLS(request))
+	f.must(f.requireMTLS(request))
 }
 
 func TestCheckReportsAServiceThatSharesServersWithAnMTLSPolicy(t *testing.T) {
-	w := newWorld(t)
+	f := newFixture(t)
 	reports := func(severity string) {
 		t.Helper()
-		p := w.problems()["mtls-shared-servers"]
+		p := f.problems()["mtls-shared-servers"]
 		if p.GetSeverity() != severity || p != nil && !(strings.Contains(p.GetSubject(), "shop/cart") && strings.Contains(p.GetFound(), "shop/pay")) {
 			t.Fatalf("expected a problem of severity %q about shop/cart, found %v", severity, p)
 		}
 	}
 	const cart = "identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"
 	both, one := []string{"shop/a", "shop/b"}, []string{"shop/a"}
-	w.apply("services: [" + payService + "]")
-	w.must(w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: []string{"shop/*"}}))
+	f.apply("services: [" + payService + "]")
+	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: []string{"shop/*"}}))
 	reports("")
-	w.apply("services: [{name: shop/cart, " + cart + "}]") // the policy outlives its service
+	f.apply("services: [{name: shop/cart, " + cart + "}]") // the policy outlives its service
 	reports("error")
-	w.apply(payAnd(cart))
-	w.must(w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: both})) // the plaintext clients of shop/cart lose nothing more
+	f.apply(payAnd(cart))
+	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: both})) // the plaintext clients of shop/cart lose nothing more
 	reports("error")
 
-	wants(t, w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: one}), codes.FailedPrecondition, "SHARED_SERVERS")
-	w.must(w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: both}))
+	expectRefusal(t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: one}), codes.FailedPrecondition, "SHARED_SERVERS")
+	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: both}))
 	reports("")
-	w.must(w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: one, Force: true}))
+	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: one, Force: true}))
 	reports("warning")
 }
 
 func TestServicesThatShareServersMoveToMTLSWithForce(t *testing.T) {
-	w := newWorld(t)
-	w.apply(payAnd("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
-	w.must(w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Force: true}))
-	w.must(w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
+	f := newFixture(t)
+	f.apply(payAnd("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
+	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Force: true}))
+	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
 }
 
-func TestAnUpdateIsRefusedIfTheCallersOfAnotherServiceLoseAccess(t *testing.T) {
+func TestMTLSUpdateIsRefusedIfOtherCallersLoseAccess(t *testing.T) {
 	for name, c := range map[string]struct {
 		pay, cart, next string
 		refused         bool
@@ -106,39 +106,39 @@ func TestAnUpdateIsRefusedIfTheCallersOfAnotherServiceLoseAccess(t *testing.T) {
 		"it was rejected before":           {"shop/a", "", "shop/a shop/b", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			f := newFixture(t)
 			require := func(service, callers string, force bool) error {
-				return w.requireMTLS(&pb.RequireMTLSRequest{Service: service, Callers: strings.Fields(callers), Force: force})
+				return f.requireMTLS(&pb.RequireMTLSRequest{Service: service, Callers: strings.Fields(callers), Force: force})
 			}
-			w.apply(payAnd("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
-			w.must(require("shop/pay", c.pay, true))
-			w.must(require("shop/cart", c.cart, true))
+			f.apply(payAnd("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
+			f.must(require("shop/pay", c.pay, true))
+			f.must(require("shop/cart", c.cart, true))
 			err := require("shop/pay", c.next, false)
 			if !c.refused {
-				w.must(err)
+				f.must(err)
 				return
 			}
-			wants(t, err, codes.FailedPrecondition, "SHARED_SERVERS")
+			expectRefusal(t, err, codes.FailedPrecondition, "SHARED_SERVERS")
 			if !strings.Contains(err.Error(), "shop/cart") || !strings.Contains(err.Error(), "--force") {
 				t.Errorf("expected the error to name shop/cart and --force, found %v", err)
 			}
-			w.must(require("shop/pay", c.next, true))
-			w.must(require("shop/cart", c.next, false))
+			f.must(require("shop/pay", c.next, true))
+			f.must(require("shop/cart", c.next, false))
 		})
 	}
 }
 
-func TestAPolicyRemembersCallersThatAWildcardNowAllows(t *testing.T) {
-	w := newWorld(t)
-	w.apply("services: [" + payService + "]")
+func TestMTLSRemembersSubsumedCallers(t *testing.T) {
+	f := newFixture(t)
+	f.apply("services: [" + payService + "]")
 	for _, step := range []struct{ callers, subsumed []string }{
 		{[]string{"bank/a", "shop/a", "shop/b"}, nil},
 		{[]string{"shop/*", "shop/b"}, []string{"shop/a"}},
 		{nil, []string{"shop/*", "shop/b", "shop/a"}},
 		{[]string{"shop/b"}, nil},
 	} {
-		w.must(w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: step.callers, Loosen: true}))
-		if found := w.server.Catalog.Conditions().MTLS["shop/pay"].Subsumed; !slices.Equal(found, step.subsumed) {
+		f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: step.callers, Loosen: true}))
+		if found := f.server.Catalog.Conditions().MTLS["shop/pay"].Subsumed; !slices.Equal(found, step.subsumed) {
 			t.Errorf("callers %v: expected %v to be remembered, found %v", step.callers, step.subsumed, found)
 		}
 	}

@@ -13,39 +13,39 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestAClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T) {
-	w := newWorld(t)
-	w.apply(cart("shop/cart"))
-	_, err := w.server.store().Propose(w.as(), &state.RaiseProtocol{Protocol: catalog.TrafficProtocol})
-	w.must(err)
+func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T) {
+	f := newFixture(t)
+	f.apply(cart("shop/cart"))
+	_, err := f.server.store().Propose(f.localContext(), &state.RaiseProtocol{Protocol: catalog.TrafficProtocol})
+	f.must(err)
 	fromCluster := func(removed bool) {
 		stored := traffic.FromCluster[access.StoredMTLS]{Spec: access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: removed}}
-		_, err := w.server.store().Write(w.as(), catalog.ObjectKey{Kind: catalog.KindClusterMTLS, Name: "west-1/shop/cart"}, stored)
-		w.must(err)
+		_, err := f.server.store().Write(f.localContext(), catalog.ObjectKey{Kind: catalog.KindClusterMTLS, Name: "west-1/shop/cart"}, stored)
+		f.must(err)
 	}
 	listed := func() []*pb.MTLSInfo {
-		r, err := w.server.ListMTLS(w.as(), &pb.ListMTLSRequest{})
-		w.must(err)
+		r, err := f.server.ListMTLS(f.localContext(), &pb.ListMTLSRequest{})
+		f.must(err)
 		return r.GetPolicies()
 	}
 	request := &pb.DeleteMTLSRequest{Service: "shop/cart"}
 	fromCluster(false)
-	w.must(w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}}))
+	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}}))
 	if got := listed(); len(got) != 1 || !slices.Equal(got[0].GetPorts(), []uint32{80, 443}) || len(got[0].GetClusters()) != 1 || got[0].GetMeta() == nil {
 		t.Errorf("got %v, want both sources and their ports", got)
 	}
-	if r, err := w.server.DeleteMTLS(w.as(), request); err != nil || !slices.Equal(r.GetRequiredBy(), []string{"west-1"}) {
+	if r, err := f.server.DeleteMTLS(f.localContext(), request); err != nil || !slices.Equal(r.GetRequiredBy(), []string{"west-1"}) {
 		t.Errorf("got %v and %v, want the cluster that still requires mTLS", r, err)
 	}
-	_, err = w.server.DeleteMTLS(w.as(), request)
-	wants(t, err, codes.FailedPrecondition, "REQUIRED_BY_CLUSTER")
+	_, err = f.server.DeleteMTLS(f.localContext(), request)
+	expectRefusal(t, err, codes.FailedPrecondition, "REQUIRED_BY_CLUSTER")
 
 	fromCluster(true)
 	if got := listed(); len(got) != 1 || !got[0].GetClusters()[0].GetRemoved() {
 		t.Errorf("got %v, want the requirement of the deleted object", got)
 	}
-	_, err = w.server.DeleteMTLS(w.as(), request)
-	if w.must(err); len(listed()) > 0 || len(w.server.Catalog.Conditions().MTLS) > 0 {
+	_, err = f.server.DeleteMTLS(f.localContext(), request)
+	if f.must(err); len(listed()) > 0 || len(f.server.Catalog.Conditions().MTLS) > 0 {
 		t.Errorf("mTLS is still required: %v", listed())
 	}
 }

@@ -17,71 +17,71 @@ func cart(identities string) string {
 	return "services: [{name: shop/cart, identities: [" + identities + "], ports: [{name: old, port: 80}, {name: tls, port: 443}], endpoints: [{address: 10.1.0.1, ports: {tls: 8443}}]}]"
 }
 
-func TestMTLSIsTurnedOnWhenOfferedAndOffOnlyOnPurpose(t *testing.T) {
-	w := newWorld(t)
+func TestMTLSRequireAndDelete(t *testing.T) {
+	f := newFixture(t)
 	require := func(r *pb.RequireMTLSRequest) error {
 		r.Service = "shop/cart"
-		_, err := w.server.RequireMTLS(w.as(), r)
+		_, err := f.server.RequireMTLS(f.localContext(), r)
 		return err
 	}
 	tls, moved, few := []string{"tls"}, map[string]string{"old": "443"}, []string{"shop/*"}
-	w.apply(cart("spiffe://other.example/ns/shop/sa/cart"))
-	wants(t, require(&pb.RequireMTLSRequest{}), codes.FailedPrecondition, "NOT_OFFERED")
-	w.apply(cart("shop/cart"))
+	f.apply(cart("spiffe://other.example/ns/shop/sa/cart"))
+	expectRefusal(t, require(&pb.RequireMTLSRequest{}), codes.FailedPrecondition, "NOT_OFFERED")
+	f.apply(cart("shop/cart"))
 	for _, r := range []*pb.RequireMTLSRequest{
 		{Ports: []string{"8443"}}, {Redirect: moved}, {Ports: tls, Redirect: map[string]string{"tls": "old"}},
 		{Callers: []string{"*"}}, {Callers: []string{"shop/a*"}}, {Callers: []string{""}}, {Callers: []string{"spiffe://other.example/ns/a/sa/b"}},
 	} {
-		wants(t, require(r), codes.InvalidArgument, "INVALID")
+		expectRefusal(t, require(r), codes.InvalidArgument, "INVALID")
 	}
-	w.must(require(&pb.RequireMTLSRequest{Ports: tls, Redirect: moved, Callers: few}))
+	f.must(require(&pb.RequireMTLSRequest{Ports: tls, Redirect: moved, Callers: few}))
 	for _, r := range []*pb.RequireMTLSRequest{{Ports: tls, Redirect: moved}, {Ports: tls, Callers: few}, {Ports: []string{"old"}, Callers: few}} {
-		wants(t, require(r), codes.FailedPrecondition, "LOOSENS")
+		expectRefusal(t, require(r), codes.FailedPrecondition, "LOOSENS")
 	}
-	w.must(require(&pb.RequireMTLSRequest{Ports: tls, Loosen: true}))
+	f.must(require(&pb.RequireMTLSRequest{Ports: tls, Loosen: true}))
 
-	w.apply(cart(""))
-	w.must(require(&pb.RequireMTLSRequest{Ports: tls, Callers: few}))
-	if s := w.server.Catalog.Conditions().MTLS["shop/cart"].Servers; len(s.Identities) != 1 || !slices.Equal(s.Ports, []uint16{8443}) {
+	f.apply(cart(""))
+	f.must(require(&pb.RequireMTLSRequest{Ports: tls, Callers: few}))
+	if s := f.server.Catalog.Conditions().MTLS["shop/cart"].Servers; len(s.Identities) != 1 || !slices.Equal(s.Ports, []uint16{8443}) {
 		t.Errorf("expected the policy to remember its servers, found %v", s)
 	}
-	resolved, err := w.server.Resolve(w.as(), &pb.ResolveRequest{Service: "shop/cart"})
-	w.must(err)
-	if w.problems()["mtls-not-offered"] == nil || !strings.Contains(strings.Join(resolved.GetRemarks(), "\n"), "not sent to cluster west-1") {
-		t.Errorf("expected check and resolve to name the cluster, found %v and %v", w.codes(), resolved.GetRemarks())
+	resolved, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/cart"})
+	f.must(err)
+	if f.problems()["mtls-not-offered"] == nil || !strings.Contains(strings.Join(resolved.GetRemarks(), "\n"), "not sent to cluster west-1") {
+		t.Errorf("expected check and resolve to name the cluster, found %v and %v", f.problemCodes(), resolved.GetRemarks())
 	}
 	for port, positions := range map[string]int{"old": 1, "tls": 0} {
-		if r, err := w.server.Resolve(w.as(), &pb.ResolveRequest{Service: "shop/cart", Port: port}); err != nil || len(r.GetPriorities()) != positions {
+		if r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/cart", Port: port}); err != nil || len(r.GetPriorities()) != positions {
 			t.Errorf("port %s: expected %d places for xDS clients, found %v, %v", port, positions, r, err)
 		}
 	}
-	_, err = w.server.DeleteMTLS(w.as(), &pb.DeleteMTLSRequest{Service: "shop/cart"})
-	w.must(err)
-	if left := w.server.Catalog.Conditions().MTLS; len(left) > 0 {
+	_, err = f.server.DeleteMTLS(f.localContext(), &pb.DeleteMTLSRequest{Service: "shop/cart"})
+	f.must(err)
+	if left := f.server.Catalog.Conditions().MTLS; len(left) > 0 {
 		t.Errorf("expected no policy, found %v", left)
 	}
 }
 
-func TestOnlyAWorkloadWithoutHostNamesGetsAnSVID(t *testing.T) {
-	w := newWorld(t)
+func TestSignSVIDAcceptsOnlyWorkloadsWithoutHostNames(t *testing.T) {
+	f := newFixture(t)
 	key, err := identity.NewKey()
-	w.must(err)
+	f.must(err)
 	sign := func(id identity.ID, ttl time.Duration, names ...string) error {
 		csr, err := identity.NewRequest(key, id, names, nil)
-		w.must(err)
-		_, err = w.server.SignSVID(w.as(), &pb.SignSVIDRequest{Csr: csr, Ttl: durationpb.New(ttl)})
+		f.must(err)
+		_, err = f.server.SignSVID(f.localContext(), &pb.SignSVIDRequest{Csr: csr, Ttl: durationpb.New(ttl)})
 		return err
 	}
-	td := w.server.TrustDomain
+	td := f.server.TrustDomain
 	id := identity.WorkloadID(td, "shop", "cart")
 	for _, err := range []error{
 		sign(identity.OperatorID(td, "eve"), 0), sign(identity.ReplicaID(td, "us-west", "a"), 0), sign(identity.WorkloadID("other.example", "shop", "cart"), 0),
 		sign(id, 0, "xds.clusterset.local"), sign(id, 25*time.Hour),
 	} {
-		wants(t, err, codes.InvalidArgument, "INVALID")
+		expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	}
-	w.must(sign(id, 0))
-	if lines := audited(t, w, "sign-svid"); len(lines) != 1 {
+	f.must(sign(id, 0))
+	if lines := audited(t, f, "sign-svid"); len(lines) != 1 {
 		t.Errorf("expected one line in the audit trail, found %v", lines)
 	}
 }

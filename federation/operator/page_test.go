@@ -23,29 +23,29 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// dialed serves the replica's answers on loopback, with the bounds of a real one.
-func (w *world) dialed() pb.OperatorClient {
-	w.t.Helper()
+// dial serves the operator API on loopback with the real size limits, and returns a client.
+func (f *fixture) dial() pb.OperatorClient {
+	f.t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	w.must(err)
+	f.must(err)
 	s := grpc.NewServer(grpc.MaxSendMsgSize(rpc.MaxMessage))
-	pb.RegisterOperatorServer(s, w.server)
+	pb.RegisterOperatorServer(s, f.server)
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l) }()
 	conn, err := grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(rpc.MaxMessage)))
-	w.must(err)
-	w.t.Cleanup(func() {
-		w.must(conn.Close())
+	f.must(err)
+	f.t.Cleanup(func() {
+		f.must(conn.Close())
 		s.Stop()
-		w.must(<-done)
+		f.must(<-done)
 	})
 	return pb.NewOperatorClient(conn)
 }
 
-// importMany has eu-central export so many services, with names as long as they may be.
-func (w *world) importMany(services, endpoints int) (names []string) {
-	w.t.Helper()
+// importMany makes eu-central export the given number of services, with names of the maximum length.
+func (f *fixture) importMany(services, endpoints int) (names []string) {
+	f.t.Helper()
 	snapshot := catalog.Snapshot{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}}
 	for i := range services {
 		one := set("eu-1", "file", fmt.Sprintf("s%05d-%s", i, strings.Repeat("x", 50)))
@@ -57,22 +57,22 @@ func (w *world) importMany(services, endpoints int) (names []string) {
 		names = append(names, one.Service.String())
 		snapshot.Records = append(snapshot.Records, catalog.Record{Set: &one})
 	}
-	w.must(w.server.Catalog.Reset(snapshot, time.Now()))
+	f.must(f.server.Catalog.Reset(snapshot, time.Now()))
 	return names
 }
 
-func TestAListMayBeLongerThanAMessage(t *testing.T) {
-	w := newWorld(t)
-	names := w.importMany(20_000, 1)
-	agent := w.dialed()
-	// A command that is older than pages asks for all at once.
+func TestPagingOfServicesBeyondMessageSize(t *testing.T) {
+	f := newFixture(t)
+	names := f.importMany(20_000, 1)
+	agent := f.dial()
+	// A client from before paging requests the whole list at once.
 	_, err := agent.Services(t.Context(), &pb.ServicesRequest{})
 	if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "supports paging") {
 		t.Errorf("expected to be told what to do, found %v", err)
 	}
 	var found []string
 	parts := 0
-	w.must(pages.Each(t.Context(), &pb.ServicesRequest{Page: &pb.Page{}}, agent.Services, func(part *pb.ServicesResponse, _ bool) error {
+	f.must(pages.Each(t.Context(), &pb.ServicesRequest{Page: &pb.Page{}}, agent.Services, func(part *pb.ServicesResponse, _ bool) error {
 		parts++
 		if proto.Size(part) > objectapi.MaxPageBytes+64<<10 {
 			t.Errorf("part %d has %d bytes", parts, proto.Size(part))
@@ -87,15 +87,15 @@ func TestAListMayBeLongerThanAMessage(t *testing.T) {
 	}
 }
 
-func TestTheEndpointsOfAServiceMayBeMoreThanAMessageHolds(t *testing.T) {
-	w := newWorld(t)
-	service := w.importMany(1, 50_000)[0]
-	agent := w.dialed()
+func TestPagingOfEndpointsBeyondMessageSize(t *testing.T) {
+	f := newFixture(t)
+	service := f.importMany(1, 50_000)[0]
+	agent := f.dial()
 	if _, err := agent.Endpoints(t.Context(), &pb.EndpointsRequest{Service: service}); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("expected more than one message holds, found %v", err)
 	}
 	ids := map[string]bool{}
-	w.must(pages.Each(t.Context(), &pb.EndpointsRequest{Service: service, Page: &pb.Page{}}, agent.Endpoints, func(part *pb.EndpointsResponse, _ bool) error {
+	f.must(pages.Each(t.Context(), &pb.EndpointsRequest{Service: service, Page: &pb.Page{}}, agent.Endpoints, func(part *pb.EndpointsResponse, _ bool) error {
 		for _, e := range part.GetEndpoints() {
 			ids[e.GetId()] = true
 		}
@@ -106,36 +106,36 @@ func TestTheEndpointsOfAServiceMayBeMoreThanAMessageHolds(t *testing.T) {
 	}
 }
 
-// Every list has the same entries in parts of one as it has at once.
-func TestEveryListComesInParts(t *testing.T) {
-	w := newWorld(t)
-	w.importMany(3, 3)
+// Every list must have the same entries with a page size of one as without paging.
+func TestPagingOfEveryList(t *testing.T) {
+	f := newFixture(t)
+	f.importMany(3, 3)
 	for _, name := range []string{"shop/a", "shop/b", "shop/c"} {
-		_, err := w.server.ApplyPolicy(w.as(), &pb.ApplyPolicyRequest{Name: name, Spec: []byte(`{"regionOrder":["us-west"]}`)})
-		w.must(err)
-		_, err = w.server.CreateToken(w.as(), &pb.CreateTokenRequest{Description: name})
-		w.must(err)
+		_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: name, Spec: []byte(`{"regionOrder":["us-west"]}`)})
+		f.must(err)
+		_, err = f.server.CreateToken(f.localContext(), &pb.CreateTokenRequest{Description: name})
+		f.must(err)
 	}
-	agent := w.dialed()
+	agent := f.dial()
 	one := func() *pb.Page { return &pb.Page{Size: 1} }
-	same(t, 3, &pb.ServicesRequest{}, &pb.ServicesRequest{Page: one()}, agent.Services)
-	same(t, 3, &pb.ListPoliciesRequest{}, &pb.ListPoliciesRequest{Page: one()}, agent.ListPolicies)
-	same(t, 3, &pb.ListTokensRequest{}, &pb.ListTokensRequest{Page: one()}, agent.ListTokens)
-	same(t, 3, &pb.ListAuditRequest{}, &pb.ListAuditRequest{Page: one()}, agent.ListAudit)
-	same(t, 1, &pb.MembersRequest{}, &pb.MembersRequest{Page: one()}, agent.Members)
-	same(t, 0, &pb.ListExportRulesRequest{}, &pb.ListExportRulesRequest{Page: one()}, agent.ListExportRules)
-	same(t, 0, &pb.ListEvacuationsRequest{}, &pb.ListEvacuationsRequest{Page: one()}, agent.ListEvacuations)
-	same(t, 0, &pb.ListDrillsRequest{}, &pb.ListDrillsRequest{Page: one()}, agent.ListDrills)
-	same(t, 0, &pb.ListGatesRequest{}, &pb.ListGatesRequest{Page: one()}, agent.ListGates)
-	same(t, 0, &pb.ListSchedulesRequest{}, &pb.ListSchedulesRequest{Page: one()}, agent.ListSchedules)
-	same(t, 0, &pb.ListOperatorsRequest{}, &pb.ListOperatorsRequest{Page: one()}, agent.ListOperators)
+	comparePages(t, 3, &pb.ServicesRequest{}, &pb.ServicesRequest{Page: one()}, agent.Services)
+	comparePages(t, 3, &pb.ListPoliciesRequest{}, &pb.ListPoliciesRequest{Page: one()}, agent.ListPolicies)
+	comparePages(t, 3, &pb.ListTokensRequest{}, &pb.ListTokensRequest{Page: one()}, agent.ListTokens)
+	comparePages(t, 3, &pb.ListAuditRequest{}, &pb.ListAuditRequest{Page: one()}, agent.ListAudit)
+	comparePages(t, 1, &pb.MembersRequest{}, &pb.MembersRequest{Page: one()}, agent.Members)
+	comparePages(t, 0, &pb.ListExportRulesRequest{}, &pb.ListExportRulesRequest{Page: one()}, agent.ListExportRules)
+	comparePages(t, 0, &pb.ListEvacuationsRequest{}, &pb.ListEvacuationsRequest{Page: one()}, agent.ListEvacuations)
+	comparePages(t, 0, &pb.ListDrillsRequest{}, &pb.ListDrillsRequest{Page: one()}, agent.ListDrills)
+	comparePages(t, 0, &pb.ListGatesRequest{}, &pb.ListGatesRequest{Page: one()}, agent.ListGates)
+	comparePages(t, 0, &pb.ListSchedulesRequest{}, &pb.ListSchedulesRequest{Page: one()}, agent.ListSchedules)
+	comparePages(t, 0, &pb.ListOperatorsRequest{}, &pb.ListOperatorsRequest{Page: one()}, agent.ListOperators)
 	if _, err := agent.Services(t.Context(), &pb.ServicesRequest{Page: &pb.Page{After: "x"}}); status.Code(err) != codes.InvalidArgument {
 		t.Errorf("a place that is none: %v", err)
 	}
 }
 
-// same compares all of a list at once with its parts, of which there are at least so many.
-func same[Q pages.Request, A interface {
+// comparePages compares a whole list with its pages, and requires a minimum number of pages.
+func comparePages[Q pages.Request, A interface {
 	pages.Answer
 	proto.Message
 }](t *testing.T, atLeast int, whole, inParts Q, ask func(context.Context, Q, ...grpc.CallOption) (A, error)) {
@@ -160,7 +160,7 @@ func same[Q pages.Request, A interface {
 	}
 }
 
-func TestAListThatChangesGoesOnWhereItWas(t *testing.T) {
+func TestPagingResumesAfterListChanges(t *testing.T) {
 	all := []string{"a", "b", "c", "d", "e"}
 	name := func(s string) string { return s }
 	entry := func(s string) *pb.ServiceSummary { return &pb.ServiceSummary{Name: s} }

@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestPoliciesOfClustersDoNotMakeTheListLongerThanAMessage(t *testing.T) {
-	w := newWorld(t)
+func TestListPoliciesFitsMessageWithManyClusterPolicies(t *testing.T) {
+	f := newFixture(t)
 	const many = 2000
 	records := []catalog.Record{{Region: &catalog.Region{Name: "us-west", Epoch: 1, Clusters: []string{"west-1"}}}}
 	for i := range many {
@@ -27,14 +27,14 @@ func TestPoliciesOfClustersDoNotMakeTheListLongerThanAMessage(t *testing.T) {
 			p.Policy.RegionOrder = append(p.Policy.RegionOrder, strings.Repeat("r", 50)+fmt.Sprint(n))
 		}
 		spec, err := json.Marshal(p)
-		w.must(err)
+		f.must(err)
 		origin := catalog.PolicyOrigin{Cluster: "west-1", Namespace: "shop", Name: fmt.Sprintf("p%04d", i)}
 		records = append(records, catalog.Record{Object: &catalog.Object{ObjectKey: origin.Key(), Version: catalog.ObjectVersion{Generation: 1, HLC: 1, Region: "us-west"}, Spec: spec}})
 	}
-	w.server.Catalog = catalog.New("us-west", "us-west")
-	w.must(w.server.Catalog.Reset(catalog.Snapshot{Region: "us-west", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
-	list, err := w.server.ListPolicies(w.as(), &pb.ListPoliciesRequest{})
-	w.must(err)
+	f.server.Catalog = catalog.New("us-west", "us-west")
+	f.must(f.server.Catalog.Reset(catalog.Snapshot{Region: "us-west", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
+	list, err := f.server.ListPolicies(f.localContext(), &pb.ListPoliciesRequest{})
+	f.must(err)
 	shown := list.GetClusterPolicies()
 	if n := len(shown) + int(list.GetClusterPoliciesLeftOut()); n != many || list.GetClusterPoliciesLeftOut() == 0 {
 		t.Fatalf("expected what does not fit of %d to be counted, found %d shown and %d left out", many, len(shown), list.GetClusterPoliciesLeftOut())

@@ -53,8 +53,7 @@ func (s *Server) answeringRegion(name string) bool {
 	})
 }
 
-// externalError is like [refused] for an error from another component. It uses the reason REFUSED if the
-// error has no code.
+// externalError converts an error from another component. It uses the reason REFUSED if the error has no code.
 func externalError(err error) error {
 	if err == nil || rpc.Reason(err) != "" || state.CodeOf(err) != "internal" {
 		return apierror.Refused(err)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/peering/pb"
 )
@@ -15,10 +17,10 @@ import (
 // behindGateways returns a server in us-west whose catalog has shop/checkout there and in eu-central. The
 // regions are in different networks, and their endpoints have the same address.
 func behindGateways(t *testing.T) *Server {
-	w := newWorld(t)
+	f := newFixture(t)
 	object := func(region string, key catalog.ObjectKey, spec any) catalog.Record {
 		text, err := json.Marshal(spec)
-		w.must(err)
+		f.must(err)
 		return catalog.Record{Object: &catalog.Object{ObjectKey: key, Spec: text, Version: catalog.ObjectVersion{Generation: 1, Region: region}}}
 	}
 	c := catalog.New("us-west", "elsewhere")
@@ -33,42 +35,57 @@ func behindGateways(t *testing.T) *Server {
 			page := catalog.LanePage{Lanes: []catalog.Lane{{Number: catalog.FirstLanePort, LaneTarget: target, State: catalog.LaneOpen}}}
 			records = append(records, object(region, catalog.LanePageKey(region, 0), page))
 		}
-		w.must(c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
+		f.must(c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
 	}
 	c.SetGatewayHealth(map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayReady, Reaches: map[string]bool{"eu-central": true}}})
-	w.server.Catalog = c
-	return w.server
+	f.server.Catalog = c
+	return f.server
 }
 
 func TestResolveShowsHowOtherNetworksAreReached(t *testing.T) {
 	s := behindGateways(t)
-	expect := func(request *pb.ResolveRequest, localities string, says ...string) {
+	type destination struct {
+		Region, Address, Network, Path string
+		Lanes                          []string
+	}
+	expect := func(request *pb.ResolveRequest, localities []destination, wantTexts ...string) {
 		t.Helper()
 		request.Service = "shop/checkout"
 		r, err := s.Resolve(t.Context(), request)
 		if err != nil {
 			t.Fatal(err)
 		}
-		var found []string
+		var found []destination
 		for _, p := range r.GetPriorities() {
 			for _, l := range p.GetLocalities() {
 				e := l.GetEndpoints()[0]
-				found = append(found, strings.Join(strings.Fields(fmt.Sprintln(l.GetRegion(), e.GetAddress(), l.GetNetwork(), l.GetPath(), e.GetLanes().GetAddresses())), " "))
+				found = append(found, destination{l.GetRegion(), e.GetAddress(), l.GetNetwork(), l.GetPath(), e.GetLanes().GetAddresses()})
 			}
 		}
-		if got := strings.Join(found, ", "); got != localities || fmt.Sprint(r.GetDnsAnswers()) != "[10.1.0.1]" {
-			t.Errorf("%v: got %s and the DNS answers %v, want %s and one address", request, got, r.GetDnsAnswers(), localities)
+		if diff := cmp.Diff(localities, found); diff != "" {
+			t.Errorf("%v: localities (-want +got):\n%s", request, diff)
 		}
-		for _, want := range says {
+		if diff := cmp.Diff([]string{"10.1.0.1"}, r.GetDnsAnswers()); diff != "" {
+			t.Errorf("%v: DNS answers (-want +got):\n%s", request, diff)
+		}
+		for _, want := range wantTexts {
 			if text := strings.Join(r.GetExplanation(), "\n"); !strings.Contains(text, want) {
 				t.Errorf("%v: the explanation lacks %q:\n%s", request, want, text)
 			}
 		}
 	}
-	const local, both = "us-west 10.1.0.1 []", "us-west 10.1.0.1 [], eu-central 10.1.0.1 gcp up [10.1.0.9:10240]"
+	local := []destination{{Region: "us-west", Address: "10.1.0.1"}}
+	both := []destination{
+		local[0],
+		{Region: "eu-central", Address: "10.1.0.1", Network: "gcp", Path: "up", Lanes: []string{"10.1.0.9:10240"}},
+	}
+	fromEurope := []destination{
+		{Region: "eu-central", Address: "10.1.0.1"},
+		{Region: "us-west", Address: "10.1.0.1", Network: "aws", Path: "up"},
+	}
 	expect(&pb.ResolveRequest{}, both, "clients that use only DNS cannot use a gateway", "they get only us-west/a (100 %)", "port 8125/UDP gets no endpoints")
 	expect(&pb.ResolveRequest{Port: "http"}, both)
-	expect(&pb.ResolveRequest{From: "eu-central"}, "eu-central 10.1.0.1 [], us-west 10.1.0.1 aws up []", "assumed to work")
+	expect(&pb.ResolveRequest{From: "eu-central"}, fromEurope, "assumed to work")
 	s.VIPs = func(catalog.ServiceName) []netip.Addr { return nil }
 	expect(&pb.ResolveRequest{}, both, "DNS answers with the clusterset IP")
 	s.Catalog.SetGatewayHealth(map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayReady}})

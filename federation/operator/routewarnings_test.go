@@ -2,6 +2,7 @@ package operator
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,18 +14,18 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func (w *world) remarksOn(service string) string {
-	w.t.Helper()
-	r, err := w.server.Resolve(w.as(), &pb.ResolveRequest{Service: service})
-	w.must(err)
+func (f *fixture) remarksOn(service string) string {
+	f.t.Helper()
+	r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: service})
+	f.must(err)
 	return strings.Join(r.GetRemarks(), "\n")
 }
 
-func (w *world) expectText(found string, wanted ...string) {
-	w.t.Helper()
+func (f *fixture) expectText(found string, wanted ...string) {
+	f.t.Helper()
 	for _, want := range wanted {
 		if !strings.Contains(found, want) {
-			w.t.Errorf("expected %q in %q", want, found)
+			f.t.Errorf("expected %q in %q", want, found)
 		}
 	}
 }
@@ -32,51 +33,51 @@ func (w *world) expectText(found string, wanted ...string) {
 var cartSplit = shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2}]}]")
 
 func TestResolveNamesRoutesAndTheRequestsThatTheyFail(t *testing.T) {
-	w := newWorld(t)
-	w.applyDocuments(cartVersions+shopRoute("cart", "[{matches: [{method: GET}], backendRefs: [{name: cart-v2, port: 81}]}]"), false)
-	w.expectText(w.remarksOn("shop/cart"), "clients follow httproute/shop/cart", "that match no rule fail",
+	f := newFixture(t)
+	f.applyDocuments(cartVersions+shopRoute("cart", "[{matches: [{method: GET}], backendRefs: [{name: cart-v2, port: 81}]}]"), false)
+	f.expectText(f.remarksOn("shop/cart"), "clients follow httproute/shop/cart", "that match no rule fail",
 		"warning: all requests that match rule 1 of httproute/shop/cart fail: backend shop/cart-v2 has no TCP port 81")
-	w.applyDocuments(cartSplit, false)
-	if found := w.remarksOn("shop/cart"); strings.Contains(found, "warning") {
+	f.applyDocuments(cartSplit, false)
+	if found := f.remarksOn("shop/cart"); strings.Contains(found, "warning") {
 		t.Errorf("expected no warning for a working route, found %q", found)
 	}
 }
 
-func TestTheDirectCallersOfABackendMeetThePoliciesOfItsParent(t *testing.T) {
+func TestParentPoliciesApplyToDirectCallersOfBackend(t *testing.T) {
 	const remedy = "federator mtls require shop/cart-v2"
-	w := newWorld(t)
+	f := newFixture(t)
 	direct := func(caller string) string {
-		e, err := w.server.RoutesServer().Explain(w.as(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/cart-v2"}, Caller: caller})
-		w.must(err)
+		e, err := f.server.RoutesServer().Explain(f.localContext(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/cart-v2"}, Caller: caller})
+		f.must(err)
 		return e.GetAccess()[0].GetDecision() + ": " + e.GetAccess()[0].GetReason()
 	}
-	w.applyDocuments(cartVersions+shopObject("MTLSPolicy", "cart", "{callers: [shop/web]}"), false)
-	w.expectText(w.applyDocuments(cartSplit, true), remedy)
-	w.expectText(w.applyDocuments(cartSplit, false), remedy)
-	w.expectText(w.remarksOn("shop/cart-v2"), remedy)
-	w.expectText(direct("shop/web"), "denied: ", remedy)
+	f.applyDocuments(cartVersions+shopObject("MTLSPolicy", "cart", "{callers: [shop/web]}"), false)
+	f.expectText(f.applyDocuments(cartSplit, true), remedy)
+	f.expectText(f.applyDocuments(cartSplit, false), remedy)
+	f.expectText(f.remarksOn("shop/cart-v2"), remedy)
+	f.expectText(direct("shop/web"), "denied: ", remedy)
 
-	w.applyDocuments(shopObject("MTLSPolicy", "cart-v2", "{}"), false)
-	w.expectText(direct("shop/web"), "allowed: ")
-	w.expectText(direct("shop/other"), "denied: ", "is a backend of shop/cart")
-	if found := w.applyDocuments(cartSplit, false); found != "" {
+	f.applyDocuments(shopObject("MTLSPolicy", "cart-v2", "{}"), false)
+	f.expectText(direct("shop/web"), "allowed: ")
+	f.expectText(direct("shop/other"), "denied: ", "is a backend of shop/cart")
+	if found := f.applyDocuments(cartSplit, false); found != "" {
 		t.Errorf("expected no warning once the backend requires mTLS, found %q", found)
 	}
 }
 
-func TestAPolicyOnABackendWarnsThatRoutedRequestsIgnoreIt(t *testing.T) {
+func TestPolicyOnABackendWarnsThatRoutedRequestsIgnoreIt(t *testing.T) {
 	const want = "trafficpolicy/shop/p does not apply to the requests that shop/cart routes to shop/cart-v2"
 	policy := func(targets string) string {
 		return shopObject("TrafficPolicy", "p", "{targetRefs: [{kind: Service, name: cart-v2}"+targets+"], timeouts: {request: 1s}}")
 	}
-	w := newWorld(t)
+	f := newFixture(t)
 	outputs := func(policy string) []string {
-		return []string{w.applyDocuments(policy, true), w.applyDocuments(policy, false), w.applyDocuments(cartSplit, false),
-			w.remarksOn("shop/cart"), w.remarksOn("shop/cart-v2"), w.explain(&routespb.ExplainRequest{})}
+		return []string{f.applyDocuments(policy, true), f.applyDocuments(policy, false), f.applyDocuments(cartSplit, false),
+			f.remarksOn("shop/cart"), f.remarksOn("shop/cart-v2"), f.explain(&routespb.ExplainRequest{}).Warnings}
 	}
-	w.applyDocuments(cartVersions+cartSplit, false)
+	f.applyDocuments(cartVersions+cartSplit, false)
 	for _, found := range outputs(policy("")) {
-		w.expectText(found, want)
+		f.expectText(found, want)
 	}
 	for _, remedy := range []string{", {kind: Service, name: cart}", ", {kind: HTTPRoute, name: cart}"} {
 		if found := fmt.Sprint(outputs(policy(remedy))); strings.Contains(found, want) {
@@ -86,25 +87,25 @@ func TestAPolicyOnABackendWarnsThatRoutedRequestsIgnoreIt(t *testing.T) {
 }
 
 func TestApplyWarnsOfTheLimitsOfDryRunsAndCookies(t *testing.T) {
-	w := newWorld(t)
-	w.applyDocuments(cartVersions+shopObject("TrafficPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], loadBalancer: {consistentHash: {cookie: {name: s, ttl: 1h}}}}"), false)
+	f := newFixture(t)
+	f.applyDocuments(cartVersions+shopObject("TrafficPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], loadBalancer: {consistentHash: {cookie: {name: s, ttl: 1h}}}}"), false)
 	filtered := shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2, filters: [{type: RequestHeaderModifier, requestHeaderModifier: {remove: [a]}}]}]}]")
-	w.expectText(w.applyDocuments(filtered, false), "the request that creates a session's cookie")
-	w.expectText(w.applyDocuments(shopObject("AccessPolicy", "p", "{defaultDeny: true, dryRun: true}"), false), "only to new connections")
+	f.expectText(f.applyDocuments(filtered, false), "the request that creates a session's cookie")
+	f.expectText(f.applyDocuments(shopObject("AccessPolicy", "p", "{defaultDeny: true, dryRun: true}"), false), "only to new connections")
 }
 
-func TestAnExpiredFaultIsShownAsExpired(t *testing.T) {
-	w := newWorld(t)
+func TestExpiredFaultIsShownAsExpired(t *testing.T) {
+	f := newFixture(t)
 	fault := shopObject("TrafficPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], fault: {abort: {httpStatus: 503, percentage: 5}, duration: 1h}}")
-	if found := w.applyDocuments(cartVersions+fault, false); found != "" {
+	if found := f.applyDocuments(cartVersions+fault, false); found != "" {
 		t.Errorf("expected no warning for a running fault, found %q", found)
 	}
-	later := w.server.Now().Add(2 * time.Hour)
-	w.server.Now = func() time.Time { return later }
-	w.expectText(w.applyDocuments(fault, false), "the fault expired at ", "delete the policy and apply it again")
-	list, err := w.objectsService().List(w.as(), &kindspb.ListRequest{Kind: "TrafficPolicy"})
-	w.must(err)
-	w.expectText(list.GetObjects()[0].GetStatus().GetReason(), "Expired")
+	later := f.server.Now().Add(2 * time.Hour)
+	f.server.Now = func() time.Time { return later }
+	f.expectText(f.applyDocuments(fault, false), "the fault expired at ", "delete the policy and apply it again")
+	list, err := f.objectsService().List(f.localContext(), &kindspb.ListRequest{Kind: "TrafficPolicy"})
+	f.must(err)
+	f.expectText(list.GetObjects()[0].GetStatus().GetReason(), "Expired")
 }
 
 func staticService(name, identity, address string) string {
@@ -112,34 +113,37 @@ func staticService(name, identity, address string) string {
 	return shopObject("StaticService", name, spec)
 }
 
-func TestAnExplanationHasThePoliciesOfEveryServiceThatSharesTheServers(t *testing.T) {
-	w := newWorld(t)
-	w.applyDocuments(cartVersions+staticService("alias", "shop/cart", "10.1.0.1")+
+func TestExplainIncludesPoliciesOfSharedServers(t *testing.T) {
+	f := newFixture(t)
+	f.applyDocuments(cartVersions+staticService("alias", "shop/cart", "10.1.0.1")+
 		shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: alias}], deny: [{paths: [/admin]}]}"), false)
-	w.expectText(w.explain(&routespb.ExplainRequest{Path: "/"}), "; allowed;")
-	w.expectText(w.explain(&routespb.ExplainRequest{Path: "/admin"}), "; denied;")
+	for path, want := range map[string]string{"/": routespb.Allowed, "/admin": routespb.Denied} {
+		if got := f.explain(&routespb.ExplainRequest{Path: path}).Access; !slices.Contains(got, want) {
+			t.Errorf("%s: got the decisions %q, want %s", path, got, want)
+		}
+	}
 
-	w.must(w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/alias", Force: true}))
-	e, err := w.server.RoutesServer().Explain(w.as(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/cart"}})
-	w.must(err)
-	w.expectText(e.GetAccess()[0].GetReason(), "the call is in plaintext (the policies of shop/alias also apply to these servers)")
+	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/alias", Force: true}))
+	e, err := f.server.RoutesServer().Explain(f.localContext(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/cart"}})
+	f.must(err)
+	f.expectText(e.GetAccess()[0].GetReason(), "the call is in plaintext (the policies of shop/alias also apply to these servers)")
 }
 
-func TestACallToASidecarMeetsThePoliciesOfItsOtherParents(t *testing.T) {
-	w := newWorld(t)
+func TestExplainIncludesPoliciesOfOtherParents(t *testing.T) {
+	f := newFixture(t)
 	sets := []catalog.EndpointSet{set("west-1", "file", "cart", "10.1.7.1"), set("west-1", "file", "cart-v2", "10.1.7.2")}
 	sets[1].Endpoints[0].Sidecar = "cart"
-	w.do(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
-	w.applyDocuments(cartSplit+shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], defaultDeny: true}"), false)
+	f.do(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
+	f.applyDocuments(cartSplit+shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], defaultDeny: true}"), false)
 	call := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "cart-v2.shop.svc.clusterset.local:80"}
-	r, err := w.server.RoutesServer().ExplainCall(w.as(), call)
-	w.must(err)
-	w.expectText(r.GetAccess()[0].GetDecision(), routespb.Denied)
+	r, err := f.server.RoutesServer().ExplainCall(f.localContext(), call)
+	f.must(err)
+	f.expectText(r.GetAccess()[0].GetDecision(), routespb.Denied)
 }
 
 func TestMTLSIsRefusedIfTheServersOfABackendAreShared(t *testing.T) {
-	w := newWorld(t)
-	w.applyDocuments(cartVersions+cartSplit+staticService("other", "shop/cart-v2", "10.1.0.3"), false)
-	err := w.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"})
-	w.expectText(fmt.Sprint(err), "would also apply to port 80 of shop/other")
+	f := newFixture(t)
+	f.applyDocuments(cartVersions+cartSplit+staticService("other", "shop/cart-v2", "10.1.0.3"), false)
+	err := f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"})
+	f.expectText(fmt.Sprint(err), "would also apply to port 80 of shop/other")
 }

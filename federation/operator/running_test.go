@@ -18,13 +18,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestEveryChangeIsInTheAuditTrailNewestFirst(t *testing.T) {
-	w := newWorld(t)
-	w.apply(document)
-	_, err := w.server.Evacuate(w.as(), &pb.EvacuateRequest{Region: "us-west", Duration: durationpb.New(time.Minute)})
-	w.must(err)
-	r, err := w.server.ListAudit(w.as(), &pb.ListAuditRequest{Actor: "uid:0"})
-	w.must(err)
+func TestListAudit(t *testing.T) {
+	f := newFixture(t)
+	f.apply(document)
+	_, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "us-west", Duration: durationpb.New(time.Minute)})
+	f.must(err)
+	r, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{Actor: "uid:0"})
+	f.must(err)
 	if len(r.GetEntries()) != 2 {
 		t.Fatalf("expected two entries, found %v", r)
 	}
@@ -35,96 +35,95 @@ func TestEveryChangeIsInTheAuditTrailNewestFirst(t *testing.T) {
 	if first.GetAction() != "apply-services" || first.GetSubject() != "cluster west-1" || !strings.Contains(first.GetDetail(), "shop/checkout") {
 		t.Errorf("unexpected entry: %v", first)
 	}
-	one, err := w.server.ListAudit(w.as(), &pb.ListAuditRequest{Limit: 1})
-	w.must(err)
+	one, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{Limit: 1})
+	f.must(err)
 	if len(one.GetEntries()) != 1 || one.GetEntries()[0].GetIndex() != last.GetIndex() {
 		t.Errorf("expected the newest only, found %v", one)
 	}
-	_, err = w.server.ListAudit(w.as(), &pb.ListAuditRequest{Limit: maxAudit + 1})
-	wants(t, err, codes.InvalidArgument, "INVALID")
+	_, err = f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{Limit: maxAudit + 1})
+	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 }
 
-func TestTheLastReplicaLeavesOnlyWhenForced(t *testing.T) {
-	w := newWorld(t)
-	_, err := w.server.Leave(w.as(), &pb.LeaveRequest{})
-	wants(t, err, codes.FailedPrecondition, "NEEDS_FORCE")
-	_, err = w.server.Leave(w.as(), &pb.LeaveRequest{Name: "z"})
-	wants(t, err, codes.NotFound, "NOT_FOUND")
-	_, err = w.server.Leave(w.as(), &pb.LeaveRequest{Force: true, Compromised: true})
-	wants(t, err, codes.FailedPrecondition, "NO_REVOCATION")
-	if w.left != 0 {
+func TestLeaveOfLastReplicaRequiresForce(t *testing.T) {
+	f := newFixture(t)
+	_, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{})
+	expectRefusal(t, err, codes.FailedPrecondition, "NEEDS_FORCE")
+	_, err = f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "z"})
+	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
+	_, err = f.server.Leave(f.localContext(), &pb.LeaveRequest{Force: true, Compromised: true})
+	expectRefusal(t, err, codes.FailedPrecondition, "NO_REVOCATION")
+	if f.left != 0 {
 		t.Error("the replica left though it was refused")
 	}
-	r, err := w.server.Leave(w.as(), &pb.LeaveRequest{Force: true})
-	w.must(err)
-	if w.left != 1 || len(r.GetWarnings()) != 1 || len(r.GetVoters()) != 0 {
-		t.Errorf("expected to have left with a warning, found %d and %v", w.left, r)
+	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Force: true})
+	f.must(err)
+	if f.left != 1 || len(r.GetWarnings()) != 1 || len(r.GetVoters()) != 0 {
+		t.Errorf("expected to have left with a warning, found %d and %v", f.left, r)
 	}
 }
 
-func TestAStandbyLeavesWithoutMoreAdo(t *testing.T) {
-	w := newWorld(t)
-	w.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
-	r, err := w.server.Leave(w.as(), &pb.LeaveRequest{Name: "b"})
-	w.must(err)
-	if w.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(w.server.store().Replicas()) != 1 {
-		t.Errorf("unexpected answer %v, left %d, replicas %v", r, w.left, w.server.store().Replicas())
+func TestLeaveOfStandby(t *testing.T) {
+	f := newFixture(t)
+	f.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
+	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "b"})
+	f.must(err)
+	if f.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(f.server.store().Replicas()) != 1 {
+		t.Errorf("unexpected answer %v, left %d, replicas %v", r, f.left, f.server.store().Replicas())
 	}
 }
 
-func TestARegionIsRemovedWhenItIsSilentOrByForce(t *testing.T) {
-	w := newWorld(t)
+func TestRemoveRegionRequiresUnreachableOrForce(t *testing.T) {
+	f := newFixture(t)
 	for region, reason := range map[string]string{"us-west": "AUTHORITY", "eu-central": "STILL_ANSWERS"} {
-		_, err := w.server.RemoveRegion(w.as(), &pb.RemoveRegionRequest{Region: region})
-		wants(t, err, codes.FailedPrecondition, reason)
+		_, err := f.server.RemoveRegion(f.localContext(), &pb.RemoveRegionRequest{Region: region})
+		expectRefusal(t, err, codes.FailedPrecondition, reason)
 	}
-	_, err := w.server.RemoveRegion(w.as(), &pb.RemoveRegionRequest{Region: "eu-central", Epoch: 9, Force: true})
-	wants(t, err, codes.FailedPrecondition, "OTHER_EPOCH")
-	_, err = w.server.RemoveRegion(w.as(), &pb.RemoveRegionRequest{Region: "mars"})
-	wants(t, err, codes.NotFound, "NOT_FOUND")
-	r, err := w.server.RemoveRegion(w.as(), &pb.RemoveRegionRequest{Region: "eu-central", Force: true})
-	w.must(err)
-	if !r.GetRegion().GetRemoved() || slices.Contains(w.server.Known.Regions(), "eu-central") {
-		t.Errorf("expected it removed, found %v and %v", r, w.server.Known.Regions())
+	_, err := f.server.RemoveRegion(f.localContext(), &pb.RemoveRegionRequest{Region: "eu-central", Epoch: 9, Force: true})
+	expectRefusal(t, err, codes.FailedPrecondition, "OTHER_EPOCH")
+	_, err = f.server.RemoveRegion(f.localContext(), &pb.RemoveRegionRequest{Region: "mars"})
+	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
+	r, err := f.server.RemoveRegion(f.localContext(), &pb.RemoveRegionRequest{Region: "eu-central", Force: true})
+	f.must(err)
+	if !r.GetRegion().GetRemoved() || slices.Contains(f.server.Known.Regions(), "eu-central") {
+		t.Errorf("expected it removed, found %v and %v", r, f.server.Known.Regions())
 	}
 }
 
-func TestTheKeyringShowsFingerprintsOnly(t *testing.T) {
-	w := newWorld(t)
-	r, err := w.server.RotateKeyring(w.as(), &pb.RotateKeyringRequest{Without: []string{"eu-central"}})
-	w.must(err)
+func TestKeyringShowsFingerprintsOnly(t *testing.T) {
+	f := newFixture(t)
+	r, err := f.server.RotateKeyring(f.localContext(), &pb.RotateKeyringRequest{Without: []string{"eu-central"}})
+	f.must(err)
 	sum := sha256.Sum256([]byte{1})
 	if len(r.GetKeys()) != 2 || r.GetKeys()[0].GetFingerprint() != fmt.Sprintf("%x", sum[:4]) || !r.GetKeys()[0].GetPrimary() || r.GetKeys()[1].GetPrimary() {
 		t.Errorf("unexpected keyring: %v", r)
 	}
-	_, err = w.server.RotateKeyring(w.as(), &pb.RotateKeyringRequest{Without: []string{"mars"}})
-	wants(t, err, codes.NotFound, "NOT_FOUND")
+	_, err = f.server.RotateKeyring(f.localContext(), &pb.RotateKeyringRequest{Without: []string{"mars"}})
+	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
-// parts gathers a stream.
-// backupHeadOfTest stands for what the wiring puts before the state.
+// backupHeadOfTest replaces the header that a real replica writes before the state.
 const backupHeadOfTest = "head\n"
 
-type parts struct {
+type backupStream struct {
 	grpc.ServerStreamingServer[pb.BackupResponse]
 	ctx  context.Context
 	list []*pb.BackupResponse
 }
 
-func (p *parts) Context() context.Context { return p.ctx }
-func (p *parts) Send(r *pb.BackupResponse) error {
+func (p *backupStream) Context() context.Context { return p.ctx }
+func (p *backupStream) Send(r *pb.BackupResponse) error {
 	p.list = append(p.list, r)
 	return nil
 }
 
-func TestABackupIsWholeAndCanBeRead(t *testing.T) {
-	w := newWorld(t)
-	w.apply(document)
+func TestBackupIsCompleteAndReadable(t *testing.T) {
+	f := newFixture(t)
+	f.apply(document)
 	for i := range 300 { // more than one part
-		w.do(&state.Audit{Action: "fill", Target: "space", Detail: strings.Repeat(fmt.Sprint(i), 300)})
+		f.do(&state.Audit{Action: "fill", Target: "space", Detail: strings.Repeat(fmt.Sprint(i), 300)})
 	}
-	stream := &parts{ctx: w.as()}
-	w.must(w.server.Backup(nil, stream))
+	stream := &backupStream{ctx: f.localContext()}
+	f.must(f.server.Backup(nil, stream))
 	var archive []byte
 	for i, p := range stream.list {
 		if len(p.GetData()) > backupPart || (p.GetRegion() != nil) != (i == 0) || (p.GetSha256() != nil) != (i == len(stream.list)-1) {
@@ -141,15 +140,15 @@ func TestABackupIsWholeAndCanBeRead(t *testing.T) {
 		t.Errorf("expected the backup to begin with its head, found %.40q", archive)
 	}
 	manifest, read, err := state.ReadBackup(bytes.NewReader(archive))
-	w.must(err)
+	f.must(err)
 	audit := read.Audit(1)
 	if manifest.Region != "us-west" || len(audit) != 1 || !strings.HasPrefix(audit[0].Detail, "backup: ") {
 		t.Errorf("expected the backup to hold its own line of the trail, found %v", audit)
 	}
 }
 
-func TestVersionSaysWhatTheRegionRunsAt(t *testing.T) {
-	v, err := newWorld(t).server.Version(t.Context(), nil)
+func TestVersionReportsProtocols(t *testing.T) {
+	v, err := newFixture(t).server.Version(t.Context(), nil)
 	if err != nil || v.GetProtocol() != state.Protocol || v.GetMaxProtocol() < 1 || v.GetGoVersion() == "" {
 		t.Errorf("unexpected version %v, %v", v, err)
 	}

@@ -6,12 +6,12 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-func TestWhoDecidedTheHealthOfAnEndpoint(t *testing.T) {
+func TestHealthSourceOf(t *testing.T) {
 	e := &catalog.Endpoint{ID: "e", Health: catalog.Healthy}
 	bad := map[string]catalog.Health{"e": catalog.Unhealthy}
 	for _, c := range []struct {
 		name      string
-		w         healthSources
+		local     healthSources
 		source    catalog.Health
 		effective catalog.Health
 		want      string
@@ -24,7 +24,7 @@ func TestWhoDecidedTheHealthOfAnEndpoint(t *testing.T) {
 		{"draining stands", healthSources{table: bad}, catalog.Draining, catalog.Draining, "source"},
 	} {
 		e.Health = c.source
-		if got := c.w.sourceOf(e, c.effective); got != c.want {
+		if got := c.local.sourceOf(e, c.effective); got != c.want {
 			t.Errorf("%s: expected %s, found %s", c.name, c.want, got)
 		}
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-func TestFilteredUDPIsNamedOnceWithItsWay(t *testing.T) {
-	w := newWorld(t)
-	e0 := &w.gossip.members[0]
+func TestCheckReportsBlockedUDPOnceWithDirection(t *testing.T) {
+	f := newFixture(t)
+	e0 := &f.gossip.members[0]
 	e0.LostHere = true
 	found := func() []string {
-		answer, err := w.server.Check(t.Context(), &pb.CheckRequest{})
-		w.must(err)
+		answer, err := f.server.Check(t.Context(), &pb.CheckRequest{})
+		f.must(err)
 		var list []string
 		for _, p := range answer.GetProblems() {
 			if p.GetCode() == "udp-blocked" || p.GetCode() == "address-unreached" {
@@ -32,8 +32,8 @@ func TestFilteredUDPIsNamedOnceWithItsWay(t *testing.T) {
 	if got := found(); len(got) != 2 || !slices.ContainsFunc(got, func(s string) bool { return strings.HasPrefix(s, there) }) {
 		t.Errorf("expected %q as well, found %q", there, got)
 	}
-	status, err := w.server.Status(t.Context(), &pb.StatusRequest{})
-	w.must(err)
+	status, err := f.server.Status(t.Context(), &pb.StatusRequest{})
+	f.must(err)
 	if got := status.GetAddressProblems(); len(got) != 2 {
 		t.Errorf("expected both ways in status, found %q", got)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// Version tells what this replica is.
+// Version returns this replica's build and protocol versions.
 func (s *Server) Version(context.Context, *pb.VersionRequest) (*pb.VersionResponse, error) {
 	common, inUse := state.Protocol, state.MinProtocol
 	s.Raft.Read(func(st *state.State) { common, inUse = st.CommonProtocol(), st.About().Protocol })

@@ -136,7 +136,7 @@ func TestAdvanceDrillOnlyMovesForward(t *testing.T) {
 	version := f.s.Version()
 	f.accept(&AdvanceDrill{ID: "d", State: catalog.DrillRunning, Begun: f.now.Add(time.Hour)})
 	if f.s.Version() != version || !f.drill("d").Begun.Equal(f.now) {
-		t.Fatal("what was said before changed something")
+		t.Fatal("a repeated update changed the ballot")
 	}
 	f.accept(&AdvanceDrill{ID: "d", State: catalog.DrillEnded, Outcome: catalog.OutcomeStopped, Detail: "by op", Ended: f.now})
 	f.accept(&AdvanceDrill{ID: "d", State: catalog.DrillRunning, Begun: f.now})

@@ -312,7 +312,7 @@ func TestDiskErrorsClearAfterRetention(t *testing.T) {
 		{"a small one does, which says nothing of the large", time.Second, 10, true},
 		{"shortly before the time is up", 28 * time.Second, 0, true},
 		{"a large one fails once more", 0, 1000, true},
-		{"and the time runs anew", 29 * time.Second, 10, true},
+		{"and the time runs again", 29 * time.Second, 10, true},
 		{"nothing failed for long", time.Second, 0, false},
 		{"the large one fails again", 0, 1000, true},
 		{"and nothing is tried for an hour", time.Hour, 0, true},
@@ -324,7 +324,7 @@ func TestDiskErrorsClearAfterRetention(t *testing.T) {
 			write(s.size)
 		}
 		if got := tr.list(); (len(got) == 1 && errors.Is(got[0], errNoRoom)) != s.shows || len(got) > 1 {
-			t.Errorf("%s: expected the trouble to show: %v, found %v", s.name, s.shows, got)
+			t.Errorf("%s: expected a disk error: %v, found %v", s.name, s.shows, got)
 		}
 	}
 }
@@ -357,7 +357,7 @@ func TestWatchedStableRetriesOnFullDisk(t *testing.T) {
 	}
 	now = now.Add(diskErrorRetention)
 	if len(tr.list()) != 0 {
-		t.Error("a trouble that is over still shows")
+		t.Error("a disk error is still reported after it has cleared")
 	}
 	closed := make(chan struct{})
 	close(closed)

@@ -356,7 +356,7 @@ func TestJudgeOverThirtyDaysOfPacketLoss(t *testing.T) {
 			s.outages = everyTwoHours(rng, end)
 			want := len(s.outages)
 			res := s.run(end)
-			t.Logf("seed %d: %v, %d echoes, %d real losses, slowest seen after %v, slowest back after %v",
+			t.Logf("seed %d: %v, %d heartbeats, %d real losses, slowest seen after %v, slowest back after %v",
 				seed, end, s.heartbeats, want, res.slowest, res.slowestBack)
 			if res.falseVerdicts != 0 || res.isolations != 0 {
 				t.Errorf("%d false verdicts, %d false isolations, want none", res.falseVerdicts, res.isolations)

@@ -547,7 +547,7 @@ func serviceCases() []problemCase {
 		want:     []finding{{Severity: "warning", Code: "pods-unsigned", Subject: "pods of cluster us-west-0"}},
 		wantText: "not permitted",
 	}, {
-		name:     "nobody looks after health",
+		name:     "a cluster has no health owner",
 		setup:    func(v *View) { v.Clusters[0].HealthOwner, v.Clusters[0].endpoints = "", 4 },
 		want:     []finding{{Severity: "warning", Code: "unowned-health", Subject: "cluster asia-east-0 of asia-east"}},
 		wantText: "join one",

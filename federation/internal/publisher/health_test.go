@@ -62,7 +62,7 @@ func TestResyncIsRateLimitedButNotLost(t *testing.T) {
 	}
 	most := 1 + int(time.Since(began)/resyncEvery)
 	if h.changes != maxPending || h.resyncs == 0 || h.resyncs > most {
-		t.Errorf("expected %d flips and from 1 to %d resyncs, found %d and %d", maxPending, most, h.changes, h.resyncs)
+		t.Errorf("expected %d health changes and from 1 to %d resyncs, found %d and %d", maxPending, most, h.changes, h.resyncs)
 	}
 	p.gossiped.resynced = time.Time{} // as if the rate limit had passed
 	p.emit(healthChange("e0", catalog.Healthy))
@@ -82,7 +82,7 @@ func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
 	p.retarget(everything())
 	healthOnly := catalog.Changes{Services: []catalog.ServiceName{serviceA}, Conditions: true}
 	if !p.affectedServices(healthOnly).empty() {
-		t.Error("a flip of an own endpoint concerns the publisher")
+		t.Error("a health change of an own endpoint concerns the publisher")
 	}
 	foreign := catalog.ServiceName{Namespace: "n", Name: "foreign"}
 	if !p.affectedServices(catalog.Changes{Services: []catalog.ServiceName{foreign}}).empty() {

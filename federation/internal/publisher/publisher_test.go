@@ -115,7 +115,7 @@ func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 	}
 	t.Logf("lost seen at fold: %d; never folded: %d of 4000", lost, missing)
 	if missing > 0 {
-		t.Errorf("%d flips were confirmed without being folded", missing)
+		t.Errorf("%d health changes were confirmed without being folded", missing)
 	}
 }
 

@@ -166,7 +166,7 @@ func TestReconcileComparesOnlyChangedService(t *testing.T) {
 	sets := updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets
 	p.take(p.Feeds[0], source.Update{Sets: sets})
 	if !p.backlog.all {
-		t.Error("the first word of a source is not compared as a whole")
+		t.Error("the first update of a source is not compared as a whole")
 	}
 	p.reconcile(t.Context())
 	for name, c := range map[string]struct {

@@ -211,7 +211,7 @@ func TestNewEndpointKeepsHealthOfOthers(t *testing.T) {
 	expectHealth(t, p, "a", catalog.Unhealthy, catalog.Unhealthy)
 	written := l.puts[1].Upserts[0].Endpoints
 	if written[0].Health != catalog.Healthy || written[1].Health != catalog.Unhealthy {
-		t.Errorf("written with %s and %s: the first was flipped, which the write must not undo or repeat", written[0].Health, written[1].Health)
+		t.Errorf("written with %s and %s: the health of the first has changed, which the write must not undo or repeat", written[0].Health, written[1].Health)
 	}
 }
 
@@ -326,7 +326,7 @@ func TestSourcesAreIndependent(t *testing.T) {
 	p.take(p.Feeds[1], source.Update{Sets: updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)).Sets, Prefixes: prefix("10.2.0.0/16")})
 	p.reconcile(t.Context())
 	if len(l.prefixes) != 2 || !strings.Contains(l.fault, "owned by source \"file\"") {
-		t.Errorf("networks %v, fault %q: expected both networks, and a word on who owns a", l.prefixes, l.fault)
+		t.Errorf("networks %v, fault %q: expected both networks, and a fault that names the owner of a", l.prefixes, l.fault)
 	}
 	since := time.Unix(77, 0)
 	p.take(p.Feeds[1], source.Update{Err: errors.New("API server away"), StaleSince: since})

@@ -84,7 +84,7 @@ func TestRefreshIgnoresOlderGeneration(t *testing.T) {
 	}{{old, false}, {now, true}, {sealedRing(t, 3, 3, me), false}} {
 		blob, err := v.SealFor(s.Secret, []string{me})
 		if err != nil || (blob != nil) != s.open {
-			t.Errorf("generation %d: expected to seal it anew: %v, found %v, %v", s.Generation, s.open, blob != nil, err)
+			t.Errorf("generation %d: expected to seal it again: %v, found %v, %v", s.Generation, s.open, blob != nil, err)
 		}
 	}
 }

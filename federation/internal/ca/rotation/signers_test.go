@@ -31,7 +31,7 @@ func TestSignersExcludeOnlyTaintedCAs(t *testing.T) {
 	p.Taint(Order{Level: Intermediate, Region: "east"}, now)
 	counts("tainted afterwards", second, false, true)
 	do(Adopt, recreated)
-	counts("founded anew", recreated, true, true)
+	counts("founded again", recreated, true, true)
 	do(Forget, Key{})
 	counts("and removed again", recreated, true, true)
 	counts("and removed again", first, false, true)

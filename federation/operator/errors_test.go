@@ -29,7 +29,7 @@ func TestRefusalsCrossTheWireWithTheirCode(t *testing.T) {
 		{errors.New("odd"), codes.Internal, "INTERNAL"},
 		{rpc.Error(codes.NotFound, "MINE", "x"), codes.NotFound, "MINE"},
 	} {
-		wants(t, apierror.Refused(c.err), c.code, c.reason)
+		expectRefusal(t, apierror.Refused(c.err), c.code, c.reason)
 	}
 	if apierror.Refused(nil) != nil {
 		t.Error("expected nil of nil")

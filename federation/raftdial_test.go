@@ -6,7 +6,7 @@ import (
 	"github.com/federator/federator/peering/port"
 )
 
-func TestRaftIsSpokenOnlyWithTheReplicaThatIsMeant(t *testing.T) {
+func TestRaftDialVerifiesReplicaName(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", "")
 	there := west.admit(t, "us-west", "b", "").info.Replica.PeerAddress
