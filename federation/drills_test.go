@@ -162,7 +162,7 @@ func TestDrillAcrossThreeRegions(t *testing.T) {
 		}
 		p.awaitEverywhere(t, patience, "second", "it is stopped", ended(catalog.OutcomeStopped))
 	})
-	t.Run("it is extended", func(t *testing.T) { retryIfTooSlow(t, "longer", 4*time.Second, p.extend) })
+	t.Run("a drill is extended", func(t *testing.T) { retryIfTooSlow(t, "longer", 4*time.Second, p.extend) })
 	t.Run("a real failure ends it everywhere", func(t *testing.T) { p.abortOnFailure(t) })
 	t.Run("without a majority it is refused, and says why", func(t *testing.T) { p.refuse(t) })
 }
@@ -347,7 +347,7 @@ func TestIsolationDrillCutsOffAndEnds(t *testing.T) {
 		d.Kind = catalog.DrillIsolate
 		p.west.startDrill(t, d)
 		why = p.checkIsolated(t, id)
-		await.True(t, longTimeout, "the isolation is over", func() bool { return p.eu.catalog.Conditions().CutOff == "" })
+		await.True(t, longTimeout, "the isolation to end", func() bool { return p.eu.catalog.Conditions().CutOff == "" })
 		p.awaitSettled(t, id)
 		p.awaitReconnected(t)
 		if v := p.asia.view(id); why != "" || v.Outcome != catalog.OutcomeSucceeded {
@@ -379,7 +379,7 @@ func (p *threeRegions) checkIsolated(t *testing.T, id string) (why string) {
 		what string
 		is   func() bool
 	}{
-		{"it is cut off", func() bool { return conditions(p.eu).CutOff == id }},
+		{"the region to be cut off", func() bool { return conditions(p.eu).CutOff == id }},
 		{"it notices that it is alone, and serves what it has first", func() bool { return conditions(p.eu).Isolated }},
 		{"the others notice that it is silent", func() bool {
 			return conditions(p.west).Reach["eu-central"] != catalog.Reachable && conditions(p.asia).Reach["eu-central"] != catalog.Reachable

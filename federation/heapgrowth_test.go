@@ -23,17 +23,17 @@ func TestMemoryIsReleasedOnceAfterABurst(t *testing.T) {
 		kibibytes uint64
 		want      bool
 	}{
-		{"a small start", time.Second, 20 << 10, false},
-		{"rest after it", time.Second, 100, false},
-		{"a burst", time.Second, 100 << 10, false},
-		{"its tail", time.Second, 2 << 10, false},
-		{"rest after it", time.Second, 100, true},
-		{"more rest", time.Hour, 100, false},
-		{"a second burst", time.Second, 100 << 10, false},
-		{"rest after it", time.Second, 100, true},
-		{"a third burst at once", time.Second, 100 << 10, false},
-		{"rest within the pause", time.Second, 100, false},
-		{"rest after the pause", releasePause, 100, true},
+		{what: "a small start", after: time.Second, kibibytes: 20 << 10, want: false},
+		{what: "rest after it", after: time.Second, kibibytes: 100, want: false},
+		{what: "a burst", after: time.Second, kibibytes: 100 << 10, want: false},
+		{what: "its tail", after: time.Second, kibibytes: 2 << 10, want: false},
+		{what: "rest after it", after: time.Second, kibibytes: 100, want: true},
+		{what: "more rest", after: time.Hour, kibibytes: 100, want: false},
+		{what: "a second burst", after: time.Second, kibibytes: 100 << 10, want: false},
+		{what: "rest after it", after: time.Second, kibibytes: 100, want: true},
+		{what: "a third burst at once", after: time.Second, kibibytes: 100 << 10, want: false},
+		{what: "rest within the pause", after: time.Second, kibibytes: 100, want: false},
+		{what: "rest after the pause", after: releasePause, kibibytes: 100, want: true},
 	} {
 		now = now.Add(step.after)
 		allocated += step.kibibytes << 10

@@ -81,12 +81,29 @@ func TestLocateChoosesDefaultAddresses(t *testing.T) {
 		return m, nil
 	}
 	for name, tt := range map[string]struct{ peer, gossip, wantPeer, wantGossip, why string }{
-		"none given":          {"", "", "10.0.0.5:7443", "10.0.0.5:7946", "eth0"},
-		"the peer address":    {"192.0.2.7:443", "", "192.0.2.7:443", "192.0.2.7:7946", "as given"},
-		"the gossip address":  {"", "192.0.2.7:99", "192.0.2.7:7443", "192.0.2.7:99", "as given"},
-		"this machine itself": {"127.0.0.1:443", "", "127.0.0.1:443", "127.0.0.1:7946", "on other machines cannot reach a loopback address"},
-		"a name":              {"a.invalid:443", "", "a.invalid:443", "a.invalid:7946", "cannot look up"},
-		"both, in two places": {"192.0.2.7:443", "192.0.2.8:99", "192.0.2.7:443", "192.0.2.8:99", "as given"},
+		"none given":       {peer: "", wantPeer: "10.0.0.5:7443", wantGossip: "10.0.0.5:7946", why: "eth0"},
+		"the peer address": {peer: "192.0.2.7:443", wantPeer: "192.0.2.7:443", wantGossip: "192.0.2.7:7946", why: "as given"},
+		"the gossip address": {
+			peer:       "",
+			gossip:     "192.0.2.7:99",
+			wantPeer:   "192.0.2.7:7443",
+			wantGossip: "192.0.2.7:99",
+			why:        "as given",
+		},
+		"this machine itself": {
+			peer:       "127.0.0.1:443",
+			wantPeer:   "127.0.0.1:443",
+			wantGossip: "127.0.0.1:7946",
+			why:        "on other machines cannot reach a loopback address",
+		},
+		"a name": {peer: "a.invalid:443", wantPeer: "a.invalid:443", wantGossip: "a.invalid:7946", why: "cannot look up"},
+		"both, in two places": {
+			peer:       "192.0.2.7:443",
+			gossip:     "192.0.2.8:99",
+			wantPeer:   "192.0.2.7:443",
+			wantGossip: "192.0.2.8:99",
+			why:        "as given",
+		},
 	} {
 		p := Place{PeerAddress: tt.peer, GossipAddress: tt.gossip}
 		p.locate(look)

@@ -18,16 +18,16 @@ func TestKubernetesSectionIsValidated(t *testing.T) {
 	for name, c := range map[string]struct {
 		yaml, wrong string
 	}{
-		"in a pod":               {"{enabled: true}", ""},
-		"elsewhere":              {"{enabled: true, kubeconfig: /k, context: eu-central}", ""},
-		"off":                    {"{}", ""},
-		"another namespace":      {"{enabled: true, namespace: mesh}", ""},
-		"a namespace of no name": {"{enabled: true, namespace: Mesh}", "kubernetes.namespace"},
-		"a life too short":       {"{enabled: true, svidLifetime: 1m}", "kubernetes.svidLifetime: expected 5m0s to 24h0m0s"},
-		"a life too long":        {"{svidLifetime: 25h}", "kubernetes.svidLifetime: expected 5m0s to 24h0m0s"},
-		"a path and not enabled": {"{kubeconfig: /k}", "kubernetes.enabled: expected true"},
-		"a context of no file":   {"{enabled: true, context: eu-central}", "kubernetes.context: expected kubernetes.kubeconfig"},
-		"an unknown key":         {"{enable: true}", "unknown field"},
+		"in a pod":                       {"{enabled: true}", ""},
+		"elsewhere":                      {"{enabled: true, kubeconfig: /k, context: eu-central}", ""},
+		"off":                            {"{}", ""},
+		"another namespace":              {"{enabled: true, namespace: mesh}", ""},
+		"an invalid namespace":           {"{enabled: true, namespace: Mesh}", "kubernetes.namespace"},
+		"a lifetime too short":           {"{enabled: true, svidLifetime: 1m}", "kubernetes.svidLifetime: expected 5m0s to 24h0m0s"},
+		"a lifetime too long":            {"{svidLifetime: 25h}", "kubernetes.svidLifetime: expected 5m0s to 24h0m0s"},
+		"a path and not enabled":         {"{kubeconfig: /k}", "kubernetes.enabled: expected true"},
+		"a context without a kubeconfig": {"{enabled: true, context: eu-central}", "kubernetes.context: expected kubernetes.kubeconfig"},
+		"an unknown key":                 {"{enable: true}", "unknown field"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "agent.yaml")
@@ -128,7 +128,7 @@ func TestImportsDoNotWaitForALeader(t *testing.T) {
 		_ = one.stop()
 	}
 	a = startWith(t, p, cfg)
-	await.True(t, patience, "the catalog is there, and of which federation it is", func() bool {
+	await.True(t, patience, "the catalog and the federation's identity to be loaded", func() bool {
 		return a.ready.Loaded() && a.kube.Foundation() != ""
 	})
 	if _, led := a.region.Leader(); led || a.kube.Foundation() != id || id == "" {

@@ -106,7 +106,7 @@ func TestMovedReplicaIsFoundAtNewAddress(t *testing.T) {
 	// The replica restarts at .33, where it is not reachable yet.
 	c.config.Listen.Peer, c.config.Listen.Gossip = elsewhere("127.0.0.34", peer), elsewhere("127.0.0.34", gossip)
 	c.start(machineWith("127.0.0.33/32", "127.0.0.34/32"))
-	await.True(t, patience, "c says that it is looked for elsewhere", func() bool {
+	await.True(t, patience, "c to report that its recorded address is outdated", func() bool {
 		ready, waits := c.readiness()
 		return !ready && strings.Contains(waits, "to reach it at 127.0.0.33:") && strings.Contains(waits, "looks for it at 127.0.0.3,")
 	})
@@ -161,7 +161,7 @@ func TestClonedReplicaDoesNotReplaceOriginal(t *testing.T) {
 	b = wander(p.DataDir, "127.0.0.5")
 	await.True(t, patience, "b is back", func() bool { ready, _ := b.readiness(); return ready })
 	clone := wander(copied, "127.0.0.35")
-	await.True(t, patience, "the copy says what it is", func() bool {
+	await.True(t, patience, "the clone to report the duplicate", func() bool {
 		ready, waits := clone.readiness()
 		return !ready && strings.Contains(waits, "another machine runs the same replica at 127.0.0.5")
 	})
@@ -213,7 +213,7 @@ func TestNamedReplicaRebindsAfterMove(t *testing.T) {
 	}()
 	await.True(t, patience, "it runs", func() bool { return starts() == 1 })
 	before := looks.Load()
-	await.True(t, patience, "it has looked where it is", func() bool { return looks.Load() >= before+6 })
+	await.True(t, patience, "the replica to record its address", func() bool { return looks.Load() >= before+6 })
 	moved.Store(true)
 	await.True(t, patience, "it starts again", func() bool { return starts() == 2 })
 }

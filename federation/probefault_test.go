@@ -10,9 +10,9 @@ import (
 
 func TestHealthCheckIsInconclusiveIfTheAddressIsLostDuringIt(t *testing.T) {
 	for _, c := range []struct{ lostBefore, lostAfter, inconclusive bool }{
-		{false, false, false},
-		{false, true, true},
-		{true, true, false}, // it went out over another interface
+		{lostBefore: false, inconclusive: false},
+		{lostBefore: false, lostAfter: true, inconclusive: true},
+		{lostBefore: true, lostAfter: true, inconclusive: false}, // it went out over another interface
 	} {
 		lost := c.lostBefore
 		timesOut := func(context.Context, probe.Target) error {

@@ -81,7 +81,7 @@ func TestRestoredAuthorityPublishesNewerTrustList(t *testing.T) {
 		list, _ = identity.ReadList(signed)
 		return list
 	}
-	await.True(t, patience, "its list is not older than what the others hold, who would refuse what it signs next", func() bool {
+	await.True(t, patience, "a trust list at least as new as that of the other regions", func() bool {
 		return published().Sequence >= before.Sequence
 	})
 	again.join(t, place(t, "mars", "a"))

@@ -339,7 +339,7 @@ func TestRemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
 	t.Parallel()
 	west := initialise(t, "us-west", "a", writeServices(t, "127.0.0.11"))
 	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
-	await.True(t, patience, "both know both", func() bool {
+	await.True(t, patience, "both regions to know each other", func() bool {
 		return len(backends(west, "shop/checkout")) == 2 && len(backends(eu, "shop/checkout")) == 2
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

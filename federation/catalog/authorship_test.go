@@ -83,30 +83,30 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 		trust, tainted string
 		want           Verdict
 	}{
-		"at first hand":                      {holder: "east", o: policy, otherObjects: eastSigns},
-		"passed on with its signature":       {holder: "south", o: policy, otherObjects: signed},
-		"without":                            {holder: "south", o: policy, otherObjects: eastSigns, want: Unsigned},
-		"signed by another region":           {holder: "south", o: policy, otherObjects: append(signatures("east", "south", 2, policy), eastSigns...), want: Unsigned},
-		"with another spec":                  {holder: "south", o: changed(func(o *Object) { o.Spec = []byte(`{"ramp":"1s"}`) }), otherObjects: signed, want: Unsigned},
-		"with another actor":                 {holder: "south", o: changed(func(o *Object) { o.Actor = "eve" }), otherObjects: signed, want: Unsigned},
-		"with a later version":               {holder: "south", o: changed(func(o *Object) { o.Version.Generation++ }), otherObjects: signed, want: Unsigned},
-		"as a deletion":                      {holder: "south", o: changed(func(o *Object) { o.Deleted = true }), otherObjects: signed, want: Unsigned},
-		"with acknowledgements":              {holder: "south", o: changed(func(o *Object) { o.Acks = []string{"south"} }), otherObjects: signed},
-		"of a region that does not sign":     {holder: "south", o: policy},
-		"and from one that is not trusted":   {holder: "south", o: policy, trust: `{"regions":["east"]}`, want: Unsigned},
-		"of a region that never was":         {holder: "south", o: objectBy("mars", KindPolicy, "default", 2, `{}`), want: Unsigned},
-		"the last write of a removed region": {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1)},
-		"what a removed region signed":       {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1, ofGone), trust: `{}`},
-		"not after its taint":                {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1, ofGone), tainted: "gone", want: Unsigned},
+		"from its writer":                                {holder: "east", o: policy, otherObjects: eastSigns},
+		"forwarded with its signature":                   {holder: "south", o: policy, otherObjects: signed},
+		"without":                                        {holder: "south", o: policy, otherObjects: eastSigns, want: Unsigned},
+		"signed by another region":                       {holder: "south", o: policy, otherObjects: append(signatures("east", "south", 2, policy), eastSigns...), want: Unsigned},
+		"with another spec":                              {holder: "south", o: changed(func(o *Object) { o.Spec = []byte(`{"ramp":"1s"}`) }), otherObjects: signed, want: Unsigned},
+		"with another actor":                             {holder: "south", o: changed(func(o *Object) { o.Actor = "eve" }), otherObjects: signed, want: Unsigned},
+		"with a later version":                           {holder: "south", o: changed(func(o *Object) { o.Version.Generation++ }), otherObjects: signed, want: Unsigned},
+		"as a deletion":                                  {holder: "south", o: changed(func(o *Object) { o.Deleted = true }), otherObjects: signed, want: Unsigned},
+		"with acknowledgements":                          {holder: "south", o: changed(func(o *Object) { o.Acks = []string{"south"} }), otherObjects: signed},
+		"of a region that does not sign":                 {holder: "south", o: policy},
+		"unsigned, and forwarded by an untrusted region": {holder: "south", o: policy, trust: `{"regions":["east"]}`, want: Unsigned},
+		"from an unknown region":                         {holder: "south", o: objectBy("mars", KindPolicy, "default", 2, `{}`), want: Unsigned},
+		"the last write of a removed region":             {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1)},
+		"what a removed region signed":                   {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1, ofGone), trust: `{}`},
+		"signed by a removed region that is tainted":     {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1, ofGone), tainted: "gone", want: Unsigned},
 		"adopted":                            {holder: "west", o: policy, otherObjects: eastSigns},
 		"adopted before a taint":             {holder: "west", o: policy, otherObjects: signed, tainted: "east", want: Unsigned},
-		"at first hand after a taint":        {holder: "east", o: policy, otherObjects: signed, tainted: "east"},
+		"from its writer after a taint":      {holder: "east", o: policy, otherObjects: signed, tainted: "east"},
 		"an operator of a trusted region":    {holder: "south", o: admin, otherObjects: signed, trust: `{"regions":["east"]}`},
-		"of another":                         {holder: "east", o: admin, trust: `{"regions":["south"]}`, want: Untrusted},
-		"a foreign bundle of another":        {holder: "east", o: objectBy("east", "bundle", "x@east", 1, `{}`), trust: `{}`, want: Untrusted},
-		"a policy of another":                {holder: "east", o: policy, trust: `{}`},
+		"an operator of an untrusted region": {holder: "east", o: admin, trust: `{"regions":["south"]}`, want: Untrusted},
+		"a bundle of an untrusted region":    {holder: "east", o: objectBy("east", "bundle", "x@east", 1, `{}`), trust: `{}`, want: Untrusted},
+		"a policy of an untrusted region":    {holder: "east", o: policy, trust: `{}`},
 		"a list that cannot be read":         {holder: "east", o: admin, trust: `[]`, want: Untrusted},
-		"whom another region trusts":         {holder: "east", o: objectBy("east", KindRegionTrust, "west", 9, `{"all":true}`), want: Unsigned},
+		"another region's trust settings":    {holder: "east", o: objectBy("east", KindRegionTrust, "west", 9, `{"all":true}`), want: Unsigned},
 	} {
 		view := threeRegions(signers(c.tainted))
 		view.publishCopy(c.holder, c.o) // the copy arrives before the objects that decide about it
@@ -130,11 +130,11 @@ func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
 	if view.Object(admin.ObjectKey) != admin || len(view.UnsignedCopies()) > 0 {
 		t.Fatal("expected it in force while east lists it")
 	}
-	otherObjects := objectBy("east", KindOperator, "bob", 1, `{}`)
-	for otherObjects.part() != admin.part() {
-		otherObjects.Name += "b"
+	other := objectBy("east", KindOperator, "bob", 1, `{}`)
+	for other.part() != admin.part() {
+		other.Name += "b"
 	}
-	view.publishCopy("east", signatures("east", "east", 2, otherObjects)...) // east has deleted the object and dropped its tombstone
+	view.publishCopy("east", signatures("east", "east", 2, other)...) // east has deleted the object and dropped its tombstone
 	if got := view.UnsignedCopies(); view.Object(admin.ObjectKey) != nil || !slices.Equal(got, []Copy{{"south", admin}}) {
 		t.Errorf("expected the old copy to be named and not in force, found %v", got)
 	}

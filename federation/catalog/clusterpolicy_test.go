@@ -94,7 +94,7 @@ func TestJudgePolicies(t *testing.T) {
 				{Origin: "w1/shop/old", Standing: StandsBehindOperator},
 			},
 		},
-		"a refused one does not hold the next up": {
+		"a refused policy does not block the next": {
 			claims: []PolicyClaim{old, young},
 			law: func(l *PolicyLaw) {
 				l.Refuses = func(region, cluster string, s ServiceName) []string {
@@ -109,7 +109,7 @@ func TestJudgePolicies(t *testing.T) {
 				{Origin: "w1/shop/old", Standing: StandsRefused, Rules: []string{"shop"}},
 			},
 		},
-		"a region does not speak for another's cluster": {
+		"a policy for another region's cluster": {
 			claims: []PolicyClaim{newClaim("east", "w1/shop/old", "checkout", 1), young},
 			want: []status{
 				{Origin: "e1/shop/young", Standing: StandsInForce},

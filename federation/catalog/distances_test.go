@@ -29,16 +29,16 @@ func TestDistancesFromClientRegion(t *testing.T) {
 		from, by string
 		want     roundTrips
 	}{
-		"published":                      {[]Record{distancesRecord("west", map[string]int{"asia": 90, "east": 60})}, "west", "west", roundTrips{"asia": 90 * ms, "east": 60 * ms}},
-		"not published, so the way back": {[]Record{distancesRecord("west", map[string]int{"asia": 90}), distancesRecord("east", map[string]int{"asia": 70})}, "asia", "asia", roundTrips{"west": 90 * ms, "east": 70 * ms}},
-		"both ways, and the own counts":  {[]Record{distancesRecord("west", map[string]int{"asia": 90}), distancesRecord("asia", map[string]int{"west": 95, "east": 70})}, "west", "west", roundTrips{"asia": 90 * ms}},
-		"one that is new to the region":  {[]Record{distancesRecord("west", map[string]int{"asia": 90}), distancesRecord("new", map[string]int{"west": 30})}, "west", "west", roundTrips{"asia": 90 * ms, "new": 30 * ms}},
-		"nothing: as measured here":      {nil, "west", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
-		"the own region, not published":  {nil, "east", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
-		"the own region, in part":        {[]Record{distancesRecord("east", map[string]int{"asia": 55})}, "east", "east", roundTrips{"asia": 55 * ms, "west": 60 * ms}},
-		"written by another region":      {[]Record{forged}, "west", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
-		"unreadable":                     {[]Record{unreadable}, "west", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
-		"out of bounds, and to itself":   {[]Record{distancesRecord("west", map[string]int{"asia": -1, "far": 61_000, "west": 5, "east": 60})}, "west", "west", roundTrips{"east": 60 * ms}},
+		"published":                              {[]Record{distancesRecord("west", map[string]int{"asia": 90, "east": 60})}, "west", "west", roundTrips{"asia": 90 * ms, "east": 60 * ms}},
+		"unpublished uses the reverse direction": {[]Record{distancesRecord("west", map[string]int{"asia": 90}), distancesRecord("east", map[string]int{"asia": 70})}, "asia", "asia", roundTrips{"west": 90 * ms, "east": 70 * ms}},
+		"the region's own measurement wins":      {[]Record{distancesRecord("west", map[string]int{"asia": 90}), distancesRecord("asia", map[string]int{"west": 95, "east": 70})}, "west", "west", roundTrips{"asia": 90 * ms}},
+		"one that is new to the region":          {[]Record{distancesRecord("west", map[string]int{"asia": 90}), distancesRecord("new", map[string]int{"west": 30})}, "west", "west", roundTrips{"asia": 90 * ms, "new": 30 * ms}},
+		"no data uses the local measurements":    {nil, "west", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
+		"the own region, not published":          {nil, "east", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
+		"the own region, in part":                {[]Record{distancesRecord("east", map[string]int{"asia": 55})}, "east", "east", roundTrips{"asia": 55 * ms, "west": 60 * ms}},
+		"written by another region":              {[]Record{forged}, "west", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
+		"unreadable":                             {[]Record{unreadable}, "west", "east", roundTrips{"asia": 50 * ms, "west": 60 * ms}},
+		"out of bounds, and to itself":           {[]Record{distancesRecord("west", map[string]int{"asia": -1, "far": 61_000, "west": 5, "east": 60})}, "west", "west", roundTrips{"east": 60 * ms}},
 	} {
 		c := New("east", "east")
 		c.SetReachability(Reachability{RTT: roundTrips{"asia": 50 * ms, "west": 60 * ms}}, time.Unix(1, 0))

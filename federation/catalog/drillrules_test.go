@@ -8,7 +8,7 @@ import (
 func TestValidateDrill(t *testing.T) {
 	second := Duration(time.Second)
 	for name, change := range map[string]func(*Drill){
-		"":                       func(*Drill) {},
+		"valid":                  func(*Drill) {},
 		"no id":                  func(d *Drill) { d.ID = "" },
 		"id with a slash":        func(d *Drill) { d.ID = "a/b" },
 		"no region":              func(d *Drill) { d.Region = "" },
@@ -30,7 +30,7 @@ func TestValidateDrill(t *testing.T) {
 	} {
 		d := oneMinuteDrill()
 		change(&d)
-		if err := ValidateDrill(d); (err == nil) != (name == "") {
+		if err := ValidateDrill(d); (err == nil) != (name == "valid") {
 			t.Errorf("%q: %v", name, err)
 		}
 	}
@@ -42,18 +42,18 @@ func TestValidateAlarm(t *testing.T) {
 		a  Alarm
 		ok bool
 	}{
-		"url":                  {Alarm{Name: "a", URL: "http://x/healthz"}, true},
-		"query with a minimum": {Alarm{Name: "a", Prometheus: "https://p:9090", Query: "up", Min: &one}, true},
-		"query with both":      {Alarm{Name: "a", Prometheus: "https://p", Query: "up", Min: &one, Max: &two}, true},
-		"no name":              {Alarm{URL: "http://x"}, false},
-		"neither":              {Alarm{Name: "a"}, false},
-		"both":                 {Alarm{Name: "a", URL: "http://x", Prometheus: "http://p", Query: "up", Min: &one}, false},
-		"no bound":             {Alarm{Name: "a", Prometheus: "http://p", Query: "up"}, false},
-		"turned bounds":        {Alarm{Name: "a", Prometheus: "http://p", Query: "up", Min: &two, Max: &one}, false},
-		"no server":            {Alarm{Name: "a", Query: "up", Min: &one}, false},
-		"url with a bound":     {Alarm{Name: "a", URL: "http://x", Max: &one}, false},
-		"another scheme":       {Alarm{Name: "a", URL: "file:///etc/passwd"}, false},
-		"with credentials":     {Alarm{Name: "a", URL: "http://me:secret@x/"}, false},
+		"url":                   {Alarm{Name: "a", URL: "http://x/healthz"}, true},
+		"query with a minimum":  {Alarm{Name: "a", Prometheus: "https://p:9090", Query: "up", Min: &one}, true},
+		"query with both":       {Alarm{Name: "a", Prometheus: "https://p", Query: "up", Min: &one, Max: &two}, true},
+		"no name":               {Alarm{URL: "http://x"}, false},
+		"neither":               {Alarm{Name: "a"}, false},
+		"both":                  {Alarm{Name: "a", URL: "http://x", Prometheus: "http://p", Query: "up", Min: &one}, false},
+		"no bound":              {Alarm{Name: "a", Prometheus: "http://p", Query: "up"}, false},
+		"minimum above maximum": {Alarm{Name: "a", Prometheus: "http://p", Query: "up", Min: &two, Max: &one}, false},
+		"no server":             {Alarm{Name: "a", Query: "up", Min: &one}, false},
+		"url with a bound":      {Alarm{Name: "a", URL: "http://x", Max: &one}, false},
+		"another scheme":        {Alarm{Name: "a", URL: "file:///etc/passwd"}, false},
+		"with credentials":      {Alarm{Name: "a", URL: "http://me:secret@x/"}, false},
 	} {
 		if err := ValidateAlarm(tt.a); (err == nil) != tt.ok {
 			t.Errorf("%s: %v", name, err)
@@ -68,7 +68,7 @@ func TestValidateSchedule(t *testing.T) {
 			Blocked: []Window{{From: "22:00", To: "06:00"}, {From: "2026-12-20T00:00:00Z", To: "2027-01-02T00:00:00Z"}}}
 	}
 	for name, change := range map[string]func(*Schedule){
-		"":                     func(*Schedule) {},
+		"valid":                func(*Schedule) {},
 		"no region":            func(s *Schedule) { s.Region = "" },
 		"never":                func(s *Schedule) { s.At = nil },
 		"no time":              func(s *Schedule) { s.At = []string{"2:30"} },
@@ -76,12 +76,12 @@ func TestValidateSchedule(t *testing.T) {
 		"mixed window":         func(s *Schedule) { s.Blocked[0].To = "2027-01-02T00:00:00Z" },
 		"window that is over":  func(s *Schedule) { s.Blocked[1].To = "2025-01-02T00:00:00Z" },
 		"dates on weekdays":    func(s *Schedule) { s.Blocked[1].Days = []string{"mon"} },
-		"what is not a drill":  func(s *Schedule) { s.Shape = Shape{} },
+		"an invalid drill":     func(s *Schedule) { s.Shape = Shape{} },
 		"alarm without a name": func(s *Schedule) { s.Alarms = []Alarm{{URL: "http://x"}} },
 	} {
 		s := good()
 		change(&s)
-		if err := ValidateSchedule("nightly", s); (err == nil) != (name == "") {
+		if err := ValidateSchedule("nightly", s); (err == nil) != (name == "valid") {
 			t.Errorf("%q: %v", name, err)
 		}
 	}

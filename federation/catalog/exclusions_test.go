@@ -69,13 +69,17 @@ func TestClusterEvacuationIsLimitedToItsNamespace(t *testing.T) {
 		others  []Record
 		applies bool
 	}{
-		{"its own service", func(*ScopedEvacuation) {}, nil, true},
-		{"another namespace", func(e *ScopedEvacuation) { e.Scope.Service.Namespace = "bank" }, nil, false},
-		{"all services", func(e *ScopedEvacuation) { e.Scope.Service = ServiceName{} }, nil, false},
-		{"forced", func(e *ScopedEvacuation) { e.Forced = true }, nil, false},
-		{"too long", func(e *ScopedEvacuation) { e.Shape.Hold = Duration(25 * time.Hour) }, nil, false},
-		{"an export rule refuses the cluster", func(*ScopedEvacuation) {},
-			[]Record{jsonRecord(string(KindExportRule), "shop", map[string][]string{"services": {"shop/*"}, "clusters": {"w2"}})}, false},
+		{name: "its own service", change: func(*ScopedEvacuation) {}, applies: true},
+		{name: "another namespace", change: func(e *ScopedEvacuation) { e.Scope.Service.Namespace = "bank" }, applies: false},
+		{name: "all services", change: func(e *ScopedEvacuation) { e.Scope.Service = ServiceName{} }, applies: false},
+		{name: "forced", change: func(e *ScopedEvacuation) { e.Forced = true }, applies: false},
+		{name: "too long", change: func(e *ScopedEvacuation) { e.Shape.Hold = Duration(25 * time.Hour) }, applies: false},
+		{
+			name:    "an export rule refuses the cluster",
+			change:  func(*ScopedEvacuation) {},
+			others:  []Record{jsonRecord(string(KindExportRule), "shop", map[string][]string{"services": {"shop/*"}, "clusters": {"w2"}})},
+			applies: false,
+		},
 	} {
 		e := ScopedEvacuation{Scope: Scope{Region: "west", Service: checkout}, Target: 1_000_000, Started: t0, Shape: Shape{Hold: Duration(time.Hour)}}
 		tt.change(&e)
@@ -102,12 +106,19 @@ func TestHoldLastsAsThePolicySays(t *testing.T) {
 		others             []Record
 		heldNow, heldLater bool
 	}{
-		{"no failback", nil, t0, nil, false, false},
-		{"a delay", delayed, t0, nil, true, false},
-		{"a delay before the recovery", delayed, time.Time{}, nil, true, true},
-		{"manual", manual, t0, nil, true, true},
-		{"released", manual, t0, release(failed), false, false},
-		{"an earlier failure was released", manual, t0, release(failed.Add(-time.Second)), true, true},
+		{name: "no failback", recovered: t0, heldLater: false},
+		{name: "a delay", failback: delayed, recovered: t0, heldNow: true, heldLater: false},
+		{name: "a delay before the recovery", failback: delayed, recovered: time.Time{}, heldNow: true, heldLater: true},
+		{name: "manual", failback: manual, recovered: t0, heldNow: true, heldLater: true},
+		{name: "released", failback: manual, recovered: t0, others: release(failed), heldLater: false},
+		{
+			name:      "an earlier failure was released",
+			failback:  manual,
+			recovered: t0,
+			others:    release(failed.Add(-time.Second)),
+			heldNow:   true,
+			heldLater: true,
+		},
 	} {
 		c := New("west", "west")
 		record := FailureRecord{Failures: []Failure{{Locality: Locality{Region: "west"}, Failed: failed, Recovered: tt.recovered}}}

@@ -50,17 +50,17 @@ func TestExportRuleClusterSelectors(t *testing.T) {
 		selector, region, cluster string
 		allows                    bool
 	}{
-		{"w1", "west", "w1", true},
-		{"w1", "west", "w12", false},
-		{"w*", "west", "w12", true},
-		{"*-1", "west", "west-1", true},
-		{"*", "west", "any.cluster", true},
-		{"*.corp", "west", "west-1.corp", true},
-		{"west-1.corp", "west", "west-1", false},
-		{"region:west", "west", "w1", true},
-		{"region:west", "east", "west", false},
-		{"region:west", "western", "w1", false},
-		{"west", "west", "w1", false},
+		{selector: "w1", region: "west", cluster: "w1", allows: true},
+		{selector: "w1", region: "west", cluster: "w12", allows: false},
+		{selector: "w*", region: "west", cluster: "w12", allows: true},
+		{selector: "*-1", region: "west", cluster: "west-1", allows: true},
+		{selector: "*", region: "west", cluster: "any.cluster", allows: true},
+		{selector: "*.corp", region: "west", cluster: "west-1.corp", allows: true},
+		{selector: "west-1.corp", region: "west", cluster: "west-1", allows: false},
+		{selector: "region:west", region: "west", cluster: "w1", allows: true},
+		{selector: "region:west", region: "east", cluster: "west", allows: false},
+		{selector: "region:west", region: "western", cluster: "w1", allows: false},
+		{selector: "west", region: "west", cluster: "w1", allows: false},
 	} {
 		rules := NewExportRules(map[string]ExportRule{"r": {Services: []string{"*/*"}, Clusters: []string{tt.selector}}})
 		if got := !verdictOf(t, rules, tt.region, tt.cluster, "a/b").Refused(); got != tt.allows {
@@ -79,11 +79,11 @@ func TestExportRulesVerdict(t *testing.T) {
 		region, cluster, service string
 		naming, allowing         string
 	}{
-		{"west", "w1", "payments/api", "a-deny payments", "payments"},
-		{"west", "w2", "payments/api", "a-deny payments", ""},
-		{"east", "e1", "payments/tool", "a-deny payments tools", "tools"},
-		{"west", "w1", "payments/tool", "a-deny payments tools", "payments"},
-		{"west", "w1", "shop/checkout", "a-deny", ""},
+		{region: "west", cluster: "w1", service: "payments/api", naming: "a-deny payments", allowing: "payments"},
+		{region: "west", cluster: "w2", service: "payments/api", naming: "a-deny payments", allowing: ""},
+		{region: "east", cluster: "e1", service: "payments/tool", naming: "a-deny payments tools", allowing: "tools"},
+		{region: "west", cluster: "w1", service: "payments/tool", naming: "a-deny payments tools", allowing: "payments"},
+		{region: "west", cluster: "w1", service: "shop/checkout", naming: "a-deny", allowing: ""},
 	} {
 		v := verdictOf(t, rules, tt.region, tt.cluster, tt.service)
 		if got := strings.Join(v.Naming, " "); got != tt.naming {

@@ -40,7 +40,7 @@ func TestPropertiesAreBounded(t *testing.T) {
 		wantErr string // a part of the error, or "" if the properties are valid
 	}{
 		"none":                   {nil, ""},
-		"all there may be":       {&Properties{Labels: pairsOfSize(32, 64), Annotations: pairsOfSize(32, 192), NodeLocal: true}, ""},
+		"at the limits":          {&Properties{Labels: pairsOfSize(32, 64), Annotations: pairsOfSize(32, 192), NodeLocal: true}, ""},
 		"a reserved key":         {label("kubernetes.io/x", "v"), ""}, // valid, but never imported
 		"labels":                 {&Properties{Labels: pairsOfSize(33, 5)}, "33 labels and 0 annotations, expected at most 32"},
 		"annotations":            {&Properties{Annotations: pairsOfSize(33, 5)}, "33 annotations"},
@@ -61,8 +61,8 @@ func TestPropertiesAreBounded(t *testing.T) {
 		"an annotation's lines":  {note("team", "{\n\t\"é\": \"<b>\"\n}"), ""},
 		"a long annotation":      {note("team", strings.Repeat("v", 2049)), "2049 bytes, expected at most 2048"},
 		"an escape sequence":     {note("team", "\x1b[2J"), "control characters"},
-		"a text that is not one": {note("team", "\xff"), "control characters"},
-		"a text from the right":  {note("team", "a\u202eb"), "control characters"},
+		"invalid UTF-8":          {note("team", "\xff"), "control characters"},
+		"right-to-left override": {note("team", "a\u202eb"), "control characters"},
 	} {
 		err := c.p.Validate()
 		if c.wantErr == "" && err != nil || c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {

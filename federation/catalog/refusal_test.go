@@ -202,12 +202,12 @@ func TestRefusalsDoNotDependOnTheOrderOfArrival(t *testing.T) {
 			var want []string
 			for _, cluster := range clusters {
 				key := RecordKey("set/" + cluster + "/shop/" + name)
-				indexedAndScanned, may := c.records.regions[regions[cluster]].records[key] != nil, referenceAllows(rules, regions[cluster], cluster, name)
-				if indexedAndScanned && may {
+				exported, may := c.records.regions[regions[cluster]].records[key] != nil, referenceAllows(rules, regions[cluster], cluster, name)
+				if exported && may {
 					want = append(want, cluster)
 				}
-				if _, refused := c.Refused(cluster)[ServiceName{"shop", name}]; refused != (indexedAndScanned && !may) {
-					t.Fatalf("%s of %s with %v: expected refused %v, found %v", name, cluster, rules, indexedAndScanned && !may, refused)
+				if _, refused := c.Refused(cluster)[ServiceName{"shop", name}]; refused != (exported && !may) {
+					t.Fatalf("%s of %s with %v: expected refused %v, found %v", name, cluster, rules, exported && !may, refused)
 				}
 			}
 			var got []string

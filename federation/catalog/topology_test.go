@@ -50,14 +50,47 @@ func TestPathFollowsFromTheGatewaysAndTheirProbes(t *testing.T) {
 		state         PathState
 		gateways      string
 	}{
-		"both connect":            {local, remote, map[string]GatewayHealth{"a": connected, "b": connected}, PathUp, "10.0.0.1 10.0.0.2"},
-		"one is cut off":          {local, remote, map[string]GatewayHealth{"a": cut, "b": connected}, PathUp, "10.0.0.2"},
-		"one is draining":         {local, remote, map[string]GatewayHealth{"a": connected, "b": draining}, PathUp, "10.0.0.1"},
-		"none connects":           {local, remote, map[string]GatewayHealth{"a": cut}, PathDown, "10.0.0.1"},
-		"none is ready":           {local, remote, nil, PathNoLocalGateway, "10.0.0.1 10.0.0.2"},
-		"none is registered":      {nil, remote, nil, PathNoLocalGateway, ""},
-		"the balancer is pending": {local, []Record{gatewayOf("east", "a", "10.0.0.1")}, nil, PathNoRemoteGateway, ""},
-		"another region wrote it": {append(local[:2:2], objectOf("west", GatewayKey("east", "x"), Gateway{Address: netip.MustParseAddr("10.0.0.3"), Advertise: []string{"x:1"}})), nil, nil, PathNoRemoteGateway, ""},
+		"both connect": {
+			local:    local,
+			remote:   remote,
+			health:   map[string]GatewayHealth{"a": connected, "b": connected},
+			state:    PathUp,
+			gateways: "10.0.0.1 10.0.0.2",
+		},
+		"one is cut off": {
+			local:    local,
+			remote:   remote,
+			health:   map[string]GatewayHealth{"a": cut, "b": connected},
+			state:    PathUp,
+			gateways: "10.0.0.2",
+		},
+		"one is draining": {
+			local:    local,
+			remote:   remote,
+			health:   map[string]GatewayHealth{"a": connected, "b": draining},
+			state:    PathUp,
+			gateways: "10.0.0.1",
+		},
+		"none connects": {
+			local:    local,
+			remote:   remote,
+			health:   map[string]GatewayHealth{"a": cut},
+			state:    PathDown,
+			gateways: "10.0.0.1",
+		},
+		"none is ready":      {local: local, remote: remote, state: PathNoLocalGateway, gateways: "10.0.0.1 10.0.0.2"},
+		"none is registered": {local: nil, remote: remote, state: PathNoLocalGateway, gateways: ""},
+		"the balancer is pending": {
+			local:    local,
+			remote:   []Record{gatewayOf("east", "a", "10.0.0.1")},
+			state:    PathNoRemoteGateway,
+			gateways: "",
+		},
+		"another region wrote it": {
+			local:    append(local[:2:2], objectOf("west", GatewayKey("east", "x"), Gateway{Address: netip.MustParseAddr("10.0.0.3"), Advertise: []string{"x:1"}})),
+			state:    PathNoRemoteGateway,
+			gateways: "",
+		},
 	} {
 		c := New("west", "west")
 		publishIn(t, c, "west", "", tt.local...)

@@ -140,10 +140,42 @@ func TestReportHTMLInBrowser(t *testing.T) {
 		scheme, ground string
 		width          int64
 	}{
-		{"passed", passedDrill(), Passed, []string{"answers-asia-east", "answers-eu-central", "answers-us-west"}, "light", "rgb(246, 246, 243)", 1280},
-		{"passed", passedDrill(), Passed, []string{"answers-asia-east", "answers-eu-central", "answers-us-west"}, "dark", "rgb(17, 19, 23)", 1280},
-		{"failed", failedDrill(), Failed, []string{"answers-asia-east", "answers-us-west"}, "light", "rgb(246, 246, 243)", 1280},
-		{"failed", failedDrill(), Failed, []string{"answers-asia-east", "answers-us-west"}, "dark", "rgb(17, 19, 23)", 420},
+		{
+			name:    "passed",
+			story:   passedDrill(),
+			verdict: Passed,
+			charts:  []string{"answers-asia-east", "answers-eu-central", "answers-us-west"},
+			scheme:  "light",
+			ground:  "rgb(246, 246, 243)",
+			width:   1280,
+		},
+		{
+			name:    "passed",
+			story:   passedDrill(),
+			verdict: Passed,
+			charts:  []string{"answers-asia-east", "answers-eu-central", "answers-us-west"},
+			scheme:  "dark",
+			ground:  "rgb(17, 19, 23)",
+			width:   1280,
+		},
+		{
+			name:    "failed",
+			story:   failedDrill(),
+			verdict: Failed,
+			charts:  []string{"answers-asia-east", "answers-us-west"},
+			scheme:  "light",
+			ground:  "rgb(246, 246, 243)",
+			width:   1280,
+		},
+		{
+			name:    "failed",
+			story:   failedDrill(),
+			verdict: Failed,
+			charts:  []string{"answers-asia-east", "answers-us-west"},
+			scheme:  "dark",
+			ground:  "rgb(17, 19, 23)",
+			width:   420,
+		},
 	} {
 		t.Run(fmt.Sprint(tt.name, " ", tt.scheme, " ", tt.width), func(t *testing.T) {
 			tab, cancel := chromedp.NewContext(ctx)

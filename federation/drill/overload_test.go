@@ -29,15 +29,27 @@ func TestPlanBlocksAnOverload(t *testing.T) {
 		west, east uint32
 		want       []string
 	}{
-		{"the rest has room", evacuation("us-west"), 300, 100, nil},
-		{"the rest is too small", evacuation("us-west"), 400, 200, []string{
-			"blocks service shop/checkout: eu-central would get 600 requests a second, and can serve 400 (150 %)",
-		}},
-		{"a zone overflows into another region", evacuation("us-west/a"), 600, 200, nil},
-		{"an isolated region cannot overflow", isolation, 1000, 0, []string{
-			"blocks service shop/checkout: us-west would get 1000 requests a second, and can serve 800 (125 %)",
-		}},
-		{"a reported demand aborts no running drill", running, 400, 200, nil},
+		{name: "the rest has room", drill: evacuation("us-west"), west: 300, east: 100, want: nil},
+		{
+			name:  "the rest is too small",
+			drill: evacuation("us-west"),
+			west:  400,
+			east:  200,
+			want: []string{
+				"blocks service shop/checkout: eu-central would get 600 requests a second, and can serve 400 (150 %)",
+			},
+		},
+		{name: "a zone overflows into another region", drill: evacuation("us-west/a"), west: 600, east: 200, want: nil},
+		{
+			name:  "an isolated region cannot overflow",
+			drill: isolation,
+			west:  1000,
+			east:  0,
+			want: []string{
+				"blocks service shop/checkout: us-west would get 1000 requests a second, and can serve 800 (125 %)",
+			},
+		},
+		{name: "a reported demand aborts no running drill", drill: running, west: 400, east: 200, want: nil},
 	} {
 		s := serviceIn("checkout", "eu-central/a", "us-west/a", "us-west/b/us-west-2")
 		s.Demand = []catalog.Demand{{Client: catalog.Locality{Region: "us-west", Zone: "a"}, RequestsPerSecond: c.west}}

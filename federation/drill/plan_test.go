@@ -137,14 +137,14 @@ func TestMakePlan(t *testing.T) {
 		wantFindings []Finding
 	}{
 		{
-			name:         "a region of which another has all",
+			name:         "another region has all services",
 			world:        newWorld(both("a"), both("b")),
 			drill:        evacuation("us-west"),
 			wantGroups:   []groupSummary{movedToEurope("shop/a", "shop/b")},
 			wantFindings: []Finding{europeTriples},
 		},
 		{
-			name:       "a service that is only there",
+			name:       "services only in the scope",
 			world:      newWorld(serviceIn("a", "us-west"), serviceIn("c", "us-west")),
 			drill:      evacuation("us-west"),
 			wantGroups: []groupSummary{keptInWest("shop/a", "shop/c")},
@@ -154,7 +154,7 @@ func TestMakePlan(t *testing.T) {
 			}},
 		},
 		{
-			name:       "a service that is only there, beside others",
+			name:       "one of two services only in the scope",
 			world:      newWorld(both("a"), serviceIn("c", "us-west")),
 			drill:      evacuation("us-west"),
 			wantGroups: []groupSummary{movedToEurope("shop/a"), keptInWest("shop/c")},
@@ -164,7 +164,7 @@ func TestMakePlan(t *testing.T) {
 			}, europeTriples},
 		},
 		{
-			name:       "a service whose rest is dead",
+			name:       "all endpoints outside the scope are unhealthy",
 			world:      newWorld(serviceIn("a", "us-west", "eu-central!4")),
 			drill:      evacuation("us-west"),
 			wantGroups: []groupSummary{keptInWest("shop/a")},

@@ -156,7 +156,7 @@ func TestReportVerdict(t *testing.T) {
 		want Verdict
 		why  string
 	}{
-		{"as it should be", func(*Story) {}, Passed, "no lookup failed, and no answer pointed to us-west later than 5s after the ramp, in 3 regions"},
+		{"a successful drill", func(*Story) {}, Passed, "no lookup failed, and no answer pointed to us-west later than 5s after the ramp, in 3 regions"},
 		{"answers within the objective", func(s *Story) { s.Samples[0].Buckets[34].Scope = 9 }, Passed, ""},
 		{"an answer in the second of the deadline", func(s *Story) {
 			s.Samples[0].Start = s.Samples[0].Start.Add(-time.Millisecond)
@@ -167,8 +167,8 @@ func TestReportVerdict(t *testing.T) {
 		{"an answer after it, without an objective", func(s *Story) { s.Drill.Objective, s.Samples[0].Buckets[36].Scope = 0, 1 }, Passed, "no lookup failed, in 3 regions"},
 		{"a failed lookup", func(s *Story) { s.Samples[1].Buckets[25].Failed = 2 }, Failed, "eu-central: 2 lookups failed"},
 		{"a failed lookup before", func(s *Story) { s.Samples[1].Buckets[3].Failed = 2 }, Passed, ""},
-		{"a region that tells nothing", func(s *Story) { s.Samples = s.Samples[:2] }, Unproven, "us-west: the region has not reported its answers"},
-		{"nobody asked in a region", func(s *Story) { clear(s.Samples[1].Buckets) }, Unproven, "eu-central: there were no lookups during the drill"},
+		{"a region without samples", func(s *Story) { s.Samples = s.Samples[:2] }, Unproven, "us-west: the region has not reported its answers"},
+		{"a region without lookups", func(s *Story) { clear(s.Samples[1].Buckets) }, Unproven, "eu-central: there were no lookups during the drill"},
 		{"an abort", func(s *Story) { s.Drill.Outcome, s.Drill.Detail = catalog.OutcomeAborted, "alarm errors: 7" }, Failed, "it was aborted: alarm errors: 7"},
 		{"a stop before the objective", func(s *Story) {
 			s.Drill.Outcome, s.Drill.Ended = catalog.OutcomeStopped, s.Drill.Begun.Add(12*time.Second)

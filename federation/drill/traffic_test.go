@@ -32,16 +32,17 @@ func TestPlanWeightsLoadsByMeasuredTraffic(t *testing.T) {
 		assumes string
 	}{
 		{
-			"a busy region overloads a quiet one",
-			Traffic{shopService("cart"): {"us-west": 300, "eu-central": 100}, shopService("checkout"): {"us-west": 500, "asia-east": 100}},
-			[]Load{{"us-west", true, 800_000, 0}, {"asia-east", false, 100_000, 100_000}, {"eu-central", false, 100_000, 900_000}},
-			true, "1000.0 requests per second that xDS clients report for 2 services",
+			name:    "a busy region overloads a quiet one",
+			traffic: Traffic{shopService("cart"): {"us-west": 300, "eu-central": 100}, shopService("checkout"): {"us-west": 500, "asia-east": 100}},
+			want:    []Load{inScope("us-west", 800_000, 0), outOfScope("asia-east", 100_000, 100_000), outOfScope("eu-central", 100_000, 900_000)},
+			warns:   true,
+			assumes: "1000.0 requests per second that xDS clients report for 2 services",
 		},
 		{
-			"a service without reports counts like the average",
-			Traffic{shopService("cart"): {"eu-central": 300}, shopService("unaffected"): {"us-west": 9000}},
-			[]Load{{"us-west", true, 166_667, 0}, {"asia-east", false, 166_667, 166_667}, {"eu-central", false, 666_667, 833_333}},
-			false, "each other service gets their average",
+			name:    "a service without reports counts like the average",
+			traffic: Traffic{shopService("cart"): {"eu-central": 300}, shopService("unaffected"): {"us-west": 9000}},
+			want:    []Load{inScope("us-west", 166_667, 0), outOfScope("asia-east", 166_667, 166_667), outOfScope("eu-central", 666_667, 833_333)},
+			assumes: "each other service gets their average",
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -140,7 +141,7 @@ func TestPlanWeightsLoadsByDeclaredDemand(t *testing.T) {
 	capacity := &catalog.Capacity{RequestsPerEndpoint: 1000, UnreportedDemand: map[string]uint32{"us-west": 600, "eu-central": 200}}
 	w := newWorld(serviceIn("cart", "asia-east", "eu-central", "us-west")).
 		policy("shop/cart", catalog.Policy{RegionOrder: []string{"eu-central"}, Capacity: capacity})
-	want := []Load{{"us-west", true, 750_000, 0}, {"eu-central", false, 250_000, 1_000_000}}
+	want := []Load{inScope("us-west", 750_000, 0), outOfScope("eu-central", 250_000, 1_000_000)}
 	if got := MakePlan(w, evacuation("us-west")).Load; !slices.Equal(got, want) {
 		t.Errorf("the loads are %v, want %v", got, want)
 	}

@@ -19,7 +19,7 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	w := newWorld(t, "us eu asia", 2)
-	w.until("all see all", w.converged)
+	w.until("all replicas to see each other", w.converged)
 	us := w.get("us", 0)
 	w.noDigests.Store(true)
 
@@ -43,7 +43,7 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 			return !silent["eu"] && !silent["asia"] && !isolated && len(silent) == 2
 		})
 	})
-	w.sub("a replica is found where it is, and only that one", func(t *testing.T) {
+	w.sub("Try reaches only the named replica at its address", func(t *testing.T) {
 		at := w.get("eu", 0).cfg.Advertise
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -161,7 +161,7 @@ func testFlood(t *testing.T, w *world) {
 	us := w.get("us", 1)
 	us.emit(d)
 	want := us.view.digest()
-	took := w.until("all have all", w.everyone(func(n *node) bool { return slices.Equal(n.view.digest(), want) }))
+	took := w.until("all replicas to have all changes", w.everyone(func(n *node) bool { return slices.Equal(n.view.digest(), want) }))
 	t.Logf("2000 health changes took %v", took)
 }
 
@@ -169,7 +169,7 @@ func TestDigestsCatchUpLateReplica(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 1)
 	w.get("us", 0).emit(healthDelta("before", 1))
-	w.until("all see all", w.converged)
+	w.until("all replicas to see each other", w.converged)
 	late := w.add(NodeName{"asia", "r0"})
 	late.start()
 	w.until("the late one has the health change", func() bool { _, ok := late.view.health("before"); return ok })
@@ -178,7 +178,7 @@ func TestDigestsCatchUpLateReplica(t *testing.T) {
 func TestLeaveRemovesMemberImmediately(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 1)
-	w.until("all see all", w.converged)
+	w.until("all replicas to see each other", w.converged)
 	us, eu := w.get("us", 0), w.get("eu", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
@@ -197,7 +197,7 @@ func TestLeaveRemovesMemberImmediately(t *testing.T) {
 func TestRejoinAtNewAddressAfterLeave(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 2)
-	w.until("all see all", w.converged)
+	w.until("all replicas to see each other", w.converged)
 	before := w.get("eu", 0)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
@@ -209,13 +209,13 @@ func TestRejoinAtNewAddressAfterLeave(t *testing.T) {
 	before.kill()
 	after := w.add(before.name)
 	after.start()
-	took := w.until("all gossip to where it is now", w.everyone(func(n *node) bool {
+	took := w.until("all replicas to use the new address", w.everyone(func(n *node) bool {
 		n.directory.mu.RLock()
 		defer n.directory.mu.RUnlock()
 		return n == after || n.directory.members[after.name].UDP.String() == after.record.GossipAddress
 	}))
 	t.Logf("took %v", took)
-	w.until("all see all again", w.converged)
+	w.until("all replicas to see each other again", w.converged)
 }
 
 // A replica announces its address to memberlist once, at startup. Its load balancer's host name may not resolve yet, or may get
@@ -233,7 +233,7 @@ func TestGossipPrefersHostNameToAnnouncedAddress(t *testing.T) {
 		record.GossipAddress = fmt.Sprintf("balancer.test:%d", c.Conn.LocalAddr().(*net.UDPAddr).Port)
 	})
 	asia.start()
-	w.until("all see all", w.converged)
+	w.until("all replicas to see each other", w.converged)
 	us := w.get("us", 0)
 	for _, ask := range []struct {
 		who, whom *node
@@ -249,7 +249,7 @@ func TestGossipPrefersHostNameToAnnouncedAddress(t *testing.T) {
 func TestGossipRejectsOtherTrustDomainOrKey(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 1)
-	w.until("all see all", w.converged)
+	w.until("all replicas to see each other", w.converged)
 	us := w.get("us", 0)
 	conn, err := net.Dial("udp", us.record.GossipAddress)
 	if err != nil {

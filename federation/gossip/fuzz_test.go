@@ -133,8 +133,8 @@ func FuzzPacketsNeverPanic(f *testing.F) {
 	tr := &transport{
 		passes:  func(netip.AddrPort) bool { return true },
 		keyring: ring, domain: []byte("acme.example"), metrics: m,
-		packets:        make(chan *memberlist.Packet, 1),
-		countHeartbeat: func(b []byte, _ netip.AddrPort, _ *tunnel) { decodeRequest(b); decodeReply(b) },
+		packets:     make(chan *memberlist.Packet, 1),
+		onHeartbeat: func(b []byte, _ netip.AddrPort, _ *tunnel) { decodeRequest(b); decodeReply(b) },
 	}
 	f.Add([]byte{kindHeartbeat, sealVersion})
 	f.Add(ring.seal([]byte{kindHeartbeat}, encodeRequest(someRequest), tr.additional(kindHeartbeat)))

@@ -66,7 +66,7 @@ func New(cfg Config) (*Gossip, error) {
 		conn: cfg.Conn, listener: cfg.Listener, dial: g.dialStream, resolve: g.directory.dial,
 		where: g.directory.where, passes: g.passes, tunnelPasses: g.tunnelPasses,
 		advertise: cfg.Advertise, keyring: cfg.Keyring, domain: []byte(cfg.TrustDomain),
-		tunnels: &g.tunnels, countHeartbeat: g.handleHeartbeat, reliable: g.answer, tunnelled: g.acceptTunnel,
+		tunnels: &g.tunnels, onHeartbeat: g.handleHeartbeat, reliable: g.answer, tunnelled: g.acceptTunnel,
 		log: g.log, metrics: g.metrics,
 	}
 	return g, nil

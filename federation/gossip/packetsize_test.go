@@ -18,7 +18,7 @@ const maxSafePayload = 1280 - 40 - 8
 func TestPacketsFitMinimumMTU(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "us eu", 2)
-	w.until("all see all", w.converged)
+	w.until("all replicas to see each other", w.converged)
 	sink, err := net.ListenPacket("udp", "127.0.0.1:0") // discards what it receives
 	if err != nil {
 		t.Fatal(err)

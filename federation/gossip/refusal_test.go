@@ -18,9 +18,9 @@ func TestRefusedConnectionsSpeedUpDetection(t *testing.T) {
 		heard  time.Duration
 		silent bool
 	}{
-		"all refuse":          {refusing: []string{"a", "b"}, heard: 1000 * ms, silent: true},
-		"one listens":         {refusing: []string{"a"}, heard: 1000 * ms},
-		"it has never spoken": {refusing: []string{"a", "b"}, heard: verdict.Never},
+		"all refuse":                    {refusing: []string{"a", "b"}, heard: 1000 * ms, silent: true},
+		"one listens":                   {refusing: []string{"a"}, heard: 1000 * ms},
+		"the region has never answered": {refusing: []string{"a", "b"}, heard: verdict.Never},
 	} {
 		o := newObserver(NodeName{Region: "west", Name: "w"}, verdict.Standard(), randomNonce)
 		o.setPeers(0, []target{{NodeName: NodeName{Region: "east", Name: "a"}, TCP: "a"}, {NodeName: NodeName{Region: "east", Name: "b"}, TCP: "b"}})

@@ -44,7 +44,7 @@ func TestTCPOnlyReplicasGossipWithoutUDP(t *testing.T) {
 	for _, n := range w.all() {
 		n.start()
 	}
-	w.until("all see all", w.converged)
+	w.until("all replicas to see each other", w.converged)
 	w.get("eu", 0).emit(healthDelta("from", 1))
 	w.awaitEverywhere("from")
 	w.get("us", 0).emit(healthDelta("to", 2))

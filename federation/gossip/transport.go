@@ -48,21 +48,21 @@ var errShutdown = errors.New("gossip is shut down")
 
 // transport is a memberlist.NodeAwareTransport that encrypts packets. It also carries the heartbeats and the reliable messages.
 type transport struct {
-	conn           net.PacketConn
-	listener       Listener
-	dial           func(ctx context.Context, to memberlist.Address, address string) (net.Conn, error)
-	resolve        func(memberlist.Address) (string, error) // returns a replica's TCP address
-	where          func(memberlist.Address) string          // returns a replica's UDP address
-	passes         func(netip.AddrPort) bool                // reports whether packets from or to an address are allowed now
-	advertise      netip.AddrPort
-	keyring        *Keyring
-	domain         []byte
-	tunnels        *tunnels
-	countHeartbeat func(plain []byte, from netip.AddrPort, by *tunnel)
-	reliable       func(net.Conn) // must return soon after the conn is closed
-	tunnelled      func(net.Conn) // must return soon after the conn is closed
-	log            *slog.Logger
-	metrics        *metrics
+	conn        net.PacketConn
+	listener    Listener
+	dial        func(ctx context.Context, to memberlist.Address, address string) (net.Conn, error)
+	resolve     func(memberlist.Address) (string, error) // returns a replica's TCP address
+	where       func(memberlist.Address) string          // returns a replica's UDP address
+	passes      func(netip.AddrPort) bool                // reports whether packets from or to an address are allowed now
+	advertise   netip.AddrPort
+	keyring     *Keyring
+	domain      []byte
+	tunnels     *tunnels
+	onHeartbeat func(plain []byte, from netip.AddrPort, by *tunnel)
+	reliable    func(net.Conn) // must return soon after the conn is closed
+	tunnelled   func(net.Conn) // must return soon after the conn is closed
+	log         *slog.Logger
+	metrics     *metrics
 
 	tunnelPasses func(NodeName) bool // like passes, for a tunnel, whose peer is known by name
 
@@ -139,7 +139,7 @@ func (t *transport) packet(b []byte, from netip.AddrPort, by *tunnel) {
 	case err != nil || len(plain) == 0:
 		t.metrics.drop(dropUndecodable)
 	case kind == kindHeartbeat:
-		t.countHeartbeat(plain, from, by)
+		t.onHeartbeat(plain, from, by)
 	case checkPacket(plain) != nil:
 		t.metrics.drop(dropUndecodable)
 	default:

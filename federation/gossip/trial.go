@@ -48,7 +48,7 @@ func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain st
 	nonce, answered := randomNonce(), false
 	t := &transport{
 		conn: conn, keyring: ring, domain: []byte(trustDomain), metrics: m, passes: func(netip.AddrPort) bool { return true },
-		countHeartbeat: func(plain []byte, _ netip.AddrPort, _ *tunnel) {
+		onHeartbeat: func(plain []byte, _ netip.AddrPort, _ *tunnel) {
 			r, err := decodeReply(plain)
 			answered = answered || err == nil && r.Nonce == nonce && r.From == who
 		},

@@ -25,14 +25,14 @@ func (n *node) member(other NodeName) Member {
 func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 	suite.Long.Require(t)
 	for name, blocked := range map[string]struct{ out, in bool }{ // directions as seen from the replica behind the firewall
-		"both ways":          {true, true},
-		"only what it sends": {out: true},
-		"only what it gets":  {in: true},
+		"both ways":     {out: true, in: true},
+		"outbound only": {out: true},
+		"inbound only":  {in: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, "us eu", 2)
-			w.until("all see all", w.converged)
+			w.until("all replicas to see each other", w.converged)
 			w.noDigests.Store(true)
 			behind := w.get("us", 0)
 			set := func(drop bool) {
@@ -42,7 +42,7 @@ func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
 				}
 			}
 			set(true)
-			w.until("each to know which way is closed, and nobody to be taken for dead then", func() bool {
+			w.until("all replicas to detect the blocked direction and stay alive", func() bool {
 				for _, n := range w.all() {
 					if n == behind {
 						continue
@@ -99,11 +99,11 @@ func TestTunnelStaysOpenBehindStatefulFirewall(t *testing.T) {
 		cfg.Advertise = netip.MustParseAddrPort(record.GossipAddress)
 	})
 	inside.start()
-	w.until("both to know the way that is closed", func() bool {
+	w.until("both replicas to detect the blocked direction", func() bool {
 		there, here := outside.member(inside.name), inside.member(outside.name)
 		return there.LostThere && !there.LostHere && here.LostHere && !here.LostThere
 	})
-	w.until("all see all", w.converged)
+	w.until("all replicas to see each other", w.converged)
 }
 
 // The name that a caller claims must match its authenticated identity, so that one replica cannot impersonate another.
@@ -114,7 +114,7 @@ func TestTunnelRequiresAuthenticatedName(t *testing.T) {
 		cfg.Proven = func(net.Conn) (region, name string, ok bool) { return "us", "r1", true }
 	})
 	one.start()
-	w.until("all see all", w.converged)
+	w.until("all replicas to see each other", w.converged)
 	call := func(as NodeName) bool {
 		conn, err := net.Dial("tcp", one.record.PeerAddress)
 		if err != nil {
@@ -179,8 +179,8 @@ func TestTunnelDetectsUDPRecovery(t *testing.T) {
 		return passes
 	}
 	for i, step := range []struct{ answered, overUDP, passes bool }{
-		{true, true, false}, {true, true, false}, {true, false, false}, // the last reply came through the tunnel
-		{true, true, false}, {true, true, false}, {true, true, false}, {true, true, true},
+		{answered: true, overUDP: true, passes: false}, {answered: true, overUDP: true, passes: false}, {answered: true, passes: false}, // the last reply came through the tunnel
+		{answered: true, overUDP: true, passes: false}, {answered: true, overUDP: true, passes: false}, {answered: true, overUDP: true, passes: false}, {answered: true, overUDP: true, passes: true},
 	} {
 		if got := try(uint64(i+1), step.answered, step.overUDP); got != step.passes {
 			t.Errorf("try %d: expected %v, found %v", i+1, step.passes, got)

@@ -86,7 +86,7 @@ func TestCleanupRecordsTrustDomainWithoutRestart(t *testing.T) {
 		t.Fatal("expected the pod to try to note it")
 	}
 	refused.over.Store(true)
-	await.Until(c, 60*time.Second, "it to be noted", func() error {
+	await.Until(c, 60*time.Second, "the creation to be recorded", func() error {
 		note, err := maps.Get(t.Context(), pod.InitName, metav1.GetOptions{})
 		if err == nil && note.Annotations[pod.FoundedAnnotation] == "" {
 			err = fmt.Errorf("found the annotations %v", note.Annotations)

@@ -18,8 +18,8 @@ func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	for name, annotations := range map[string]map[string]string{
-		"an inviter's":    {pod.ExpiresAnnotation: time.Now().Add(time.Hour).UTC().Format(time.RFC3339)},
-		"somebody else's": nil,
+		"created by a replica": {pod.ExpiresAnnotation: time.Now().Add(time.Hour).UTC().Format(time.RFC3339)},
+		"supplied by a user":   nil,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3)

@@ -70,11 +70,17 @@ func TestCheckJudgesTheCertificatesOfServers(t *testing.T) {
 		age        time.Duration
 		code, want string
 	}{
-		{f.ca, "cart", 40 * time.Minute, "", ""},
-		{f.ca, "cart", 50 * time.Minute, "workload-certificate-expiring", "has not been renewed"},
-		{f.ca, "cart", 2 * time.Hour, "workload-certificate-invalid", `sa/cart" at 10.1.0.1:8443 expired at`},
-		{f.ca, "other", 0, "workload-certificate-invalid", "is not for an identity of the service"},
-		{f.intermediate(otherRoot), "cart", 0, "workload-certificate-invalid", "is not trusted"},
+		{ca: f.ca, account: "cart", age: 40 * time.Minute, want: ""},
+		{ca: f.ca, account: "cart", age: 50 * time.Minute, code: "workload-certificate-expiring", want: "has not been renewed"},
+		{
+			ca:      f.ca,
+			account: "cart",
+			age:     2 * time.Hour,
+			code:    "workload-certificate-invalid",
+			want:    `sa/cart" at 10.1.0.1:8443 expired at`,
+		},
+		{ca: f.ca, account: "other", age: 0, code: "workload-certificate-invalid", want: "is not for an identity of the service"},
+		{ca: f.intermediate(otherRoot), account: "cart", age: 0, code: "workload-certificate-invalid", want: "is not trusted"},
 	} {
 		server := f.mtlsServer(tt.ca, tt.account, tt.age)
 		f.server.DialEndpoint = func(ctx context.Context, network, _ string) (net.Conn, error) {

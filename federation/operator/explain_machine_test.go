@@ -19,7 +19,7 @@ import (
 func TestExplainCallThroughEgressGateway(t *testing.T) {
 	f, _ := newMeshedFixture(t)
 	f.server.External = external.NewDirectory(f.server.Catalog, "clusterset.local", nil, nil) // it does not run
-	f.applyDocuments(shopObject("ExternalService", "files", "{hosts: ['*.files.example'], ports: [{port: 443, protocol: TLS}], via: exit}"), false)
+	f.applyDocuments(shopObject("ExternalService", "files", "{hosts: ['*.files.example'], ports: [{port: 443, protocol: TLS}], via: exit}"))
 	expect := func(want string) {
 		t.Helper()
 		request := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "a.files.example:443"}
@@ -30,8 +30,8 @@ func TestExplainCallThroughEgressGateway(t *testing.T) {
 		}
 	}
 	expect("the EgressGateway exit does not exist")
-	f.applyDocuments("{apiVersion: federator.dev/v1alpha1, kind: EgressGateway, metadata: {name: exit}, spec: {namespaces: [shop], "+
-		"service: shop/exit, regions: [{name: "+f.server.Self.Region+", exitAddresses: [203.0.113.7]}]}}", false)
+	f.applyDocuments("{apiVersion: federator.dev/v1alpha1, kind: EgressGateway, metadata: {name: exit}, spec: {namespaces: [shop], " +
+		"service: shop/exit, regions: [{name: " + f.server.Self.Region + ", exitAddresses: [203.0.113.7]}]}}")
 	expect("has no working Envoy")
 	envoys := set("west-1", "file", "exit", "10.1.7.1")
 	envoys.Ports = []catalog.Port{{Name: "tunnel", Number: gateway.TunnelPort, Protocol: catalog.TCP}}
@@ -46,8 +46,8 @@ func TestExplainCallsFromMachine(t *testing.T) {
 	sets[0].Endpoints[0].Sidecar = "cart"
 	f.do(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
 	f.applyDocuments(shopObject("AccessPolicy", "readers",
-		"{targetRefs: [{kind: Service, name: cart}], allow: [{callers: [shop/web], methods: [GET]}]}"), false)
-	f.applyDocuments(shopObject("EgressPolicy", "partners", "{allow: [{networks: [192.0.2.0/24]}]}"), false)
+		"{targetRefs: [{kind: Service, name: cart}], allow: [{callers: [shop/web], methods: [GET]}]}"))
+	f.applyDocuments(shopObject("EgressPolicy", "partners", "{allow: [{networks: [192.0.2.0/24]}]}"))
 	explain := func(from, to, method string) (*routespb.ExplainCallResponse, error) {
 		request := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + from, Destination: to, Method: method}
 		return f.server.RoutesServer().ExplainCall(f.localContext(), request)

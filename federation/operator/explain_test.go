@@ -39,7 +39,17 @@ func (f *fixture) changeRequest(documents string) *kindspb.ChangeRequest {
 }
 
 // applyDocuments applies YAML documents, and returns the warnings.
-func (f *fixture) applyDocuments(documents string, dryRun bool) (warnings string) {
+func (f *fixture) applyDocuments(documents string) (warnings string) {
+	f.t.Helper()
+	return f.submitDocuments(documents, false)
+}
+
+func (f *fixture) dryRunDocuments(documents string) (warnings string) {
+	f.t.Helper()
+	return f.submitDocuments(documents, true)
+}
+
+func (f *fixture) submitDocuments(documents string, dryRun bool) (warnings string) {
 	f.t.Helper()
 	request := f.changeRequest(documents)
 	request.DryRun = dryRun
@@ -113,22 +123,14 @@ func (f *fixture) explain(r *routespb.ExplainRequest) explanation {
 
 func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 	f := newFixture(t)
-	f.applyDocuments(cartVersions+shopObject("TrafficPolicy", "limits", "{targetRefs: [{kind: Service, name: cart}], timeouts: {request: 5s}}")+shopRoute("cart", `[
+	f.applyDocuments(cartVersions + shopObject("TrafficPolicy", "limits", "{targetRefs: [{kind: Service, name: cart}], timeouts: {request: 5s}}") + shopRoute("cart", `[
   {backendRefs: [{name: cart, weight: 3}, {name: cart-v2}]},
   {matches: [{headers: [{name: x-canary, value: "yes"}]}], backendRefs: [{name: cart-v2}], timeouts: {request: 1s}},
   {matches: [{path: {value: /old}}], filters: [{type: RequestRedirect, requestRedirect: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /new}}}]},
   {matches: [{path: {value: /half}}], backendRefs: [{name: cart}, {name: missing}]},
-  {matches: [{path: {value: /a.B}}], backendRefs: [{name: cart}], filters: [{type: RequestMirror, requestMirror: {backendRef: {name: cart-v2}}}]}]`), false)
+  {matches: [{path: {value: /a.B}}], backendRefs: [{name: cart}], filters: [{type: RequestMirror, requestMirror: {backendRef: {name: cart-v2}}}]}]`))
 	limits := []policySection{{Name: "timeouts", Source: "trafficpolicy/shop/limits"}}
 	allowed := []string{routespb.Allowed}
-	mirrored := explanation{
-		Outcome:  "forward",
-		Rules:    []int{5},
-		Versions: []versionShare{{Service: "shop/cart", BasisPoints: 10000}},
-		Filters:  []string{"mirror 100% to shop/cart-v2"},
-		Policy:   limits,
-		Access:   allowed,
-	}
 	ignoreTexts := cmpopts.IgnoreFields(explanation{}, "Warnings", "UnsplitDNS")
 	for _, tt := range []struct {
 		request     *routespb.ExplainRequest
@@ -158,6 +160,7 @@ func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 			Outcome: "redirect",
 			Rules:   []int{3},
 			Filters: []string{"redirect with status 302 to /new/a?b"},
+			Policy:  limits,
 		},
 	}, {
 		request: &routespb.ExplainRequest{Path: "/half"},
@@ -170,10 +173,23 @@ func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 		},
 	}, {
 		request: &routespb.ExplainRequest{Path: "/a.B/C"},
-		want:    mirrored,
+		want: explanation{
+			Outcome:  "forward",
+			Rules:    []int{5},
+			Versions: []versionShare{{Service: "shop/cart", BasisPoints: 10000}},
+			Filters:  []string{"mirror 100% to shop/cart-v2"},
+			Policy:   limits,
+			Access:   allowed,
+		},
 	}, {
-		request:     &routespb.ExplainRequest{GrpcMethod: "a.B/C"},
-		want:        mirrored,
+		request: &routespb.ExplainRequest{GrpcMethod: "a.B/C"},
+		want: explanation{
+			Outcome:  "forward",
+			Rules:    []int{5},
+			Versions: []versionShare{{Service: "shop/cart", BasisPoints: 10000}},
+			Policy:   limits,
+			Access:   allowed,
+		},
 		wantWarning: "gRPC clients do not support mirrors",
 	}} {
 		got := f.explain(tt.request)
@@ -187,7 +203,7 @@ func TestExplainFollowsARequestThroughRulesAndPolicies(t *testing.T) {
 		t.Errorf("expected a split of two versions by the route, found %v, %v", split, err)
 	}
 
-	f.applyDocuments(shopRoute("cart", "[{matches: [{method: PUT}], backendRefs: [{name: cart, weight: 0}]}]"), false)
+	f.applyDocuments(shopRoute("cart", "[{matches: [{method: PUT}], backendRefs: [{name: cart, weight: 0}]}]"))
 	for method, want := range map[string]explanation{"GET": {Outcome: "no-match"}, "put": {Outcome: "no-backend", Rules: []int{1}}} {
 		got := f.explain(&routespb.ExplainRequest{Method: method})
 		if diff := cmp.Diff(want, explanation{Outcome: got.Outcome, Rules: got.Rules}); diff != "" {
@@ -203,9 +219,9 @@ func TestExplainAppliesAccessPoliciesToTheRewrittenPath(t *testing.T) {
 		spec := fmt.Appendf(nil, `{"targetRefs":[{"kind":"Service","name":%q}],%s}`, service, rules)
 		f.do(&state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindAccessPolicy, Name: "shop/" + service}, Spec: spec})
 	}
-	f.applyDocuments(cartVersions+shopObject("MTLSPolicy", "cart", "{}")+
+	f.applyDocuments(cartVersions + shopObject("MTLSPolicy", "cart", "{}") +
 		shopRoute("cart", `[{backendRefs: [{name: cart}]}, {matches: [{path: {value: /api}}], backendRefs: [{name: cart-v2}],
-  filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /v2}}}]}]`), false)
+  filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /v2}}}]}]`))
 	for request, want := range map[*routespb.ExplainRequest]string{
 		{Path: "/api/a", Caller: "shop/web"}:                   routespb.Allowed,
 		{Path: "/api/a", Caller: "shop/web", Method: "DELETE"}: routespb.Denied,
@@ -236,10 +252,10 @@ func TestApplyAndGetSayWhetherARouteTakesEffect(t *testing.T) {
 	f := newFixture(t)
 	orphan := shopRoute("nothing", "[{backendRefs: [{name: checkout}]}]")
 	for _, dryRun := range []bool{true, false} {
-		if warnings := f.applyDocuments(orphan, dryRun); !strings.Contains(warnings, "no cluster exports service shop/nothing") {
+		if warnings := f.submitDocuments(orphan, dryRun); !strings.Contains(warnings, "no cluster exports service shop/nothing") {
 			t.Errorf("dry run %t: expected a warning about the parent, found %q", dryRun, warnings)
 		}
-		if warnings := f.applyDocuments(cartVersions+shopRoute("cart", "[{backendRefs: [{name: cart-v2}]}]"), dryRun); warnings != "" {
+		if warnings := f.submitDocuments(cartVersions+shopRoute("cart", "[{backendRefs: [{name: cart-v2}]}]"), dryRun); warnings != "" {
 			t.Errorf("dry run %t: expected no warning for a route that comes with its services, found %q", dryRun, warnings)
 		}
 	}
@@ -258,7 +274,7 @@ func TestApplyAndGetSayWhetherARouteTakesEffect(t *testing.T) {
 func TestRoutesAreRefusedWhileAReplicaOfAnyRegionIsOld(t *testing.T) {
 	f := newFixture(t)
 	route := shopRoute("checkout", "[{backendRefs: [{name: checkout}]}]")
-	f.applyDocuments(route, false)
+	f.applyDocuments(route)
 	old := replicaOf("eu-central", "e1", "eu-1")
 	old.MaxProtocol = state.TrafficProtocol - 1
 	f.must(f.server.Catalog.Apply(catalog.Delta{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Replica: &old}}}, time.Now()))

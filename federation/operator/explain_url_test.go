@@ -117,12 +117,11 @@ func (f *fixture) expectListed(kind string, want ...listedObject) {
 
 func TestExplainURLWithCheckAndPreservedSlashes(t *testing.T) {
 	f := newFixture(t).withGateways()
-	warnings := f.applyDocuments(cartVersions+publicGateway+
+	warnings := f.applyDocuments(cartVersions + publicGateway +
 		shopObject("HTTPRoute", "shop", `{parentRefs: [{name: public}], rules: [{backendRefs: [{name: cart}]},
   {matches: [{path: {type: RegularExpression, value: "(?i)/a/admin.*"}}], backendRefs: [{name: cart}],
-   filters: [{type: ExternalAuth, externalAuth: {protocol: GRPC, backendRef: {name: cart-v2}}}]}]}`)+
-		shopObject("EdgePolicy", "nginx", "{targetRefs: [{kind: Gateway, name: public}], preserve: {escapedSlashes: true, repeatedSlashes: true}}"),
-		false)
+   filters: [{type: ExternalAuth, externalAuth: {protocol: GRPC, backendRef: {name: cart-v2}}}]}]}`) +
+		shopObject("EdgePolicy", "nginx", "{targetRefs: [{kind: Gateway, name: public}], preserve: {escapedSlashes: true, repeatedSlashes: true}}"))
 	if warnings != "" {
 		t.Errorf("expected no warnings, found %s", warnings)
 	}
@@ -149,16 +148,15 @@ func TestExplainURLWithCheckAndPreservedSlashes(t *testing.T) {
 
 func TestExplainURL(t *testing.T) {
 	f := newFixture(t).withGateways()
-	warnings := f.applyDocuments(cartVersions+publicGateway+
+	warnings := f.applyDocuments(cartVersions + publicGateway +
 		shopObject("HTTPRoute", "shop", `{parentRefs: [{name: public}], hostnames: [shop.example.com], rules: [
   {name: admin, matches: [{path: {value: /admin}}], backendRefs: [{name: cart-v2}]},
   {matches: [{path: {value: /cart}}], backendRefs: [{name: cart, weight: 3}, {name: cart-v2}]},
-  {matches: [{path: {value: /old}}], filters: [{type: RequestRedirect, requestRedirect: {hostname: new.example.com}}]}]}`)+
-		shopObject("TCPRoute", "db", "{parentRefs: [{name: public}], rules: [{backendRefs: [{name: cart}]}]}")+
-		shopObject("TrafficPolicy", "route", "{targetRefs: [{kind: HTTPRoute, name: shop, sectionName: admin}], timeouts: {request: 1s}}")+
-		shopObject("TrafficPolicy", "service", "{targetRefs: [{kind: Service, name: cart-v2}], timeouts: {request: 2s}, retry: {attempts: 1}}")+
-		shopObject("EdgePolicy", "office", "{targetRefs: [{kind: HTTPRoute, name: shop, sectionName: admin}], clientAddresses: {allow: [10.0.0.0/8]}}"),
-		false)
+  {matches: [{path: {value: /old}}], filters: [{type: RequestRedirect, requestRedirect: {hostname: new.example.com}}]}]}`) +
+		shopObject("TCPRoute", "db", "{parentRefs: [{name: public}], rules: [{backendRefs: [{name: cart}]}]}") +
+		shopObject("TrafficPolicy", "route", "{targetRefs: [{kind: HTTPRoute, name: shop, sectionName: admin}], timeouts: {request: 1s}}") +
+		shopObject("TrafficPolicy", "service", "{targetRefs: [{kind: Service, name: cart-v2}], timeouts: {request: 2s}, retry: {attempts: 1}}") +
+		shopObject("EdgePolicy", "office", "{targetRefs: [{kind: HTTPRoute, name: shop, sectionName: admin}], clientAddresses: {allow: [10.0.0.0/8]}}"))
 	if warnings != "" {
 		t.Errorf("expected no warnings, found %s", warnings)
 	}
@@ -221,12 +219,12 @@ func TestRouteWithServiceAndGatewayParents(t *testing.T) {
 	f := newFixture(t).withGateways()
 	both := shopObject("HTTPRoute", "cart", "{parentRefs: [{group: '', kind: Service, name: cart}, {name: public}], "+
 		"rules: [{backendRefs: [{name: cart-v2}]}]}")
-	if warnings := f.applyDocuments(cartVersions+both, false); !strings.Contains(warnings, "not in effect: gateway/shop/public does not exist") {
+	if warnings := f.applyDocuments(cartVersions + both); !strings.Contains(warnings, "not in effect: gateway/shop/public does not exist") {
 		t.Errorf("expected a warning of the missing Gateway, found %q", warnings)
 	}
 	f.expectListed("HTTPRoute",
 		listedObject{Name: "shop/cart", Reason: "Accepted", Problems: "not in effect: gateway/shop/public does not exist"})
-	f.applyDocuments(publicGateway, false)
+	f.applyDocuments(publicGateway)
 	f.expectURL("https://a.example.com", urlExplanation{
 		Listener: "https",
 		Outcome:  "forward",

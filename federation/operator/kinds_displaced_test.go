@@ -26,9 +26,9 @@ func TestApplyWarnsOfDisplacedObjects(t *testing.T) {
 		"a later name":       {http("old", path), http("older", path), ""},
 	} {
 		f := newFixture(t)
-		f.applyDocuments(cartVersions+tt.older, false)
+		f.applyDocuments(cartVersions + tt.older)
 		for _, dryRun := range []bool{true, false} {
-			found := f.applyDocuments(tt.newer, dryRun)
+			found := f.submitDocuments(tt.newer, dryRun)
 			if !strings.Contains(found, tt.want) || tt.want == "" && (strings.Contains(found, "displaces") || strings.Contains(found, "also match")) {
 				t.Errorf("%s, dry run %t: expected %q, found %q", name, dryRun, tt.want, found)
 			}

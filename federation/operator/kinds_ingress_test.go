@@ -37,26 +37,26 @@ func expectText(t *testing.T, what, found, want string) {
 
 func TestRenamingProtectedRouteWarns(t *testing.T) {
 	f, policy := newFixture(t).withGateways(), edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
-	expectText(t, "the start", f.applyDocuments(cartVersions+publicGateway+routeNamed("api")+policy, false), "")
-	expectText(t, "a route that comes first", f.applyDocuments(routeNamed("a"), false),
+	expectText(t, "the start", f.applyDocuments(cartVersions+publicGateway+routeNamed("api")+policy), "")
+	expectText(t, "a route that comes first", f.applyDocuments(routeNamed("a")),
 		"takes the requests of rule 1 of httproute/shop/api, but edgepolicy/shop/login does not protect it")
 	expectText(t, "deleting the old route", f.deleteDocuments(routeNamed("api")), "edgepolicy/shop/login no longer protects")
 	const orphan = "edgepolicy/shop/login: it protects nothing"
-	expectText(t, "applying the new route again", f.applyDocuments(routeNamed("a"), false), orphan)
+	expectText(t, "applying the new route again", f.applyDocuments(routeNamed("a")), orphan)
 	expectText(t, "resolve", f.explainURL("https://a.example.com").Warnings, orphan)
 	if got := f.listed("EdgePolicy")[0]; got.Reason != "TargetNotFound" || !strings.HasPrefix(got.Problems, "it protects nothing") {
 		t.Errorf("expected a policy without a target, found %+v", got)
 	}
 
-	f.applyDocuments(routeNamed("api"), false)
+	f.applyDocuments(routeNamed("api"))
 	expectText(t, "deleting both", f.deleteDocuments(routeNamed("api")+policy), "")
-	f.applyDocuments(routeNamed("api")+edgePolicyOfAPI("compression: {}"), false)
+	f.applyDocuments(routeNamed("api") + edgePolicyOfAPI("compression: {}"))
 	expectText(t, "a policy that restricts nothing", f.deleteDocuments(routeNamed("api")), "")
 }
 
 func TestApplyExplainsInvalidEdgePolicy(t *testing.T) {
 	f := newFixture(t).withGateways()
-	f.applyDocuments(cartVersions+publicGateway+routeNamed("api"), false)
+	f.applyDocuments(cartVersions + publicGateway + routeNamed("api"))
 	keys := "apiKeys: {sources: [{tier: premium, digests: {acme: " + strings.Repeat("a", 64) + "}}]}, "
 	limit := func(tier string) string {
 		return "rateLimits: [{requests: 1, unit: Hour, tiers: [{name: " + tier + ", requests: 2}]}]"
@@ -67,13 +67,13 @@ func TestApplyExplainsInvalidEdgePolicy(t *testing.T) {
 		limit("premium"):                       "neither jwt nor apiKeys",
 		"apiKeys: {sources: [{secret: keys}]}": "get status 500: the Secret keys",
 	} {
-		expectText(t, settings, f.applyDocuments(edgePolicyOfAPI(settings), false), want)
+		expectText(t, settings, f.applyDocuments(edgePolicyOfAPI(settings)), want)
 	}
 }
 
 func TestGetAndResolveShowTheFaultsOfEnvoys(t *testing.T) {
 	f := newFixture(t).withGateways()
-	f.applyDocuments(publicGateway, false)
+	f.applyDocuments(publicGateway)
 	f.server.Ingress.Faults = func() []ingress.Fault {
 		return []ingress.Fault{
 			{Gateway: traffic.Name{Namespace: "shop", Name: "public"}, Message: "no files"},
@@ -87,16 +87,16 @@ func TestGetAndResolveShowTheFaultsOfEnvoys(t *testing.T) {
 func TestDryRunGivesTheWarningsOfGatewaysAndChangesNothing(t *testing.T) {
 	f := newFixture(t).withGateways()
 	start := cartVersions + publicGateway + routeNamed("api") + edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
-	expectText(t, "a dry run with the services and the Gateway", f.applyDocuments(start, true), "")
-	f.applyDocuments(start, false)
+	expectText(t, "a dry run with the services and the Gateway", f.dryRunDocuments(start), "")
+	f.applyDocuments(start)
 	public := shopObject("HTTPRoute", "pages", `{parentRefs: [{name: public}],
   rules: [{matches: [{path: {type: RegularExpression, value: "/[a-z]+"}}], backendRefs: [{name: cart}]}]}`)
-	dry := f.applyDocuments(public, true)
+	dry := f.dryRunDocuments(public)
 	expectText(t, "the dry run", dry, "edgepolicy/shop/login does not protect it")
 	if listed := f.listed("HTTPRoute"); strings.Contains(fmt.Sprint(listed), "pages") {
 		t.Errorf("the dry run has left %s", listed)
 	}
-	if written := f.applyDocuments(public, false); written != dry {
+	if written := f.applyDocuments(public); written != dry {
 		t.Errorf("the dry run warns %q, and the apply %q", dry, written)
 	}
 }
@@ -105,7 +105,7 @@ func TestDeletingOneOfTwoTargetsNamesWhatLosesItsProtection(t *testing.T) {
 	f := newFixture(t).withGateways()
 	policy := shopObject("EdgePolicy", "login",
 		"{targetRefs: [{kind: HTTPRoute, name: api}, {kind: HTTPRoute, name: pages}], clientAddresses: {allow: [10.0.0.0/8]}}")
-	f.applyDocuments(cartVersions+publicGateway+routeNamed("api")+routeNamed("pages")+policy, false)
+	f.applyDocuments(cartVersions + publicGateway + routeNamed("api") + routeNamed("pages") + policy)
 	expectText(t, "the deletion", f.deleteDocuments(routeNamed("pages")),
 		"edgepolicy/shop/login no longer protects the requests of httproute/shop/pages;")
 	expectText(t, "get", f.listed("EdgePolicy")[0].Problems, "it does not protect one of its targets")

@@ -16,7 +16,7 @@ var checkoutHere = shopObject("StaticService", "checkout", "{ports: [{name: http
 
 func TestMaintenanceValidation(t *testing.T) {
 	f := newFixture(t)
-	f.applyDocuments(cartVersions+checkoutHere, false)
+	f.applyDocuments(cartVersions + checkoutHere)
 	everyCheckout := maintenanceOf("a", "endpoint: 10.1.0.1, service: shop/checkout") + maintenanceOf("b", "endpoint: 10.2.0.2") +
 		maintenanceOf("c", "endpoint: 10.2.0.1, cluster: eu-1") + maintenanceOf("d", "endpoint: 10.2.0.1, cluster: west-1")
 	for documents, want := range map[string]string{
@@ -41,13 +41,13 @@ func TestMaintenanceValidation(t *testing.T) {
 
 func TestMaintenanceLifecycle(t *testing.T) {
 	f := newFixture(t).withGateways()
-	f.applyDocuments(checkoutHere, false)
+	f.applyDocuments(checkoutHere)
 	first, again := maintenanceOf("first", "endpoint: 10.1.0.1"), maintenanceOf("again", "endpoint: 10.1.0.1, service: shop/checkout")
-	expectText(t, "one endpoint", f.applyDocuments(first+again, false), "")
-	expectText(t, "the same file", f.applyDocuments(first+again, false), "")
-	expectText(t, "the region's last", f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.1, cluster: west-1"), true), "another region for shop/checkout")
-	expectText(t, "a future one", f.applyDocuments(maintenanceOf("m", "endpoint: 10.9.9.9, cluster: west-1"), true), "when one appears")
-	expectText(t, "a past one", f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2020-01-01T00:00:00Z"), true), "it ended at 2020")
+	expectText(t, "one endpoint", f.applyDocuments(first+again), "")
+	expectText(t, "the same file", f.applyDocuments(first+again), "")
+	expectText(t, "the region's last", f.dryRunDocuments(maintenanceOf("m", "endpoint: 10.2.0.1, cluster: west-1")), "another region for shop/checkout")
+	expectText(t, "a future one", f.dryRunDocuments(maintenanceOf("m", "endpoint: 10.9.9.9, cluster: west-1")), "when one appears")
+	expectText(t, "a past one", f.dryRunDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2020-01-01T00:00:00Z")), "it ended at 2020")
 
 	endpoints, err := f.server.Endpoints(f.localContext(), &pb.EndpointsRequest{Service: "shop/checkout", Region: "us-west"})
 	f.must(err)
@@ -65,8 +65,8 @@ func TestMaintenanceLifecycle(t *testing.T) {
 	f.must(err)
 	expectText(t, "services", services.String(), "in_maintenance:1")
 
-	f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2200-01-01T00:00:00Z"), false)
-	expectText(t, "dropping the end", f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2"), true), "no longer ends by itself at 2200")
+	f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2200-01-01T00:00:00Z"))
+	expectText(t, "dropping the end", f.dryRunDocuments(maintenanceOf("m", "endpoint: 10.2.0.2")), "no longer ends by itself at 2200")
 
 	expectText(t, "deleting one of two", f.deleteDocuments(first), "stays out of service, because of maintenance/again")
 	expectText(t, "deleting the other", f.deleteDocuments(again), "")

@@ -11,9 +11,9 @@ import (
 // fixtureWithCanary routes a part of shop/cart to shop/cart-v2, which has the given identities.
 func fixtureWithCanary(t *testing.T, identities string) *fixture {
 	f := newFixture(t)
-	f.applyDocuments(shopObject("StaticService", "cart", "{identities: [shop/cart], ports: [{port: 80}], endpoints: [{address: 10.1.0.1}]}")+
-		shopObject("StaticService", "cart-v2", "{identities: "+identities+", ports: [{port: 80}], endpoints: [{address: 10.1.0.2}]}")+
-		shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2}]}]"), false)
+	f.applyDocuments(shopObject("StaticService", "cart", "{identities: [shop/cart], ports: [{port: 80}], endpoints: [{address: 10.1.0.1}]}") +
+		shopObject("StaticService", "cart-v2", "{identities: "+identities+", ports: [{port: 80}], endpoints: [{address: 10.1.0.2}]}") +
+		shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2}]}]"))
 	return f
 }
 

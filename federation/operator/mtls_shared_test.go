@@ -96,14 +96,14 @@ func TestMTLSUpdateIsRefusedIfOtherCallersLoseAccess(t *testing.T) {
 		pay, cart, next string
 		refused         bool
 	}{
-		"both are open to every workload":  {"", "", "shop/frontend", true},
-		"a caller is replaced":             {"shop/frontend", "shop/frontend", "shop/batch", true},
-		"a caller is removed":              {"shop/a shop/b", "shop/a shop/b", "shop/a", true},
-		"a wildcard is narrowed":           {"shop/*", "shop/a shop/b", "shop/a", true},
-		"the other service has a wildcard": {"shop/a shop/b", "shop/*", "shop/a", true},
-		"a caller is added":                {"shop/a", "shop/a", "shop/a shop/b", false},
-		"the other does not allow it":      {"shop/a shop/b", "shop/a", "shop/a", false},
-		"it was rejected before":           {"shop/a", "", "shop/a shop/b", false},
+		"both are open to every workload":  {pay: "", next: "shop/frontend", refused: true},
+		"a caller is replaced":             {pay: "shop/frontend", cart: "shop/frontend", next: "shop/batch", refused: true},
+		"a caller is removed":              {pay: "shop/a shop/b", cart: "shop/a shop/b", next: "shop/a", refused: true},
+		"a wildcard is narrowed":           {pay: "shop/*", cart: "shop/a shop/b", next: "shop/a", refused: true},
+		"the other service has a wildcard": {pay: "shop/a shop/b", cart: "shop/*", next: "shop/a", refused: true},
+		"a caller is added":                {pay: "shop/a", cart: "shop/a", next: "shop/a shop/b", refused: false},
+		"the other does not allow it":      {pay: "shop/a shop/b", cart: "shop/a", next: "shop/a", refused: false},
+		"it was rejected before":           {pay: "shop/a", next: "shop/a shop/b", refused: false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)

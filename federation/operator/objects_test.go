@@ -21,11 +21,11 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 		held  bool          // the local region holds the deleted object
 		ahead time.Duration // how far the deletion is ahead of the local clock
 	}{
-		{"of a version that the region holds", true, -time.Second},
-		{"of one that it has yet to adopt", false, -time.Second},
-		{"and the clock is a second behind", true, time.Second},
-		{"and the clock is as far behind as is borne", true, state.MaxClockSkew - time.Minute},
-		{"of one to adopt, and the clock is behind", false, time.Second},
+		{"adopted object", true, -time.Second},
+		{"object not adopted yet", false, -time.Second},
+		{"adopted object, clock a second behind", true, time.Second},
+		{"adopted object, clock near the skew limit", true, state.MaxClockSkew - time.Minute},
+		{"object not adopted yet, clock behind", false, time.Second},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

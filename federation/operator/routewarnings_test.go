@@ -34,10 +34,10 @@ var cartSplit = shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2}
 
 func TestResolveNamesRoutesAndTheRequestsThatTheyFail(t *testing.T) {
 	f := newFixture(t)
-	f.applyDocuments(cartVersions+shopRoute("cart", "[{matches: [{method: GET}], backendRefs: [{name: cart-v2, port: 81}]}]"), false)
+	f.applyDocuments(cartVersions + shopRoute("cart", "[{matches: [{method: GET}], backendRefs: [{name: cart-v2, port: 81}]}]"))
 	f.expectText(f.remarksOn("shop/cart"), "clients follow httproute/shop/cart", "that match no rule fail",
 		"warning: all requests that match rule 1 of httproute/shop/cart fail: backend shop/cart-v2 has no TCP port 81")
-	f.applyDocuments(cartSplit, false)
+	f.applyDocuments(cartSplit)
 	if found := f.remarksOn("shop/cart"); strings.Contains(found, "warning") {
 		t.Errorf("expected no warning for a working route, found %q", found)
 	}
@@ -51,16 +51,16 @@ func TestParentPoliciesApplyToDirectCallersOfBackend(t *testing.T) {
 		f.must(err)
 		return e.GetAccess()[0].GetDecision() + ": " + e.GetAccess()[0].GetReason()
 	}
-	f.applyDocuments(cartVersions+shopObject("MTLSPolicy", "cart", "{callers: [shop/web]}"), false)
-	f.expectText(f.applyDocuments(cartSplit, true), remedy)
-	f.expectText(f.applyDocuments(cartSplit, false), remedy)
+	f.applyDocuments(cartVersions + shopObject("MTLSPolicy", "cart", "{callers: [shop/web]}"))
+	f.expectText(f.dryRunDocuments(cartSplit), remedy)
+	f.expectText(f.applyDocuments(cartSplit), remedy)
 	f.expectText(f.remarksOn("shop/cart-v2"), remedy)
 	f.expectText(direct("shop/web"), "denied: ", remedy)
 
-	f.applyDocuments(shopObject("MTLSPolicy", "cart-v2", "{}"), false)
+	f.applyDocuments(shopObject("MTLSPolicy", "cart-v2", "{}"))
 	f.expectText(direct("shop/web"), "allowed: ")
 	f.expectText(direct("shop/other"), "denied: ", "is a backend of shop/cart")
-	if found := f.applyDocuments(cartSplit, false); found != "" {
+	if found := f.applyDocuments(cartSplit); found != "" {
 		t.Errorf("expected no warning once the backend requires mTLS, found %q", found)
 	}
 }
@@ -72,10 +72,10 @@ func TestPolicyOnABackendWarnsThatRoutedRequestsIgnoreIt(t *testing.T) {
 	}
 	f := newFixture(t)
 	outputs := func(policy string) []string {
-		return []string{f.applyDocuments(policy, true), f.applyDocuments(policy, false), f.applyDocuments(cartSplit, false),
+		return []string{f.dryRunDocuments(policy), f.applyDocuments(policy), f.applyDocuments(cartSplit),
 			f.remarksOn("shop/cart"), f.remarksOn("shop/cart-v2"), f.explain(&routespb.ExplainRequest{}).Warnings}
 	}
-	f.applyDocuments(cartVersions+cartSplit, false)
+	f.applyDocuments(cartVersions + cartSplit)
 	for _, found := range outputs(policy("")) {
 		f.expectText(found, want)
 	}
@@ -88,21 +88,21 @@ func TestPolicyOnABackendWarnsThatRoutedRequestsIgnoreIt(t *testing.T) {
 
 func TestApplyWarnsOfTheLimitsOfDryRunsAndCookies(t *testing.T) {
 	f := newFixture(t)
-	f.applyDocuments(cartVersions+shopObject("TrafficPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], loadBalancer: {consistentHash: {cookie: {name: s, ttl: 1h}}}}"), false)
+	f.applyDocuments(cartVersions + shopObject("TrafficPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], loadBalancer: {consistentHash: {cookie: {name: s, ttl: 1h}}}}"))
 	filtered := shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2, filters: [{type: RequestHeaderModifier, requestHeaderModifier: {remove: [a]}}]}]}]")
-	f.expectText(f.applyDocuments(filtered, false), "the request that creates a session's cookie")
-	f.expectText(f.applyDocuments(shopObject("AccessPolicy", "p", "{defaultDeny: true, dryRun: true}"), false), "only to new connections")
+	f.expectText(f.applyDocuments(filtered), "the request that creates a session's cookie")
+	f.expectText(f.applyDocuments(shopObject("AccessPolicy", "p", "{defaultDeny: true, dryRun: true}")), "only to new connections")
 }
 
 func TestExpiredFaultIsShownAsExpired(t *testing.T) {
 	f := newFixture(t)
 	fault := shopObject("TrafficPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], fault: {abort: {httpStatus: 503, percentage: 5}, duration: 1h}}")
-	if found := f.applyDocuments(cartVersions+fault, false); found != "" {
+	if found := f.applyDocuments(cartVersions + fault); found != "" {
 		t.Errorf("expected no warning for a running fault, found %q", found)
 	}
 	later := f.server.Now().Add(2 * time.Hour)
 	f.server.Now = func() time.Time { return later }
-	f.expectText(f.applyDocuments(fault, false), "the fault expired at ", "delete the policy and apply it again")
+	f.expectText(f.applyDocuments(fault), "the fault expired at ", "delete the policy and apply it again")
 	list, err := f.objectsService().List(f.localContext(), &kindspb.ListRequest{Kind: "TrafficPolicy"})
 	f.must(err)
 	f.expectText(list.GetObjects()[0].GetStatus().GetReason(), "Expired")
@@ -115,8 +115,8 @@ func staticService(name, identity, address string) string {
 
 func TestExplainIncludesPoliciesOfSharedServers(t *testing.T) {
 	f := newFixture(t)
-	f.applyDocuments(cartVersions+staticService("alias", "shop/cart", "10.1.0.1")+
-		shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: alias}], deny: [{paths: [/admin]}]}"), false)
+	f.applyDocuments(cartVersions + staticService("alias", "shop/cart", "10.1.0.1") +
+		shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: alias}], deny: [{paths: [/admin]}]}"))
 	for path, want := range map[string]string{"/": routespb.Allowed, "/admin": routespb.Denied} {
 		if got := f.explain(&routespb.ExplainRequest{Path: path}).Access; !slices.Contains(got, want) {
 			t.Errorf("%s: got the decisions %q, want %s", path, got, want)
@@ -134,7 +134,7 @@ func TestExplainIncludesPoliciesOfOtherParents(t *testing.T) {
 	sets := []catalog.EndpointSet{set("west-1", "file", "cart", "10.1.7.1"), set("west-1", "file", "cart-v2", "10.1.7.2")}
 	sets[1].Endpoints[0].Sidecar = "cart"
 	f.do(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
-	f.applyDocuments(cartSplit+shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], defaultDeny: true}"), false)
+	f.applyDocuments(cartSplit + shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], defaultDeny: true}"))
 	call := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "cart-v2.shop.svc.clusterset.local:80"}
 	r, err := f.server.RoutesServer().ExplainCall(f.localContext(), call)
 	f.must(err)
@@ -143,7 +143,7 @@ func TestExplainIncludesPoliciesOfOtherParents(t *testing.T) {
 
 func TestMTLSIsRefusedIfTheServersOfABackendAreShared(t *testing.T) {
 	f := newFixture(t)
-	f.applyDocuments(cartVersions+cartSplit+staticService("other", "shop/cart-v2", "10.1.0.3"), false)
+	f.applyDocuments(cartVersions + cartSplit + staticService("other", "shop/cart-v2", "10.1.0.3"))
 	err := f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"})
 	f.expectText(fmt.Sprint(err), "would also apply to port 80 of shop/other")
 }

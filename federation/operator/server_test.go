@@ -140,7 +140,7 @@ func TestCreateTokenValidation(t *testing.T) {
 		"too long":           {Ttl: durationpb.New(25 * time.Hour)},
 		"no region":          {Region: "EU"},
 		"two regions' words": {Region: "us-west", Cluster: "eu-1"},
-		"a tale":             {Description: strings.Repeat("x", 200)},
+		"overlong text":      {Description: strings.Repeat("x", 200)},
 		"two lines":          {Description: "a\nb"},
 	} {
 		_, err := f.server.CreateToken(f.localContext(), r)
@@ -212,33 +212,37 @@ func TestEvacuateValidation(t *testing.T) {
 
 func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 	f := newFixture(t)
-	actions := func(r *pb.ApplyServicesResponse) string {
-		var out []string
+	type change struct{ Service, Action string }
+	actions := func(r *pb.ApplyServicesResponse) (out []change) {
 		for _, c := range r.GetChanges() {
-			out = append(out, c.GetService()+" "+c.GetAction())
+			out = append(out, change{c.GetService(), c.GetAction()})
 		}
-		return strings.Join(out, ", ")
+		return out
 	}
 	dry, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(document), DryRun: true})
 	f.must(err)
-	if actions(dry) != "shop/checkout created" || len(f.sets("west-1")) != 0 {
-		t.Errorf("a dry run said %q and left %d sets", actions(dry), len(f.sets("west-1")))
+	if !slices.Equal(actions(dry), []change{{"shop/checkout", "created"}}) || len(f.sets("west-1")) != 0 {
+		t.Errorf("a dry run reported %q and left %d sets", actions(dry), len(f.sets("west-1")))
 	}
 	for _, step := range []struct {
 		text  string
 		prune bool
-		want  string
+		want  []change
 	}{
-		{document, false, "shop/checkout created"},
-		{document, false, "shop/checkout unchanged"},
-		{strings.ReplaceAll(document, "10.1.0.2", "10.1.0.3"), false, "shop/checkout changed"},
-		{strings.ReplaceAll(document, "checkout", "catalog"), false, "shop/catalog created"},
-		{strings.ReplaceAll(document, "checkout", "catalog"), true, "shop/catalog unchanged, shop/checkout deleted"},
+		{text: document, want: []change{{"shop/checkout", "created"}}},
+		{text: document, want: []change{{"shop/checkout", "unchanged"}}},
+		{text: strings.ReplaceAll(document, "10.1.0.2", "10.1.0.3"), want: []change{{"shop/checkout", "changed"}}},
+		{text: strings.ReplaceAll(document, "checkout", "catalog"), want: []change{{"shop/catalog", "created"}}},
+		{
+			text:  strings.ReplaceAll(document, "checkout", "catalog"),
+			prune: true,
+			want:  []change{{"shop/catalog", "unchanged"}, {"shop/checkout", "deleted"}},
+		},
 	} {
 		r, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "west-1", Document: []byte(step.text), Prune: step.prune})
 		f.must(err)
-		if actions(r) != step.want {
-			t.Errorf("expected %q, found %q", step.want, actions(r))
+		if diff := cmp.Diff(step.want, actions(r)); diff != "" {
+			t.Errorf("changes (-want +got):\n%s", diff)
 		}
 	}
 	if _, err := f.server.DeleteService(f.localContext(), &pb.DeleteServiceRequest{Service: "shop/catalog"}); err != nil || len(f.sets("west-1")) != 0 {
@@ -300,10 +304,10 @@ func TestApplyPolicyIsIdempotentAndWarnsOfUnknownNames(t *testing.T) {
 		want     string
 		warnings int
 	}{
-		{`{"regionOrder":["us-west"]}`, true, "created", 0},
-		{`{"regionOrder":["us-west"]}`, false, "created", 0},
-		{` {"regionOrder": ["us-west"]}`, false, "unchanged", 0},
-		{`{"weights":{"mars/a":1,"us-west":2}}`, false, "changed", 1},
+		{spec: `{"regionOrder":["us-west"]}`, dry: true, want: "created", warnings: 0},
+		{spec: `{"regionOrder":["us-west"]}`, want: "created", warnings: 0},
+		{spec: ` {"regionOrder": ["us-west"]}`, want: "unchanged", warnings: 0},
+		{spec: `{"weights":{"mars/a":1,"us-west":2}}`, want: "changed", warnings: 1},
 	} {
 		if r := apply(step.spec, step.dry); r.GetAction() != step.want || len(r.GetWarnings()) != step.warnings {
 			t.Errorf("%s: expected %s and %d warnings, found %v", step.spec, step.want, step.warnings, r)

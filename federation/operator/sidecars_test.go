@@ -192,7 +192,7 @@ func TestExportWithSidecarsNeedsNoIdentities(t *testing.T) {
 	}
 	canary := set("west-1", "kube", "cart-v2") // it has no pods yet
 	f.do(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: append(sets, canary)})
-	f.applyDocuments(shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2}]}]"), false)
+	f.applyDocuments(shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2}]}]"))
 	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
 	for _, b := range f.server.Catalog.Service(shopService("cart")).Traffic.Rules[0].Backends {
 		if b.Problem != "" {
@@ -336,7 +336,7 @@ func TestExplainCallsFromPod(t *testing.T) {
 func TestPodOfAGatewayIsNotExplainedAsAPlaintextCaller(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
 	cluster.deploy("cart", 1, true)
-	f.withGateways().applyDocuments(publicGateway, false)
+	f.withGateways().applyDocuments(publicGateway)
 	_, err := f.server.RoutesServer().ExplainCall(f.localContext(), &routespb.ExplainCallRequest{Pod: "shop/public-gateway-0", Destination: "cart:80"})
 	expectRefusal(t, err, codes.FailedPrecondition, "GATEWAY_POD")
 	expectContains(t, err, "federator resolve URL --gateway shop/public")
@@ -348,7 +348,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	sets := []catalog.EndpointSet{set("west-1", "kube", "cart", "10.1.7.1"), set("west-1", "kube", "cart-v2", "10.1.7.2")}
 	sets[1].Endpoints[0].Sidecar = "cart"
 	f.do(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: sets})
-	f.applyDocuments(shopRoute("cart", "[{matches: [{path: {value: /new}}], backendRefs: [{name: cart-v2}]}, {backendRefs: [{name: cart}]}]"), false)
+	f.applyDocuments(shopRoute("cart", "[{matches: [{path: {value: /new}}], backendRefs: [{name: cart-v2}]}, {backendRefs: [{name: cart}]}]"))
 	vips := []netip.Addr{netip.MustParseAddr("10.96.0.9")}
 	f.server.VIPs = func(catalog.ServiceName) []netip.Addr { return vips }
 	cluster.SetService(localcatalog.Service{
@@ -386,7 +386,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 
 func TestAccessPolicyOfAnUnexportedServiceWithSidecarsIsInEffect(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
-	f.applyDocuments(shopObject("AccessPolicy", "readers", "{targetRefs: [{kind: Service, name: cart}], allow: [{callers: [shop/web]}]}"), false)
+	f.applyDocuments(shopObject("AccessPolicy", "readers", "{targetRefs: [{kind: Service, name: cart}], allow: [{callers: [shop/web]}]}"))
 	for _, c := range []struct {
 		sidecars []bool
 		want     string

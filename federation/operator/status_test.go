@@ -11,20 +11,38 @@ func TestHealthSourceOf(t *testing.T) {
 	bad := map[string]catalog.Health{"e": catalog.Unhealthy}
 	for _, c := range []struct {
 		name      string
-		local     healthSources
+		sources   healthSources
 		source    catalog.Health
 		effective catalog.Health
 		want      string
 	}{
-		{"nobody else", healthSources{}, catalog.Healthy, catalog.Healthy, "source"},
-		{"the region", healthSources{table: bad}, catalog.Healthy, catalog.Unhealthy, "region"},
-		{"gossip after the region", healthSources{table: bad, gossip: map[string]catalog.Health{"e": catalog.Healthy}}, catalog.Healthy, catalog.Healthy, "gossip"},
-		{"our probes", healthSources{silent: true}, catalog.Healthy, catalog.Unhealthy, "probe"},
-		{"our probes agree", healthSources{silent: true, table: bad}, catalog.Healthy, catalog.Unhealthy, "region"},
-		{"draining stands", healthSources{table: bad}, catalog.Draining, catalog.Draining, "source"},
+		{name: "only the source", sources: healthSources{}, source: catalog.Healthy, effective: catalog.Healthy, want: "source"},
+		{name: "the region", sources: healthSources{table: bad}, source: catalog.Healthy, effective: catalog.Unhealthy, want: "region"},
+		{
+			name:      "gossip after the region",
+			sources:   healthSources{table: bad, gossip: map[string]catalog.Health{"e": catalog.Healthy}},
+			source:    catalog.Healthy,
+			effective: catalog.Healthy,
+			want:      "gossip",
+		},
+		{name: "our probes", sources: healthSources{silent: true}, source: catalog.Healthy, effective: catalog.Unhealthy, want: "probe"},
+		{
+			name:      "our probes agree",
+			sources:   healthSources{silent: true, table: bad},
+			source:    catalog.Healthy,
+			effective: catalog.Unhealthy,
+			want:      "region",
+		},
+		{
+			name:      "draining is not overridden",
+			sources:   healthSources{table: bad},
+			source:    catalog.Draining,
+			effective: catalog.Draining,
+			want:      "source",
+		},
 	} {
 		e.Health = c.source
-		if got := c.local.sourceOf(e, c.effective); got != c.want {
+		if got := c.sources.sourceOf(e, c.effective); got != c.want {
 			t.Errorf("%s: expected %s, found %s", c.name, c.want, got)
 		}
 	}

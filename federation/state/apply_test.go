@@ -8,8 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/federator/federator/federation/catalog"
 )
 
 func TestApplyRequiresFoundedRegion(t *testing.T) {
@@ -331,7 +332,7 @@ func TestNewEnvelopeEnforcesLimits(t *testing.T) {
 		"spec that no other region takes": &PutObject{ObjectKey: policy("default"), Spec: []byte(`"` + strings.Repeat("x", catalog.MaxSpec-1) + `"`)},
 		"spec too long":                   &PutObject{ObjectKey: policy("default"), Spec: []byte(`"` + strings.Repeat("x", maxSpec) + `"`)},
 		"hash too short":                  &CreateToken{ID: "t", Purpose: "p", Hash: []byte("short")},
-		"other's set":                     &PutSets{Cluster: "west-2", Source: "file", Upserts: []catalog.EndpointSet{set("west-1", "file", "checkout")}},
+		"set of another cluster":          &PutSets{Cluster: "west-2", Source: "file", Upserts: []catalog.EndpointSet{set("west-1", "file", "checkout")}},
 		"no such version":                 &RaiseProtocol{},
 	} {
 		if _, err := NewEnvelope(Meta{ID: "x"}, cmd); !errors.Is(err, ErrInvalid) {

@@ -282,19 +282,19 @@ func TestDrillCommandValidation(t *testing.T) {
 	fat.Samples.Buckets[0].Named = map[string]uint64{strings.Repeat("x", catalog.MaxSpec): 1}
 	for name, cmd := range map[string]Command{
 		"too long": &StartDrill{Drill: long}, "too short": &StartDrill{Drill: short},
-		"no id":                 &StartDrill{Drill: drillOf("", "us-west")},
-		"failure too long":      &StartDrill{Drill: drillOf("d", "us-west"), Failed: strings.Repeat("x", maxDrillDetail+1)},
-		"no such state":         &AdvanceDrill{ID: "d", State: "paused"},
-		"no outcome":            &AdvanceDrill{ID: "d", State: catalog.DrillEnded},
-		"outcome of a running":  &AdvanceDrill{ID: "d", State: catalog.DrillRunning, Outcome: catalog.OutcomeStopped},
-		"refused without why":   &CastBallot{Drill: "d", Scope: catalog.Scope{Region: "a"}},
-		"granted with a reason": &CastBallot{Drill: "d", Scope: catalog.Scope{Region: "a"}, Granted: true, Reason: "x"},
-		"no scope":              &CastBallot{Drill: "d", Granted: true},
-		"no such phase":         &MarkBallot{Drill: "d", Ack: &catalog.PhaseAck{Phase: "later"}},
-		"end without a reason":  &MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped}},
-		"backwards":             &MarkBallot{Drill: "d", Elapsed: -1},
-		"shorter":               &MarkBallot{Drill: "d", Extend: -1},
-		"no buckets":            samples(0), "too many buckets": samples(catalog.MaxSampleBuckets + 1), "fat buckets": fat,
+		"no id":                    &StartDrill{Drill: drillOf("", "us-west")},
+		"failure too long":         &StartDrill{Drill: drillOf("d", "us-west"), Failed: strings.Repeat("x", maxDrillDetail+1)},
+		"no such state":            &AdvanceDrill{ID: "d", State: "paused"},
+		"no outcome":               &AdvanceDrill{ID: "d", State: catalog.DrillEnded},
+		"outcome while running":    &AdvanceDrill{ID: "d", State: catalog.DrillRunning, Outcome: catalog.OutcomeStopped},
+		"refused without a reason": &CastBallot{Drill: "d", Scope: catalog.Scope{Region: "a"}},
+		"granted with a reason":    &CastBallot{Drill: "d", Scope: catalog.Scope{Region: "a"}, Granted: true, Reason: "x"},
+		"no scope":                 &CastBallot{Drill: "d", Granted: true},
+		"no such phase":            &MarkBallot{Drill: "d", Ack: &catalog.PhaseAck{Phase: "later"}},
+		"end without a reason":     &MarkBallot{Drill: "d", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped}},
+		"backwards":                &MarkBallot{Drill: "d", Elapsed: -1},
+		"shorter":                  &MarkBallot{Drill: "d", Extend: -1},
+		"no buckets":               samples(0), "too many buckets": samples(catalog.MaxSampleBuckets + 1), "fat buckets": fat,
 	} {
 		if _, err := NewEnvelope(Meta{ID: "x"}, cmd); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: %v", name, err)

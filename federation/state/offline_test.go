@@ -307,16 +307,16 @@ func TestDiskErrorsClearAfterRetention(t *testing.T) {
 		size  int // the size of the entry to write, or 0 for no write
 		shows bool
 	}{
-		{"a small entry finds room", 0, 10, false},
-		{"a large one does not", 0, 1000, true},
-		{"a small one does, which says nothing of the large", time.Second, 10, true},
-		{"shortly before the time is up", 28 * time.Second, 0, true},
-		{"a large one fails once more", 0, 1000, true},
-		{"and the time runs again", 29 * time.Second, 10, true},
-		{"nothing failed for long", time.Second, 0, false},
-		{"the large one fails again", 0, 1000, true},
-		{"and nothing is tried for an hour", time.Hour, 0, true},
-		{"until something succeeds", 0, 10, false},
+		{name: "a small entry finds room", after: 0, size: 10, shows: false},
+		{name: "a large entry fails", after: 0, size: 1000, shows: true},
+		{name: "a small entry does not clear the error", after: time.Second, size: 10, shows: true},
+		{name: "shortly before the time is up", after: 28 * time.Second, size: 0, shows: true},
+		{name: "a large one fails once more", after: 0, size: 1000, shows: true},
+		{name: "the retention starts again", after: 29 * time.Second, size: 10, shows: true},
+		{name: "nothing failed for long", after: time.Second, size: 0, shows: false},
+		{name: "the large one fails again", after: 0, size: 1000, shows: true},
+		{name: "no write for an hour", after: time.Hour, size: 0, shows: true},
+		{name: "a successful write clears the error", after: 0, size: 10, shows: false},
 	}
 	for _, s := range steps {
 		now = now.Add(s.after)

@@ -174,7 +174,7 @@ func barrierOnPausedLeader(t *testing.T) (why string) {
 	// Release the old responses only after the barrier has begun: when its entry is in the log, or after a timeout if it writes
 	// none.
 	asked := time.Now().Add(5 * time.Second)
-	await.True(r.t, waitTimeout, "the question to be put", func() bool { return old.raft.LastIndex() > last || time.Now().After(asked) })
+	await.True(r.t, waitTimeout, "the barrier to begin", func() bool { return old.raft.LastIndex() > last || time.Now().After(asked) })
 	led := old.IsLeader()
 	g.reopen()
 	if index := <-confirmed; index != 0 && index < written.Index {

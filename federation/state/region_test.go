@@ -155,7 +155,7 @@ func (r *testRegion) startThreeVoters() {
 		r.start(name, false)
 		r.do(&AdmitReplica{replica(name, "west-"+name)})
 	}
-	await.True(r.t, waitTimeout, "three voters, who all know", func() bool {
+	await.True(r.t, waitTimeout, "all replicas to know of three voters", func() bool {
 		for _, name := range []string{"a", "b", "c"} {
 			if r.voters(r.nodes[name]) != 3 {
 				return false

@@ -39,9 +39,9 @@ func TestFollowerCatchesUpOverASlowLink(t *testing.T) {
 		count, size int
 		snapshot    bool
 	}{
-		{"many entries", 40, 80 << 10, false},
-		{"one entry that takes longer than a request", 1, 3 << 20, false},
-		{"a snapshot", 40, 80 << 10, true},
+		{name: "many entries", count: 40, size: 80 << 10, snapshot: false},
+		{name: "one entry that takes longer than a request", count: 1, size: 3 << 20, snapshot: false},
+		{name: "a snapshot", count: 40, size: 80 << 10, snapshot: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			withMemRegion(t, 3, func(o *Options) { o.TrailingLogs = map[bool]uint64{true: 1}[tt.snapshot] }, func(r *memRegion) {

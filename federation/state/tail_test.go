@@ -77,8 +77,8 @@ func TestKeptTailLetsFollowerRecoverFromFullDisk(t *testing.T) {
 		wrap func(raft.LogStore) raft.LogStore
 		want bool
 	}{
-		"Raft alone does not": {func(s raft.LogStore) raft.LogStore { return s }, false},
-		"with its tail kept":  {func(s raft.LogStore) raft.LogStore { return &keptTail{LogStore: s} }, true},
+		"without keptTail": {func(s raft.LogStore) raft.LogStore { return s }, false},
+		"with keptTail":    {func(s raft.LogStore) raft.LogStore { return &keptTail{LogStore: s} }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := &failingLog{LogStore: raft.NewInmemStore()}

@@ -94,7 +94,7 @@ func TestVoters(t *testing.T) {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, deadVoter}, {"d", 3, readyStandby}},
 			want:     Plan{Target: []string{"a", "b", "d"}, Action: ActPromote, ID: "d"},
 		},
-		"and is demoted once the standby votes": {
+		"a dead voter is demoted once the standby votes": {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, deadVoter}, {"d", 3, liveVoter}},
 			want:     Plan{Target: []string{"a", "b", "d"}, Action: ActDemote, ID: "c"},
 		},
@@ -110,11 +110,11 @@ func TestVoters(t *testing.T) {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter}, {"d", 3, readyStandby}},
 			want:     Plan{Target: []string{"a", "c", "d"}, Action: ActPromote, ID: "d"},
 		},
-		"then the surplus voter goes": {
+		"a cluster's surplus voter is demoted": {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter}, {"d", 3, liveVoter}},
 			want:     Plan{Target: []string{"a", "c", "d"}, Action: ActDemote, ID: "b"},
 		},
-		"two clusters cannot avoid it": {
+		"with two clusters one holds the quorum": {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter}},
 			want:     Plan{Target: []string{"a", "b", "c"}, Action: ActNone},
 		},
@@ -151,11 +151,11 @@ func TestVoters(t *testing.T) {
 			replicas: roster{{"a", 1, leavingLeader}, {"b", 2, liveVoter}, {"c", 3, liveVoter}, {"d", 1, liveVoter}},
 			want:     Plan{Target: []string{"b", "c", "d"}, Action: ActTransfer, ID: "b"},
 		},
-		"also before another voter is demoted": {
+		"a leaving leader hands over before a demotion": {
 			replicas: roster{{"a", 1, leavingLeader}, {"b", 2, liveVoter}, {"c", 3, liveVoter}},
 			want:     Plan{Target: []string{"b"}, Action: ActTransfer, ID: "b"},
 		},
-		"unless nobody else can lead": {
+		"a leaving leader without a successor stays": {
 			replicas: roster{{"a", 1, leavingLeader}, {"b", 2, deadStandby}},
 			want:     Plan{Action: ActNone},
 		},
@@ -171,7 +171,7 @@ func TestVoters(t *testing.T) {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, expiredStandby}},
 			want:     Plan{Target: []string{"a"}, Action: ActRemove, ID: "b"},
 		},
-		"a long dead voter is not": {
+		"a long dead voter stays": {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, expiredVoter}},
 			want:     Plan{Target: []string{"a", "b", "c"}, Action: ActNone},
 		},
@@ -183,11 +183,11 @@ func TestVoters(t *testing.T) {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c.old", 3, removedVoter}, {"c.new", 3, readyStandby}},
 			want:     Plan{Target: []string{"a", "b", "c.new"}, Action: ActRemove, ID: "c.old"},
 		},
-		"also if its name answers": {
+		"an old disk is removed even if its name answers": {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c.old", 3, leavingVoter}, {"c.new", 3, readyStandby}},
 			want:     Plan{Target: []string{"a", "b", "c.new"}, Action: ActRemove, ID: "c.old"},
 		},
-		"and then the new disk votes": {
+		"a new disk is promoted after the old is removed": {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c.new", 3, readyStandby}},
 			want:     Plan{Target: []string{"a", "b", "c.new"}, Action: ActPromote, ID: "c.new"},
 		},

@@ -122,7 +122,7 @@ func TestPromotionWaitsForPreviousConfiguration(t *testing.T) {
 	fit.Store(true)
 	await.True(r.t, waitTimeout, "b votes and knows", func() bool { return r.voters(r.nodes["a"]) >= 2 && r.voters(r.nodes["b"]) >= 2 })
 	seen := looks.Load()
-	await.True(r.t, waitTimeout, "three more looks at c", func() bool { return looks.Load() >= seen+3 })
+	await.True(r.t, waitTimeout, "the leader to examine c three more times", func() bool { return looks.Load() >= seen+3 })
 	if r.voters(r.nodes["a"]) != 2 {
 		t.Fatalf("c was promoted before it knew that b votes: %+v", r.nodes["a"].Servers())
 	}
@@ -204,11 +204,11 @@ func TestEffectiveCandidateID(t *testing.T) {
 		name, candidate, want string
 		latest                raft.Configuration
 	}{
-		{"a voter as itself", "b", "b", latest},
-		{"a member that may have been promoted as a voter", "standby", "a", latest},
-		{"one that was removed as itself, to be refused", "gone", "gone", latest},
-		{"one that does not say who it is as it is", "", "", latest},
-		{"anybody where nothing is known yet", "b", "b", raft.Configuration{}},
+		{"a voter keeps its ID", "b", "b", latest},
+		{"a non-voter gets a voter's ID", "standby", "a", latest},
+		{"a removed server keeps its ID", "gone", "gone", latest},
+		{"an empty ID stays empty", "", "", latest},
+		{"an empty configuration changes no ID", "b", "b", raft.Configuration{}},
 	} {
 		if got := string(effectiveCandidateID([]byte(c.candidate), c.latest)); got != c.want {
 			t.Errorf("%s: expected %q, found %q", c.name, c.want, got)
@@ -229,10 +229,10 @@ func TestMayVote(t *testing.T) {
 		want   bool
 	}{
 		{"a member", conf("a.new", "b.db"), true},
-		{"one that is none yet", conf("b.db"), false},
-		{"one that knows nothing", conf(), false},
-		{"one that is asked for what it was before it lost its log", conf("a.old", "b.db"), false},
-		{"one beside what it was", conf("a.old", "a.new", "b.db"), false},
+		{"not a member yet", conf("b.db"), false},
+		{"an empty configuration", conf(), false},
+		{"only the old disk ID is a member", conf("a.old", "b.db"), false},
+		{"both disk IDs are members", conf("a.old", "a.new", "b.db"), false},
 	} {
 		if got := mayVote("a.new", c.latest); got != c.want {
 			t.Errorf("%s: expected %v, found %v", c.name, c.want, got)

@@ -33,13 +33,55 @@ func TestTrackerDetectsAddressChange(t *testing.T) {
 		first, now interfaces.Machine
 		want, gone string
 	}{
-		"it stayed":                            {"10.0.0.3", machineWith("10.0.0.3/24"), machineWith("10.0.0.3/24"), "10.0.0.3", ""},
-		"DHCP gave another one":                {"10.0.0.3", machineWith("10.0.0.3/24"), machineWith("10.0.0.33/24"), "10.0.0.33", "10.0.0.3"},
-		"it has another one besides":           {"10.0.0.3", machineWith("10.0.0.3/24"), machineWith("10.0.0.33/24", "10.0.0.3/24"), "10.0.0.3", ""},
-		"behind NAT, where it never was":       {"203.0.113.7", machineWith("10.0.0.3/24"), machineWith("10.0.0.33/24"), "203.0.113.7", ""},
-		"a name":                               {"c.example", machineWith("10.0.0.3/24"), machineWith("10.0.0.33/24"), "c.example", ""},
-		"the interface is down, or not up yet": {"10.0.0.3", machineWith("10.0.0.3/24"), machineWith("127.0.0.1/8"), "10.0.0.3", "10.0.0.3"},
-		"another network":                      {"10.0.0.3", machineWith("10.0.0.3/24"), machineWith("192.0.2.9/24"), "192.0.2.9", "10.0.0.3"},
+		"the address is unchanged": {
+			self:  "10.0.0.3",
+			first: machineWith("10.0.0.3/24"),
+			now:   machineWith("10.0.0.3/24"),
+			want:  "10.0.0.3",
+			gone:  "",
+		},
+		"DHCP gave another one": {
+			self:  "10.0.0.3",
+			first: machineWith("10.0.0.3/24"),
+			now:   machineWith("10.0.0.33/24"),
+			want:  "10.0.0.33",
+			gone:  "10.0.0.3",
+		},
+		"an additional address": {
+			self:  "10.0.0.3",
+			first: machineWith("10.0.0.3/24"),
+			now:   machineWith("10.0.0.33/24", "10.0.0.3/24"),
+			want:  "10.0.0.3",
+			gone:  "",
+		},
+		"behind NAT, where it never was": {
+			self:  "203.0.113.7",
+			first: machineWith("10.0.0.3/24"),
+			now:   machineWith("10.0.0.33/24"),
+			want:  "203.0.113.7",
+			gone:  "",
+		},
+		"a name": {
+			self:  "c.example",
+			first: machineWith("10.0.0.3/24"),
+			now:   machineWith("10.0.0.33/24"),
+			want:  "c.example",
+			gone:  "",
+		},
+		"the interface is down, or not up yet": {
+			self:  "10.0.0.3",
+			first: machineWith("10.0.0.3/24"),
+			now:   machineWith("127.0.0.1/8"),
+			want:  "10.0.0.3",
+			gone:  "10.0.0.3",
+		},
+		"another network": {
+			self:  "10.0.0.3",
+			first: machineWith("10.0.0.3/24"),
+			now:   machineWith("192.0.2.9/24"),
+			want:  "192.0.2.9",
+			gone:  "10.0.0.3",
+		},
 	} {
 		dir, self := datadir.Dir(t.TempDir()), record(tt.self)
 		for _, m := range []interfaces.Machine{tt.first, tt.now} { // two consecutive starts
@@ -122,7 +164,7 @@ func TestBindingDetectsLostAddress(t *testing.T) {
 		missing []bool // one sample per second
 		want    bool
 	}{
-		"it hears":                        {[]bool{false, false, false, false, false, false, false, false}, false},
+		"the address is present":          {[]bool{false, false, false, false, false, false, false, false}, false},
 		"the address is gone":             {[]bool{false, true, true, true, true, true, true, true}, true},
 		"the address is gone for a while": {[]bool{false, true, true, true, true, false, true, true}, false},
 		"it never was the machine's":      {[]bool{true, true, true, true, true, true, true, true}, false},

@@ -34,12 +34,12 @@ func TestUDPTrialWarnings(t *testing.T) {
 		trial udpTrial
 		want  []string
 	}{
-		"it passes":                   {udpTrial{known: true, arrived: true, asked: true, answered: true}, nil},
-		"nothing arrives here":        {udpTrial{known: true, asked: true, answered: true}, []string{here}},
-		"nothing arrives there":       {udpTrial{known: true, arrived: true, asked: true}, []string{there}},
-		"neither":                     {udpTrial{known: true, asked: true}, []string{here, unsure}},
-		"who let it in tried nothing": {udpTrial{asked: true, answered: true}, nil},
-		"nothing could be tried":      {udpTrial{}, nil},
+		"UDP passes":                         {udpTrial{known: true, arrived: true, asked: true, answered: true}, nil},
+		"nothing arrives here":               {udpTrial{known: true, asked: true, answered: true}, []string{here}},
+		"nothing arrives there":              {udpTrial{known: true, arrived: true, asked: true}, []string{there}},
+		"neither":                            {udpTrial{known: true, asked: true}, []string{here, unsure}},
+		"the admitting replica sent nothing": {udpTrial{asked: true, answered: true}, nil},
+		"nothing could be tried":             {udpTrial{}, nil},
 	} {
 		tt.trial.port, tt.trial.other = "7946", "b (10.0.0.4)"
 		got := tt.trial.warnings()

@@ -50,18 +50,43 @@ func TestClockFollowsMajorityOfRegions(t *testing.T) {
 		offset  time.Duration
 		trusted bool
 	}{
-		"all agree":                               {0, regions{"west": {0, 0}, "east": {0}}, 0, true},
-		"small differences are not corrected":     {time.Minute, regions{"west": {0, 0}}, time.Minute, true},
-		"ahead of the own region":                 {wrong, regions{"west": {0, 0}}, 0, false},
-		"behind the own region":                   {-wrong, regions{"west": {0, 0}}, 0, false},
-		"another replica is wrong":                {0, regions{"west": {wrong, 0}}, 0, true},
-		"two replicas disagree":                   {0, regions{"west": {wrong}}, 0, false},
-		"another region settles that":             {0, regions{"west": {wrong}, "east": {0}}, 0, true},
-		"the whole region is wrong":               {wrong, regions{"west": {wrong, wrong}, "east": {0}, "south": {0}}, 0, false},
-		"one large region cannot move the time":   {0, regions{"east": {wrong, wrong, wrong, wrong, wrong}}, 0, false},
-		"and is outvoted by two small ones":       {0, regions{"east": {wrong, wrong, wrong}, "south": {0}}, 0, true},
-		"a region that is split has no vote":      {0, regions{"east": {wrong, 0}}, 0, true},
-		"the own region decides if regions split": {wrong, regions{"west": {0, 0}, "east": {-wrong}}, 0, false},
+		"all agree": {own: 0, peers: regions{"west": {0, 0}, "east": {0}}, offset: 0, trusted: true},
+		"small differences are not corrected": {
+			own:     time.Minute,
+			peers:   regions{"west": {0, 0}},
+			offset:  time.Minute,
+			trusted: true,
+		},
+		"ahead of the own region":     {own: wrong, peers: regions{"west": {0, 0}}, offset: 0, trusted: false},
+		"behind the own region":       {own: -wrong, peers: regions{"west": {0, 0}}, offset: 0, trusted: false},
+		"another replica is wrong":    {own: 0, peers: regions{"west": {wrong, 0}}, offset: 0, trusted: true},
+		"two replicas disagree":       {own: 0, peers: regions{"west": {wrong}}, offset: 0, trusted: false},
+		"another region settles that": {own: 0, peers: regions{"west": {wrong}, "east": {0}}, offset: 0, trusted: true},
+		"the whole region is wrong": {
+			own:     wrong,
+			peers:   regions{"west": {wrong, wrong}, "east": {0}, "south": {0}},
+			offset:  0,
+			trusted: false,
+		},
+		"one large region cannot move the time": {
+			own:     0,
+			peers:   regions{"east": {wrong, wrong, wrong, wrong, wrong}},
+			offset:  0,
+			trusted: false,
+		},
+		"two small regions outvote a large one": {
+			own:     0,
+			peers:   regions{"east": {wrong, wrong, wrong}, "south": {0}},
+			offset:  0,
+			trusted: true,
+		},
+		"a region that is split has no vote": {own: 0, peers: regions{"east": {wrong, 0}}, offset: 0, trusted: true},
+		"the own region decides if regions split": {
+			own:     wrong,
+			peers:   regions{"west": {0, 0}, "east": {-wrong}},
+			offset:  0,
+			trusted: false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

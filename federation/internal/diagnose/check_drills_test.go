@@ -34,16 +34,16 @@ func TestCheckReportsDrills(t *testing.T) {
 		want   []finding
 	}{
 		"none": {},
-		"one that runs": {
+		"a running drill": {
 			drills: drillOf(func(*catalog.DrillView) {}),
 			want:   []finding{{Severity: "info", Code: "drill-running"}},
 		},
-		"one that is ignored": {
+		"an ignored drill": {
 			drills: drillOf(func(*catalog.DrillView) {}),
 			change: aside,
 			want:   []finding{{Severity: "info", Code: "drill-running"}, {Severity: "warning", Code: "drill-set-aside"}},
 		},
-		"one that went well": {
+		"a successful drill": {
 			drills: drillOf(func(d *catalog.DrillView) {
 				d.State, d.Outcome, d.Ended = catalog.DrillEnded, catalog.OutcomeSucceeded, noon
 			}),

@@ -48,17 +48,17 @@ func importCases() []problemCase {
 		name:  "the writer has just begun and catches up",
 		setup: with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: since(50 * time.Second)}),
 	}, {
-		name:     "the writer knows less than its objects say",
+		name:     "the writer's data is older than the imports",
 		setup:    with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: since(2 * time.Minute)}),
 		want:     []finding{{Severity: "warning", Code: "imports-behind", Subject: "imports of cluster us-west-0"}},
 		wantText: "3 services are not updated",
 	}, {
-		name:     "something is in the way",
+		name:     "a foreign object has an import's name",
 		setup:    with(Imports{Writer: true, Holder: "us-west-0", Foreign: []string{"Service shop/derived-x"}}),
 		want:     []finding{{Severity: "warning", Code: "imports-foreign", Subject: "Service shop/derived-x"}},
 		wantText: "delete or rename",
 	}, {
-		name:     "something changes one back",
+		name:     "another controller reverts an import",
 		setup:    with(Imports{Writer: true, Holder: "us-west-0", Contested: []string{"Service shop/derived-x"}}),
 		want:     []finding{{Severity: "warning", Code: "imports-contested", Subject: "Service shop/derived-x"}},
 		wantText: "federator.dev/import",

@@ -322,7 +322,7 @@ func regionCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "region-out", Subject: "region eu-central"}},
 		wantText: "federator region remove eu-central",
 	}, {
-		name: "a removed region is nobody's problem",
+		name: "a removed region is not reported",
 		setup: func(v *View) {
 			reach(catalog.Out)(v)
 			v.region("eu-central").Record = &catalog.Region{Epoch: 1, Removed: true}
@@ -383,7 +383,7 @@ func clockCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "clock-skew", Subject: "replica eu-central/eu-central-0"}},
 		wantText: "1h0m0s ahead",
 	}, {
-		name:  "a clock within a second is well",
+		name:  "a skew below a second is not reported",
 		setup: skew(900*time.Millisecond, "eu-central-0"),
 	}, {
 		name:  "our own clock is off",
@@ -537,7 +537,7 @@ func serviceCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "source", Subject: "cluster asia-east-0 of asia-east"}},
 		wantText: "line 3: bad",
 	}, {
-		name:     "pods cannot prove themselves",
+		name:     "pods cannot be attested",
 		setup:    func(v *View) { v.certificates().AttestError = errors.New("may not create tokenreviews") },
 		want:     []finding{{Severity: "warning", Code: "pods-unattested", Subject: "pods of cluster us-west-0"}},
 		wantText: "may not create",

@@ -14,12 +14,12 @@ func TestMemberState(t *testing.T) {
 		remote    string
 		sibling   string
 	}{
-		{gossip.MemberAlive, true, true, "alive", "alive"},
-		{gossip.MemberAlive, true, false, "alive", "suspect"},
-		{gossip.MemberSilent, true, false, "suspect", "dead"},
-		{gossip.MemberSilent, false, false, "dead", "dead"},
-		{gossip.MemberUnknown, false, false, "unknown", "unknown"},
-		{"", false, false, "unknown", "unknown"},
+		{state: gossip.MemberAlive, gossiping: true, answers: true, remote: "alive", sibling: "alive"},
+		{state: gossip.MemberAlive, gossiping: true, remote: "alive", sibling: "suspect"},
+		{state: gossip.MemberSilent, gossiping: true, remote: "suspect", sibling: "dead"},
+		{state: gossip.MemberSilent, remote: "dead", sibling: "dead"},
+		{state: gossip.MemberUnknown, remote: "unknown", sibling: "unknown"},
+		{state: "", remote: "unknown", sibling: "unknown"},
 	} {
 		m := gossip.Member{State: c.state, Gossiping: c.gossiping}
 		if got := stateOf(m); got != c.remote {

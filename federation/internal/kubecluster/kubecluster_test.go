@@ -48,10 +48,10 @@ func TestImportsWaitForRegionLatencies(t *testing.T) {
 		others []string
 		want   bool
 	}{
-		"there is no other":                 {catalog.Conditions{}, nil, true},
+		"no other region":                   {catalog.Conditions{}, nil, true},
 		"none is measured":                  {catalog.Conditions{}, []string{"eu"}, false},
 		"all are measured":                  {catalog.Conditions{RTT: near}, []string{"eu"}, true},
-		"one is not":                        {catalog.Conditions{RTT: near}, []string{"eu", "us"}, false},
+		"one region is not measured":        {catalog.Conditions{RTT: near}, []string{"eu", "us"}, false},
 		"it is silent, and undecided":       {catalog.Conditions{RTT: near, Reach: map[string]catalog.Reach{"us": catalog.Silent}}, []string{"eu", "us"}, false},
 		"it is out":                         {catalog.Conditions{RTT: near, Reach: map[string]catalog.Reach{"us": catalog.Out}}, []string{"eu", "us"}, true},
 		"only its control plane is lost":    {catalog.Conditions{RTT: near, Reach: map[string]catalog.Reach{"us": catalog.ControlPlaneLost}}, []string{"eu", "us"}, true},

@@ -57,7 +57,7 @@ func TestNoticesOf(t *testing.T) {
 			want:      []notice{{Reason: "DrillEnded", Service: checkout, Warning: true}},
 			inMessage: "aborted",
 		},
-		"one that is forgotten": {
+		"a drill is deleted": {
 			old:       running,
 			want:      []notice{{Reason: "DrillEnded", Service: checkout}},
 			inMessage: "is over",
@@ -72,12 +72,12 @@ func TestNoticesOf(t *testing.T) {
 			want:      []notice{{Reason: "RegionEvacuated", Warning: true}},
 			inMessage: "flood",
 		},
-		"its end": {
+		"an evacuation ends": {
 			old:       input{cond: evacuated},
 			want:      []notice{{Reason: "EvacuationEnded"}},
 			inMessage: "eu",
 		},
-		"silence alone": {
+		"a region is silent": {
 			old: input{cond: reach(catalog.Reachable)},
 			now: input{cond: reach(catalog.Silent)},
 		},
@@ -87,7 +87,7 @@ func TestNoticesOf(t *testing.T) {
 			want:      []notice{{Reason: "LinkLost", Warning: true}},
 			inMessage: "last known",
 		},
-		"and its workloads too": {
+		"a region is out": {
 			old:       input{cond: reach(catalog.ControlPlaneLost)},
 			now:       input{cond: reach(catalog.Out)},
 			want:      []notice{{Reason: "RegionOut", Warning: true}},

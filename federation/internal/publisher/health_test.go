@@ -41,14 +41,14 @@ func TestHealthVersionsContinueAfterRestart(t *testing.T) {
 }
 
 func TestFoldIncludesChangesFromBeforeRestart(t *testing.T) {
-	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
-	p, c := publisherOf(t, 1, 1, l)
+	ledger := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
+	p, c := publisherOf(t, 1, 1, ledger)
 	before := healthChange("e0", catalog.Unhealthy)
 	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
 	p.fold(context.Background())
-	if l.upTo != before[0].Version {
-		t.Errorf("expected a fold up to %s, found %s, which Raft refuses", before[0].Version, l.upTo)
+	if ledger.upTo != before[0].Version {
+		t.Errorf("expected a fold up to %s, found %s, which Raft refuses", before[0].Version, ledger.upTo)
 	}
 }
 

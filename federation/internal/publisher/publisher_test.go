@@ -26,39 +26,39 @@ type fakeLedger struct {
 	before func()
 }
 
-func (l *fakeLedger) PutSets(context.Context, string, string, uint64, source.Changes) error {
+func (ledger *fakeLedger) PutSets(context.Context, string, string, uint64, source.Changes) error {
 	return nil
 }
 
-func (l *fakeLedger) ReplaceSets(context.Context, string, string, uint64, source.Changes) error {
+func (ledger *fakeLedger) ReplaceSets(context.Context, string, string, uint64, source.Changes) error {
 	return nil
 }
 
-func (l *fakeLedger) FoldHealth(_ context.Context, _ string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.sizes = append(l.sizes, len(changes))
-	if l.before != nil {
-		l.before()
+func (ledger *fakeLedger) FoldHealth(_ context.Context, _ string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
+	ledger.mu.Lock()
+	defer ledger.mu.Unlock()
+	ledger.sizes = append(ledger.sizes, len(changes))
+	if ledger.before != nil {
+		ledger.before()
 	}
-	if l.err != nil {
-		return l.err
+	if ledger.err != nil {
+		return ledger.err
 	}
 	for _, ch := range changes {
-		l.folded[ch.Endpoint] = ch.Version
+		ledger.folded[ch.Endpoint] = ch.Version
 	}
-	l.upTo = upTo
-	if l.after != nil {
-		l.after(upTo)
+	ledger.upTo = upTo
+	if ledger.after != nil {
+		ledger.after(upTo)
 	}
 	return nil
 }
 
-func (l *fakeLedger) DescribeCluster(context.Context, string, uint64, []catalog.ClientPrefix, string, time.Time) error {
+func (ledger *fakeLedger) DescribeCluster(context.Context, string, uint64, []catalog.ClientPrefix, string, time.Time) error {
 	return nil
 }
 
-func (l *fakeLedger) Audit(context.Context, string, string, string) error { return nil }
+func (ledger *fakeLedger) Audit(context.Context, string, string, string) error { return nil }
 
 type silentBroadcaster struct{}
 
@@ -66,9 +66,9 @@ func (silentBroadcaster) BroadcastHealth(catalog.HealthDelta) {}
 
 func (silentBroadcaster) BroadcastResync(string, catalog.HealthVersion) {}
 
-func publisherOf(tb testing.TB, services, endpoints int, l *fakeLedger) (*Publisher, *catalog.Catalog) {
+func publisherOf(tb testing.TB, services, endpoints int, ledger *fakeLedger) (*Publisher, *catalog.Catalog) {
 	c := testcatalog.Region(tb, services, endpoints)
-	p := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: l, Gossip: silentBroadcaster{}, Feeds: []*Feed{{Origin: "file"}}, Understands: func(int) bool { return true },
+	p := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: ledger, Gossip: silentBroadcaster{}, Feeds: []*Feed{{Origin: "file"}}, Understands: func(int) bool { return true },
 		Alive: func(string) bool { return true }, HaveLeader: func() bool { return true }, Log: slog.New(slog.DiscardHandler)},
 		func(context.Context, probe.Target) error { return nil }, nil)
 	p.owned, p.owns, p.epoch = ownership{"a", 256}, true, 1
@@ -77,14 +77,14 @@ func publisherOf(tb testing.TB, services, endpoints int, l *fakeLedger) (*Publis
 
 // A health change that is emitted during a fold must either be in that fold, or have a higher version.
 func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
-	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
-	p, c := publisherOf(t, 1, 4000, l)
+	ledger := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
+	p, c := publisherOf(t, 1, 4000, ledger)
 	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}
 	lost := 0
 	seq := uint64(1)
-	l.after = func(upTo catalog.HealthVersion) { // confirm the fold, as the region's records would
+	ledger.after = func(upTo catalog.HealthVersion) { // confirm the fold, as the region's records would
 		for _, ch := range c.PendingHealth("c") {
-			if ch.Version.Compare(upTo) <= 0 && l.folded[ch.Endpoint].Compare(ch.Version) < 0 {
+			if ch.Version.Compare(upTo) <= 0 && ledger.folded[ch.Endpoint].Compare(ch.Version) < 0 {
 				lost++
 			}
 		}
@@ -109,7 +109,7 @@ func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 	p.fold(context.Background())
 	missing := 0
 	for i := range 4000 {
-		if _, ok := l.folded[fmt.Sprint("e", i)]; !ok {
+		if _, ok := ledger.folded[fmt.Sprint("e", i)]; !ok {
 			missing++
 		}
 	}
@@ -121,8 +121,8 @@ func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 
 // While Raft has no leader, a steady trickle of other health changes must not keep old ones from being re-emitted.
 func TestReemitIsNotStarvedByNewChanges(t *testing.T) {
-	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}, err: errors.New("no leader")}
-	p, c := publisherOf(t, 1, 3, l)
+	ledger := &fakeLedger{folded: map[string]catalog.HealthVersion{}, err: errors.New("no leader")}
+	p, c := publisherOf(t, 1, 3, ledger)
 	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}
 	p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Unhealthy}})
 	first := c.PendingHealth("c")[0].Version

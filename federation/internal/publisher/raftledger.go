@@ -35,9 +35,9 @@ func NewRaftLedger(owner string, write func(context.Context, state.Command) erro
 }
 
 // PutSets implements [Ledger]. A large change is written in several commands, each of which is atomic.
-func (l raftLedger) PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
+func (ledger raftLedger) PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
 	for _, cmd := range commandsFor(cluster, origin, term, c) {
-		if err := l.write(ctx, cmd); err != nil {
+		if err := ledger.write(ctx, cmd); err != nil {
 			return err
 		}
 	}
@@ -45,10 +45,10 @@ func (l raftLedger) PutSets(ctx context.Context, cluster, origin string, term ui
 }
 
 // ReplaceSets implements [Ledger].
-func (l raftLedger) ReplaceSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
+func (ledger raftLedger) ReplaceSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
 	for _, cmd := range commandsFor(cluster, origin, term, c) {
 		cmd.Replaces = true
-		if err := l.write(ctx, cmd); err != nil {
+		if err := ledger.write(ctx, cmd); err != nil {
 			return err
 		}
 	}
@@ -84,7 +84,7 @@ func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state
 
 // FoldHealth implements [Ledger]. The changes are in the order of their versions;
 // many are written in several commands.
-func (l raftLedger) FoldHealth(ctx context.Context, cluster string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
+func (ledger raftLedger) FoldHealth(ctx context.Context, cluster string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
 	for len(changes) > maxFold {
 		part := changes[:maxFold]
 		changes = changes[maxFold:]
@@ -93,26 +93,26 @@ func (l raftLedger) FoldHealth(ctx context.Context, cluster string, upTo catalog
 			// These changes are from an earlier owner. The current term is higher than all of them.
 			last = catalog.HealthVersion{Epoch: upTo.Epoch, Term: upTo.Term}
 		}
-		if err := l.fold(ctx, cluster, last, part); err != nil {
+		if err := ledger.fold(ctx, cluster, last, part); err != nil {
 			return err
 		}
 	}
-	return l.fold(ctx, cluster, upTo, changes)
+	return ledger.fold(ctx, cluster, upTo, changes)
 }
 
-func (l raftLedger) fold(ctx context.Context, cluster string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
-	return l.write(ctx, &state.FoldHealth{Cluster: cluster, Owner: l.owner, UpTo: upTo, Changes: changes})
+func (ledger raftLedger) fold(ctx context.Context, cluster string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
+	return ledger.write(ctx, &state.FoldHealth{Cluster: cluster, Owner: ledger.owner, UpTo: upTo, Changes: changes})
 }
 
 // DescribeCluster implements [Ledger].
-func (l raftLedger) DescribeCluster(ctx context.Context, cluster string, term uint64, prefixes []catalog.ClientPrefix, sourceError string, since time.Time) error {
-	if err := l.write(ctx, &state.SetClusterStatus{Cluster: cluster, Term: term, SourceError: sourceError, Since: since}); err != nil {
+func (ledger raftLedger) DescribeCluster(ctx context.Context, cluster string, term uint64, prefixes []catalog.ClientPrefix, sourceError string, since time.Time) error {
+	if err := ledger.write(ctx, &state.SetClusterStatus{Cluster: cluster, Term: term, SourceError: sourceError, Since: since}); err != nil {
 		return err
 	}
-	return l.write(ctx, &state.AnnouncePrefixes{Cluster: cluster, Prefixes: prefixes})
+	return ledger.write(ctx, &state.AnnouncePrefixes{Cluster: cluster, Prefixes: prefixes})
 }
 
 // Audit implements [Ledger].
-func (l raftLedger) Audit(ctx context.Context, action, cluster, detail string) error {
-	return l.write(ctx, &state.Audit{Action: action, Target: cluster, Detail: detail})
+func (ledger raftLedger) Audit(ctx context.Context, action, cluster, detail string) error {
+	return ledger.write(ctx, &state.Audit{Action: action, Target: cluster, Detail: detail})
 }

@@ -11,14 +11,14 @@ import (
 
 // A health change can occur while a fold waits for a leader. Gossiping the old value again must not undo it.
 func TestReemitKeepsConcurrentChange(t *testing.T) {
-	l := &fakeLedger{folded: map[string]catalog.HealthVersion{}, err: errors.New("no leader")}
-	p, c := publisherOf(t, 1, 1, l)
+	ledger := &fakeLedger{folded: map[string]catalog.HealthVersion{}, err: errors.New("no leader")}
+	p, c := publisherOf(t, 1, 1, ledger)
 	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}
 	p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Unhealthy}})
 	p.mu.Lock()
 	p.gossiped.sentAt = time.Now().Add(-time.Minute)
 	p.mu.Unlock()
-	l.before = func() {
+	ledger.before = func() {
 		p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Healthy}})
 	}
 	p.fold(context.Background())

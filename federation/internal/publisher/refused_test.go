@@ -23,9 +23,9 @@ func (w *recordingLedger) PutSets(_ context.Context, _, _ string, _ uint64, c so
 // A set that an export rule refuses is still published. If the publisher took it for missing, it would rewrite it at every
 // reconciliation, and could never delete it.
 func TestRefusedSetIsStillMaintained(t *testing.T) {
-	l := &recordingLedger{}
-	p, c := publisherOf(t, 1, 1, &l.fakeLedger)
-	p.Ledger = l
+	ledger := &recordingLedger{}
+	p, c := publisherOf(t, 1, 1, &ledger.fakeLedger)
+	p.Ledger = ledger
 	set := *c.Service(serviceA).Backends[0].Set
 	rule := catalog.Object{
 		ObjectKey: catalog.ObjectKey{Kind: catalog.KindExportRule, Name: "deny"},
@@ -43,19 +43,19 @@ func TestRefusedSetIsStillMaintained(t *testing.T) {
 	}
 	p.take(p.Feeds[0], updateWith(set))
 	p.reconcile(context.Background())
-	if len(l.changes) != 0 {
-		t.Errorf("expected nothing to be written, found %v", l.changes)
+	if len(ledger.changes) != 0 {
+		t.Errorf("expected nothing to be written, found %v", ledger.changes)
 	}
 	p.take(p.Feeds[0], source.Update{})
 	p.reconcile(context.Background())
-	if len(l.changes) != 1 || len(l.changes[0].Deletes) != 1 {
-		t.Errorf("expected the set to be deleted, found %v", l.changes)
+	if len(ledger.changes) != 1 || len(ledger.changes[0].Deletes) != 1 {
+		t.Errorf("expected the set to be deleted, found %v", ledger.changes)
 	}
 }
 
 // A rule can be lifted at any time, and the service's health must be current then.
 func TestRefusedSetStillGossipsHealth(t *testing.T) {
-	p, l, gossip := publisherOfSources(t, "kube")
+	p, ledger, gossip := publisherOfSources(t, "kube")
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
 	p.reconcile(t.Context())
 	rule := catalog.Object{
@@ -63,8 +63,8 @@ func TestRefusedSetStillGossipsHealth(t *testing.T) {
 		Version:   catalog.ObjectVersion{Generation: 1, Region: "r"}, Spec: []byte(`{"services":["*/*"],"clusters":[]}`),
 	}
 	change := func(d catalog.Delta) catalog.Delta {
-		l.seq++
-		d.Region, d.Version = "r", catalog.Version{Epoch: 1, Seq: l.seq}
+		ledger.seq++
+		d.Region, d.Version = "r", catalog.Version{Epoch: 1, Seq: ledger.seq}
 		return d
 	}
 	refused := catalog.Record{Object: &rule}

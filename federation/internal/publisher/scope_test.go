@@ -24,11 +24,11 @@ type failingLedger struct {
 	refuses bool
 }
 
-func (m *failingLedger) PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
-	if m.refuses {
+func (failing *failingLedger) PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
+	if failing.refuses {
 		return errors.New("no leader")
 	}
-	return m.sourceLedger.PutSets(ctx, cluster, origin, term, c)
+	return failing.sourceLedger.PutSets(ctx, cluster, origin, term, c)
 }
 
 // fixture is a publisher with two sources, to which a test applies random events.
@@ -40,8 +40,8 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	p, l, _ := publisherOfSources(t, "file", "kube")
-	fx := &fixture{Publisher: p, ledger: &failingLedger{sourceLedger: l}, watch: p.Catalog.Watch()}
+	p, ledger, _ := publisherOfSources(t, "file", "kube")
+	fx := &fixture{Publisher: p, ledger: &failingLedger{sourceLedger: ledger}, watch: p.Catalog.Watch()}
 	p.Ledger, p.Understands = fx.ledger, func(int) bool { return fx.known }
 	return fx
 }
@@ -173,12 +173,12 @@ func TestReconcileComparesOnlyChangedService(t *testing.T) {
 		next []*catalog.EndpointSet
 		want string
 	}{
-		"one is another":       {[]*catalog.EndpointSet{sets[0], updateWith(setOf("kube", "b", catalog.Healthy, catalog.Healthy)).Sets[0], sets[2]}, "b"},
-		"one is gone":          {sets[1:], "a"},
-		"one is gone, the end": {sets[:2], "c"},
-		"one turned":           {append(updateWith(setOf("kube", "a", catalog.Unhealthy)).Sets, sets[1:]...), "a"},
-		"none":                 {slices.Clone(sets), ""},
-		"equal values":         {updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets, ""},
+		"one set changes":          {[]*catalog.EndpointSet{sets[0], updateWith(setOf("kube", "b", catalog.Healthy, catalog.Healthy)).Sets[0], sets[2]}, "b"},
+		"the first set is removed": {sets[1:], "a"},
+		"the last set is removed":  {sets[:2], "c"},
+		"only health changes":      {append(updateWith(setOf("kube", "a", catalog.Unhealthy)).Sets, sets[1:]...), "a"},
+		"none":                     {slices.Clone(sets), ""},
+		"equal values":             {updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy), setOf("kube", "c", catalog.Healthy)).Sets, ""},
 	} {
 		p.Feeds[0].good, p.Feeds[0].latest = &source.Update{Sets: sets}, &source.Update{Sets: sets}
 		n := p.Feeds[0].note(&source.Update{Sets: c.next})
@@ -193,13 +193,13 @@ func TestReconcileComparesOnlyChangedService(t *testing.T) {
 }
 
 func TestReconcileRetriesOnlyFailedWrites(t *testing.T) {
-	p, l, _ := publisherOfSources(t, "kube")
-	m := &failingLedger{sourceLedger: l}
-	p.Ledger = m
+	p, ledger, _ := publisherOfSources(t, "kube")
+	failing := &failingLedger{sourceLedger: ledger}
+	p.Ledger = failing
 	a, b := setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)
 	p.take(p.Feeds[0], updateWith(a, b))
 	p.reconcile(t.Context())
-	m.refuses = true
+	failing.refuses = true
 	next := setOf("kube", "b", catalog.Healthy, catalog.Healthy)
 	p.take(p.Feeds[0], source.Update{Sets: []*catalog.EndpointSet{p.Feeds[0].good.Sets[0], &next}})
 	p.reconcile(t.Context())
@@ -207,7 +207,7 @@ func TestReconcileRetriesOnlyFailedWrites(t *testing.T) {
 	if _, ok := p.backlog.names[b.Service]; !ok || p.backlog.all || len(p.backlog.names) != 1 {
 		t.Errorf("%v is to be compared again, expected b", p.backlog)
 	}
-	m.refuses = false
+	failing.refuses = false
 	p.reconcile(t.Context())
 	if len(p.set(b.Service).Endpoints) != 2 || !p.backlog.empty() {
 		t.Errorf("b has %d endpoints, and %v is to be compared again", len(p.set(b.Service).Endpoints), p.backlog)
@@ -219,7 +219,7 @@ func TestReconcileRetriesOnlyFailedWrites(t *testing.T) {
 func BenchmarkChangeOfOneServiceOf3000(b *testing.B) {
 	for name, whole := range map[string]bool{"what changed": false, "everything": true} {
 		b.Run(name, func(b *testing.B) {
-			p, l, _ := publisherOfSources(b, "kube")
+			p, ledger, _ := publisherOfSources(b, "kube")
 			var sets []*catalog.EndpointSet
 			for i := range 3000 {
 				set := setOf("kube", fmt.Sprintf("s%04d", i), slices.Repeat([]catalog.Health{catalog.Healthy}, 10)...)
@@ -250,7 +250,7 @@ func BenchmarkChangeOfOneServiceOf3000(b *testing.B) {
 				}
 				p.compare(b.Context(), in)
 			}
-			if n := len(l.puts); n < b.N {
+			if n := len(ledger.puts); n < b.N {
 				b.Fatalf("%d writes of %d changes", n, b.N)
 			}
 		})

@@ -35,19 +35,19 @@ type sourceLedger struct {
 	since    time.Time
 }
 
-func (l *sourceLedger) PutSets(ctx context.Context, _, origin string, _ uint64, ch source.Changes) error {
-	if l.hang != nil {
+func (ledger *sourceLedger) PutSets(ctx context.Context, _, origin string, _ uint64, ch source.Changes) error {
+	if ledger.hang != nil {
 		select {
-		case <-l.hang:
+		case <-ledger.hang:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.puts, l.origins = append(l.puts, ch), append(l.origins, origin)
-	l.seq++
-	d := catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: l.seq}}
+	ledger.mu.Lock()
+	defer ledger.mu.Unlock()
+	ledger.puts, ledger.origins = append(ledger.puts, ch), append(ledger.origins, origin)
+	ledger.seq++
+	d := catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: ledger.seq}}
 	for i := range ch.Upserts {
 		d.Upserts = append(d.Upserts, catalog.Record{Set: &ch.Upserts[i]})
 	}
@@ -55,30 +55,30 @@ func (l *sourceLedger) PutSets(ctx context.Context, _, origin string, _ uint64, 
 		r := catalog.Record{Set: &catalog.EndpointSet{SetKey: k}}
 		d.Deletes = append(d.Deletes, r.Key())
 	}
-	return l.c.Apply(d, time.Now())
+	return ledger.c.Apply(d, time.Now())
 }
 
-func (l *sourceLedger) ReplaceSets(ctx context.Context, cluster, origin string, term uint64, ch source.Changes) error {
-	return l.PutSets(ctx, cluster, origin, term, ch)
+func (ledger *sourceLedger) ReplaceSets(ctx context.Context, cluster, origin string, term uint64, ch source.Changes) error {
+	return ledger.PutSets(ctx, cluster, origin, term, ch)
 }
 
-func (l *sourceLedger) FoldHealth(context.Context, string, catalog.HealthVersion, []catalog.HealthChange) error {
+func (ledger *sourceLedger) FoldHealth(context.Context, string, catalog.HealthVersion, []catalog.HealthChange) error {
 	return errors.New("no leader")
 }
 
-func (l *sourceLedger) DescribeCluster(_ context.Context, cluster string, _ uint64, prefixes []catalog.ClientPrefix, fault string, since time.Time) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.prefixes, l.fault, l.since = prefixes, fault, since
-	l.seq++
-	return l.c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: l.seq}, Upserts: []catalog.Record{{Cluster: &catalog.Cluster{
+func (ledger *sourceLedger) DescribeCluster(_ context.Context, cluster string, _ uint64, prefixes []catalog.ClientPrefix, fault string, since time.Time) error {
+	ledger.mu.Lock()
+	defer ledger.mu.Unlock()
+	ledger.prefixes, ledger.fault, ledger.since = prefixes, fault, since
+	ledger.seq++
+	return ledger.c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: ledger.seq}, Upserts: []catalog.Record{{Cluster: &catalog.Cluster{
 		Name: cluster, HealthOwner: "a", HealthTerm: 256, Prefixes: prefixes, SourceError: fault, StaleSince: since}}}}, time.Now())
 }
 
-func (l *sourceLedger) Audit(_ context.Context, action, cluster, detail string) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.audit = append(l.audit, action+" "+cluster+": "+detail)
+func (ledger *sourceLedger) Audit(_ context.Context, action, cluster, detail string) error {
+	ledger.mu.Lock()
+	defer ledger.mu.Unlock()
+	ledger.audit = append(ledger.audit, action+" "+cluster+": "+detail)
 	return nil
 }
 
@@ -120,16 +120,16 @@ func publisherOfSources(t testing.TB, origins ...string) (*Publisher, *sourceLed
 	if err := c.Reset(snap, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	l, gossip := &sourceLedger{c: c, seq: 1}, &recordingBroadcaster{}
+	ledger, gossip := &sourceLedger{c: c, seq: 1}, &recordingBroadcaster{}
 	var feeds []*Feed
 	for _, o := range origins {
 		feeds = append(feeds, &Feed{Origin: o})
 	}
-	p := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: l, Gossip: gossip, Feeds: feeds,
+	p := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: ledger, Gossip: gossip, Feeds: feeds,
 		Alive: func(string) bool { return true }, HaveLeader: func() bool { return true }, Understands: func(int) bool { return true }, Log: slog.New(slog.DiscardHandler)},
 		func(context.Context, probe.Target) error { return nil }, nil)
 	p.owned, p.owns, p.epoch = ownership{"a", 256}, true, 1
-	return p, l, gossip
+	return p, ledger, gossip
 }
 
 // setOf is a set of a source without a check, with an endpoint for each health.
@@ -167,7 +167,7 @@ func expectHealth(t *testing.T, p *Publisher, name string, want ...catalog.Healt
 }
 
 func TestSourceHealthIsGossipedWithoutWrite(t *testing.T) {
-	p, l, gossip := publisherOfSources(t, "kube")
+	p, ledger, gossip := publisherOfSources(t, "kube")
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy), setOf("kube", "b", catalog.Healthy)))
 	expectGossiped(t, gossip) // the sets are not published yet
 	p.reconcile(t.Context())
@@ -176,17 +176,17 @@ func TestSourceHealthIsGossipedWithoutWrite(t *testing.T) {
 	p.reconcile(t.Context())
 	p.assert(everything())
 	expectGossiped(t, gossip)
-	if len(l.puts) != 1 {
-		t.Errorf("%d writes, expected the first alone", len(l.puts))
+	if len(ledger.puts) != 1 {
+		t.Errorf("%d writes, expected the first alone", len(ledger.puts))
 	}
 	expectHealth(t, p, "a", catalog.Healthy, catalog.Unhealthy)
 }
 
 func TestSourceHealthDoesNotWaitForBlockedWrite(t *testing.T) {
-	p, l, gossip := publisherOfSources(t, "kube")
+	p, ledger, gossip := publisherOfSources(t, "kube")
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
 	p.reconcile(t.Context())
-	l.hang = make(chan struct{})
+	ledger.hang = make(chan struct{})
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
 	done := make(chan struct{})
 	go func() {
@@ -196,35 +196,35 @@ func TestSourceHealthDoesNotWaitForBlockedWrite(t *testing.T) {
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy, catalog.Healthy)))
 	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
 	expectHealth(t, p, "a", catalog.Unhealthy)
-	close(l.hang)
+	close(ledger.hang)
 	<-done
 	expectHealth(t, p, "a", catalog.Unhealthy, catalog.Healthy)
 }
 
 func TestNewEndpointKeepsHealthOfOthers(t *testing.T) {
-	p, l, gossip := publisherOfSources(t, "kube")
+	p, ledger, gossip := publisherOfSources(t, "kube")
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
 	p.reconcile(t.Context())
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy, catalog.Unhealthy)))
 	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
 	p.reconcile(t.Context())
 	expectHealth(t, p, "a", catalog.Unhealthy, catalog.Unhealthy)
-	written := l.puts[1].Upserts[0].Endpoints
+	written := ledger.puts[1].Upserts[0].Endpoints
 	if written[0].Health != catalog.Healthy || written[1].Health != catalog.Unhealthy {
 		t.Errorf("written with %s and %s: the health of the first has changed, which the write must not undo or repeat", written[0].Health, written[1].Health)
 	}
 }
 
 func TestHealthChangeDuringWriteIsGossipedAfterwards(t *testing.T) {
-	p, l, gossip := publisherOfSources(t, "kube")
-	l.hang = make(chan struct{})
+	p, ledger, gossip := publisherOfSources(t, "kube")
+	ledger.hang = make(chan struct{})
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Unhealthy)))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		p.reconcile(t.Context())
 	}()
-	close(l.hang)
+	close(ledger.hang)
 	<-done
 	back := updateWith(setOf("kube", "a", catalog.Healthy))
 	p.Feeds[0].note(&back)
@@ -314,26 +314,26 @@ func TestSourceHealthIsIgnoredForCheckedOrForeignSets(t *testing.T) {
 }
 
 func TestSourcesAreIndependent(t *testing.T) {
-	p, l, _ := publisherOfSources(t, "file", "kube")
+	p, ledger, _ := publisherOfSources(t, "file", "kube")
 	prefix := func(s string) []catalog.ClientPrefix {
 		return []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix(s)}}
 	}
 	p.take(p.Feeds[0], source.Update{Sets: updateWith(setOf("file", "a", catalog.Healthy)).Sets, Prefixes: prefix("10.1.0.0/16")})
 	p.reconcile(t.Context())
-	if len(l.prefixes) != 0 {
+	if len(ledger.prefixes) != 0 {
 		t.Error("described before all sources have spoken")
 	}
 	p.take(p.Feeds[1], source.Update{Sets: updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)).Sets, Prefixes: prefix("10.2.0.0/16")})
 	p.reconcile(t.Context())
-	if len(l.prefixes) != 2 || !strings.Contains(l.fault, "owned by source \"file\"") {
-		t.Errorf("networks %v, fault %q: expected both networks, and a fault that names the owner of a", l.prefixes, l.fault)
+	if len(ledger.prefixes) != 2 || !strings.Contains(ledger.fault, "owned by source \"file\"") {
+		t.Errorf("networks %v, fault %q: expected both networks, and a fault that names the owner of a", ledger.prefixes, ledger.fault)
 	}
 	since := time.Unix(77, 0)
 	p.take(p.Feeds[1], source.Update{Err: errors.New("API server away"), StaleSince: since})
 	p.take(p.Feeds[0], source.Update{Prefixes: prefix("10.1.0.0/16")})
 	p.reconcile(t.Context())
-	if len(l.prefixes) != 2 || l.fault != "API server away" || !l.since.Equal(since) {
-		t.Errorf("networks %v, fault %q since %s", l.prefixes, l.fault, l.since)
+	if len(ledger.prefixes) != 2 || ledger.fault != "API server away" || !ledger.since.Equal(since) {
+		t.Errorf("networks %v, fault %q since %s", ledger.prefixes, ledger.fault, ledger.since)
 	}
 	if p.set(setOf("", "a").Service) != nil || p.set(setOf("", "b").Service) == nil {
 		t.Error("the file lost its service, and the source that cannot be read none")
@@ -341,7 +341,7 @@ func TestSourcesAreIndependent(t *testing.T) {
 }
 
 func TestUnsupportedFieldsAreOmitted(t *testing.T) {
-	p, l, _ := publisherOfSources(t, "kube")
+	p, ledger, _ := publisherOfSources(t, "kube")
 	known := state.MinProtocol
 	p.Understands = func(protocol int) bool { return protocol <= known }
 	sticky := setOf("kube", "a", catalog.Healthy)
@@ -352,8 +352,8 @@ func TestUnsupportedFieldsAreOmitted(t *testing.T) {
 	p.take(p.Feeds[0], updateWith(sticky))
 	p.reconcile(t.Context())
 	p.reconcile(t.Context())
-	if found := p.set(sticky.Service); len(l.puts) != 1 || found.AffinitySeconds != 0 || found.Properties != nil {
-		t.Fatalf("%d writes, affinity %d, properties %v", len(l.puts), found.AffinitySeconds, found.Properties)
+	if found := p.set(sticky.Service); len(ledger.puts) != 1 || found.AffinitySeconds != 0 || found.Properties != nil {
+		t.Fatalf("%d writes, affinity %d, properties %v", len(ledger.puts), found.AffinitySeconds, found.Properties)
 	}
 	known = state.AffinityProtocol
 	p.reconcile(t.Context())

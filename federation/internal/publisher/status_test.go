@@ -24,7 +24,7 @@ func TestSourceProblemsPredictTakeover(t *testing.T) {
 		"other endpoints and another service": {updateWith(setOf("file", "cart"), pay, setOf("file", "web")),
 			[]SourceStatus{{Origin: "file", Difference: Difference{Changed: []string{"n/cart"}, Added: []string{"n/web"}}}}},
 		"other client networks": {withNetwork, []SourceStatus{{Origin: "file", Networks: true}}},
-		"a mistake":             {source.Update{Err: errors.New("line 3: bad")}, []SourceStatus{{Origin: "file", Fault: "line 3: bad"}}},
+		"an invalid file":       {source.Update{Err: errors.New("line 3: bad")}, []SourceStatus{{Origin: "file", Fault: "line 3: bad"}}},
 		"a blank file":          {source.Update{Silent: "the file is blank"}, []SourceStatus{{Origin: "file", Fault: "the file is blank"}}},
 	} {
 		p, _, _ := publisherOfSources(t, "file")
@@ -57,12 +57,24 @@ func TestWithdrawalsAndChangesByATakeoverAreAudited(t *testing.T) {
 		update source.Update
 		want   []string
 	}{
-		{"the first file", 0, 256, updateWith(cart, pay), nil},
-		{"an edit of endpoints", 0, 256, updateWith(setOf("file", "cart"), pay), nil},
-		{"a takeover with other endpoints", 0, 512, updateWith(cart, pay), []string{"replace-services c: on taking over the cluster, the services file of replica a changes n/cart"}},
-		{"an edit that drops a service", 0, 512, updateWith(pay), []string{"withdraw-services c: the services file of replica a withdraws n/cart"}},
-		{"a new ServiceExport", 1, 512, updateWith(setOf("kube", "web")), nil},
-		{"a deleted ServiceExport", 1, 512, updateWith(), nil},
+		{name: "the first file", feed: 0, term: 256, update: updateWith(cart, pay), want: nil},
+		{name: "an edit of endpoints", feed: 0, term: 256, update: updateWith(setOf("file", "cart"), pay), want: nil},
+		{
+			name:   "a takeover with other endpoints",
+			feed:   0,
+			term:   512,
+			update: updateWith(cart, pay),
+			want:   []string{"replace-services c: on taking over the cluster, the services file of replica a changes n/cart"},
+		},
+		{
+			name:   "an edit that drops a service",
+			feed:   0,
+			term:   512,
+			update: updateWith(pay),
+			want:   []string{"withdraw-services c: the services file of replica a withdraws n/cart"},
+		},
+		{name: "a new ServiceExport", feed: 1, term: 512, update: updateWith(setOf("kube", "web")), want: nil},
+		{name: "a deleted ServiceExport", feed: 1, term: 512, update: updateWith(), want: nil},
 	} {
 		ledger.audit, p.owned.term = nil, step.term
 		p.take(p.Feeds[step.feed], step.update)

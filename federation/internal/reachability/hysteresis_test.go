@@ -18,11 +18,11 @@ func TestHysteresisKeepsOrderUntilChangeIsClear(t *testing.T) {
 	const ms, us = time.Millisecond, time.Microsecond
 	for name, c := range map[string]struct{ previous, measured, want latencies }{
 		"at first they are as measured":            {latencies{}, latencies{"a": 9 * ms, "b": 8 * ms}, latencies{"a": 9 * ms, "b": 8 * ms}},
-		"noise in one place":                       {latencies{"a": 300 * us, "b": 400 * us}, latencies{"a": 700 * us, "b": 350 * us}, latencies{"a": 700 * us, "b": 700*us + 1}},
-		"noise on a long way":                      {latencies{"a": 100 * ms, "b": 110 * ms}, latencies{"a": 102 * ms, "b": 100 * ms}, latencies{"a": 102 * ms, "b": 102*ms + 1}},
-		"more than that":                           {latencies{"a": 100 * ms, "b": 110 * ms}, latencies{"a": 110 * ms, "b": 100 * ms}, latencies{"a": 110 * ms, "b": 100 * ms}},
+		"noise between nearby regions":             {latencies{"a": 300 * us, "b": 400 * us}, latencies{"a": 700 * us, "b": 350 * us}, latencies{"a": 700 * us, "b": 700*us + 1}},
+		"noise between distant regions":            {latencies{"a": 100 * ms, "b": 110 * ms}, latencies{"a": 102 * ms, "b": 100 * ms}, latencies{"a": 102 * ms, "b": 102*ms + 1}},
+		"a change larger than noise":               {latencies{"a": 100 * ms, "b": 110 * ms}, latencies{"a": 110 * ms, "b": 100 * ms}, latencies{"a": 110 * ms, "b": 100 * ms}},
 		"both are farther than before":             {latencies{"a": 10 * ms, "b": 11 * ms, "c": 20 * ms}, latencies{"a": 40 * ms, "b": 39 * ms, "c": 20 * ms}, latencies{"a": 40 * ms, "b": 40*ms + 1, "c": 20 * ms}},
-		"a row of which only the ends are far":     {latencies{"a": 3 * ms, "b": 4 * ms, "c": 5 * ms}, latencies{"a": 5 * ms, "b": 4 * ms, "c": 2500 * us}, latencies{"b": 4 * ms, "c": 4*ms + 1, "a": 5 * ms}},
+		"only the first and last differ clearly":   {latencies{"a": 3 * ms, "b": 4 * ms, "c": 5 * ms}, latencies{"a": 5 * ms, "b": 4 * ms, "c": 2500 * us}, latencies{"b": 4 * ms, "c": 4*ms + 1, "a": 5 * ms}},
 		"one that was not measured before":         {latencies{"a": 10 * ms}, latencies{"a": 10 * ms, "b": 9 * ms}, latencies{"b": 9 * ms, "a": 10 * ms}},
 		"one that is not measured any more":        {latencies{"a": 10 * ms, "b": 11 * ms}, latencies{"b": 12 * ms}, latencies{"b": 12 * ms}},
 		"their order is kept, their times are not": {latencies{"a": 10 * ms, "b": 30 * ms}, latencies{"a": 12 * ms, "b": 60 * ms}, latencies{"a": 12 * ms, "b": 60 * ms}},

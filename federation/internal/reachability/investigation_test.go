@@ -48,10 +48,10 @@ func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 		measured, actual time.Duration
 		answers          bool
 	}{
-		{"150 ms, measured", 150 * time.Millisecond, 150 * time.Millisecond, true},
-		{"150 ms, not measured yet", 0, 150 * time.Millisecond, true},
-		{"ten times farther than measured", 10 * time.Millisecond, 100 * time.Millisecond, false},
-		{"so far that waiting would hold up the verdict", 5 * time.Second, 5 * time.Second, false},
+		{name: "150 ms, measured", measured: 150 * time.Millisecond, actual: 150 * time.Millisecond, answers: true},
+		{name: "150 ms, not measured yet", measured: 0, actual: 150 * time.Millisecond, answers: true},
+		{name: "ten times farther than measured", measured: 10 * time.Millisecond, actual: 100 * time.Millisecond, answers: false},
+		{name: "so far that waiting would hold up the verdict", measured: 5 * time.Second, actual: 5 * time.Second, answers: false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			o := New(c, fixedRTTGossip(tt.measured), distantProber(tt.actual).once, slog.New(slog.DiscardHandler))
@@ -159,10 +159,10 @@ func TestProbeSampleIgnoresPausedRounds(t *testing.T) {
 		down   bool
 		reach  catalog.Reach
 	}{
-		{"never, and the workloads answer", 0, false, catalog.ControlPlaneLost},
-		{"in the first look, and the workloads answer", 1, false, catalog.ControlPlaneLost},
-		{"in the first look, and the workloads are dead", 1, true, catalog.Out},
-		{"in every look: it does not wait for ever", 1 << 40, false, catalog.Out},
+		{name: "no pause, workloads alive", stalls: 0, reach: catalog.ControlPlaneLost},
+		{name: "pause in the first round, workloads alive", stalls: 1, reach: catalog.ControlPlaneLost},
+		{name: "pause in the first round, workloads dead", stalls: 1, down: true, reach: catalog.Out},
+		{name: "pause in every round", stalls: 1 << 40, reach: catalog.Out},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -11,14 +11,14 @@ func TestRemovalRequiresMajorityOfOtherRegions(t *testing.T) {
 		withoutSilent bool
 		refusal       string
 	}{
-		"the only other one":       {votes: []vote{agrees}},
-		"two of three":             {votes: []vote{declines, agrees, agrees}},
-		"half is not most":         {votes: []vote{agrees, agrees, declines, declines}, refusal: "expected 3 of 4 other regions to agree that x is removed, found 2; it is still reachable from c, d"},
-		"no answer is no":          {votes: []vote{agrees, unanswered}, withoutSilent: true, refusal: "no vote came from b"},
-		"a silent region counts":   {votes: []vote{agrees, silent}, refusal: "b cannot be reached: fix that, or pass --force in the authority region a"},
-		"unless it is passed over": {votes: []vote{agrees, silent, silent}, withoutSilent: true},
-		"an older build has none":  {votes: []vote{agrees, outdated}},
-		"nor does it agree":        {votes: []vote{declines, outdated, outdated}, refusal: "expected 1 of 1"},
+		"the only other region agrees":                {votes: []vote{agrees}},
+		"two of three":                                {votes: []vote{declines, agrees, agrees}},
+		"half is no majority":                         {votes: []vote{agrees, agrees, declines, declines}, refusal: "expected 3 of 4 other regions to agree that x is removed, found 2; it is still reachable from c, d"},
+		"a missing vote counts against":               {votes: []vote{agrees, unanswered}, withoutSilent: true, refusal: "no vote came from b"},
+		"a silent region counts":                      {votes: []vote{agrees, silent}, refusal: "b cannot be reached: fix that, or pass --force in the authority region a"},
+		"a silent region is skipped":                  {votes: []vote{agrees, silent, silent}, withoutSilent: true},
+		"an older release has no vote":                {votes: []vote{agrees, outdated}},
+		"an older release does not count as agreeing": {votes: []vote{declines, outdated, outdated}, refusal: "expected 1 of 1"},
 	} {
 		b := ballot{target: "x", authority: "a", votes: map[string]vote{}, withoutSilent: c.withoutSilent}
 		for i, v := range c.votes {

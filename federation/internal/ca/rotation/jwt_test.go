@@ -128,10 +128,10 @@ func TestRootRotationWaitsForPartners(t *testing.T) {
 		order   Order
 		want    time.Duration
 	}{
-		"nobody fetches the bundle": {},
-		"by the schedule":           {fetched: true, want: 60 * brief.Day},
-		"by an operator":            {fetched: true, order: Order{Level: Root}, want: 25 * time.Minute},
-		"who does not wait":         {fetched: true, order: Order{Level: Root, WithoutWorkloads: true}},
+		"nobody fetches the bundle":         {},
+		"by the schedule":                   {fetched: true, want: 60 * brief.Day},
+		"by an operator":                    {fetched: true, order: Order{Level: Root}, want: 25 * time.Minute},
+		"by an operator who skips the wait": {fetched: true, order: Order{Level: Root, WithoutWorkloads: true}},
 	} {
 		f := newFixture(t)
 		f.Now = f.Plan.Due(Root, f.Plan.Root.Active())

@@ -29,21 +29,21 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 	}{
 		"nobody":                            {change: func(*World, *Member) {}},
 		"a silent region":                   {change: func(_ *World, m *Member) { m.Report = nil }, root: Silent, ca: Silent},
-		"not one that it goes on without":   {change: func(_ *World, m *Member) { m.Report = nil }, order: Order{Without: []string{"west"}}},
+		"a skipped region":                  {change: func(_ *World, m *Member) { m.Report = nil }, order: Order{Without: []string{"west"}}},
 		"a silent replica":                  {change: func(_ *World, m *Member) { m.Report.Silent = []string{"c"} }, order: Order{Without: []string{"south"}}, root: Silent, ca: Silent},
 		"an older build":                    {change: func(_ *World, m *Member) { m.Report, m.Outdated = nil, []string{"a"} }, root: Outdated, ca: Outdated},
 		"a replica with an older list":      {change: func(_ *World, m *Member) { m.Report.Acks[1].Sequence = 0 }, root: Behind, ca: Behind},
 		"a workload with an older bundle":   {change: holding(Workloads, 0), root: Files},
-		"not when it is told so":            {change: holding(Workloads, 0), order: Order{WithoutWorkloads: true}},
-		"not one with the new bundle":       {change: holding(Workloads, 1)},
+		"skipped workloads":                 {change: holding(Workloads, 0), order: Order{WithoutWorkloads: true}},
+		"a workload with the new bundle":    {change: holding(Workloads, 1)},
 		"a workload that cannot follow":     {change: holding(OldWorkloads, 1), root: OldClient},
 		"kubelets":                          {change: holding(Kubelets, 0), root: Files},
 		"an operator that keeps its list":   {change: holding(OldOperators, 0), root: OldClient, ca: OldClient},
-		"not one that fetches it":           {change: holding(Operators, 0)},
+		"an operator that fetches the list": {change: holding(Operators, 0)},
 		"a pause":                           {change: func(w *World, _ *Member) { w.Plan.Policy.Paused = true }, root: Paused, ca: Paused},
-		"not if the key would run out":      {change: func(w *World, _ *Member) { w.Plan.Policy.Paused, w.Now = true, w.Now.AddDate(0, 0, 41) }, root: Paused},
+		"a pause shortly before expiry":     {change: func(w *World, _ *Member) { w.Plan.Policy.Paused, w.Now = true, w.Now.AddDate(0, 0, 41) }, root: Paused},
 		"a window":                          {change: window, root: Window, ca: Window},
-		"not if an operator has ordered it": {change: window, order: Order{Level: Root}},
+		"a window with a manual rotation":   {change: window, order: Order{Level: Root}},
 	} {
 		f := newFederation(t, 1, Policy{})
 		for _, r := range f.regions {
