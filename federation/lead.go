@@ -17,7 +17,7 @@ import (
 // How often the leader runs its tasks.
 const (
 	leaseEvery   = 200 * time.Millisecond
-	dutyEvery    = time.Second
+	taskEvery    = time.Second
 	keyringEvery = 5 * time.Second
 	signerEvery  = 5 * time.Second
 )
@@ -75,17 +75,17 @@ func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInpu
 		return publisher.GrantLeases(ctx, r.region, r.members.Of(r.info.Replica.Region), canOwn)
 	}
 	return []feature.Task{
-		{Name: "copy the objects of other regions", Every: dutyEvery, Do: onChange(inputs, shared.Adopt)},
+		{Name: "copy the objects of other regions", Every: taskEvery, Do: onChange(inputs, shared.Adopt)},
 		{Name: "sign the region's objects", Every: objects.SignEvery, Do: shared.Sign(revision.current)},
-		{Name: "drop objects that are no longer trusted", Every: dutyEvery, OnlyAfterChange: true, Do: shared.DropUntrusted},
+		{Name: "drop objects that are no longer trusted", Every: taskEvery, OnlyAfterChange: true, Do: shared.DropUntrusted},
 		{Name: "publish the latencies to other regions", Every: objects.DistancesEvery, Do: shared.PublishDistances()},
-		{Name: "delete the latencies of removed regions", Every: dutyEvery, OnlyAfterChange: true, Do: shared.ForgetDistances},
-		{Name: "refresh the bundles of other trust domains", Every: dutyEvery, Do: onChange(inputs, foreign.Refresh)},
+		{Name: "delete the latencies of removed regions", Every: taskEvery, OnlyAfterChange: true, Do: shared.ForgetDistances},
+		{Name: "refresh the bundles of other trust domains", Every: taskEvery, Do: onChange(inputs, foreign.Refresh)},
 		{Name: "delete the policies of removed clusters", Every: feature.RetireEvery, OnlyAfterChange: true, Do: shared.RetirePolicies},
 		{Name: "grant leases", Every: leaseEvery, Do: grantLeases},
-		{Name: "seal the region's secrets", Every: dutyEvery, Do: r.rotator.Reseal},
-		{Name: "publish the trust list", Every: dutyEvery, Do: r.authority.PublishTrust},
-		{Name: "begin a new epoch", Every: dutyEvery, Do: r.authority.RenewEpoch(time.Now())},
+		{Name: "seal the region's secrets", Every: taskEvery, Do: r.rotator.Reseal},
+		{Name: "publish the trust list", Every: taskEvery, Do: r.authority.PublishTrust},
+		{Name: "begin a new epoch", Every: taskEvery, Do: r.authority.RenewEpoch(time.Now())},
 		{Name: "reconcile the gossip keys", Every: keyringEvery, Do: r.rotator.KeepKeyring},
 		{Name: "rotate the certificate authorities", Every: rotator.Tick, Do: r.rotator.Lead()},
 		{Name: "find the authority region", Every: askTrustEvery, Do: r.rotator.FindAuthority},

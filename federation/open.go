@@ -237,10 +237,10 @@ func (r *Replica) openServers() (err error) {
 	supportpb.RegisterSupportServer(r.servers.Main, &supportServer{Config: config, Metrics: r.metrics})
 	routespb.RegisterRoutesServer(r.servers.Main, operators.RoutesServer())
 	r.openLive(operators, access)
-	strangers := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
-	strangers.Reports, strangers.Workloads = r.rotator.Reported, r.workloads
-	strangers.XDSAddress = r.xds.AddressForMachines()
-	pb.RegisterEnrollmentServer(r.servers.Enroll, strangers)
+	anonymous := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
+	anonymous.Reports, anonymous.Workloads = r.rotator.Reported, r.workloads
+	anonymous.XDSAddress = r.xds.AddressForMachines()
+	pb.RegisterEnrollmentServer(r.servers.Enroll, anonymous)
 	return nil
 }
 

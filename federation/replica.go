@@ -69,9 +69,9 @@ type Replica struct {
 	clock   *clock.Clock
 	lock    *datadir.Lock
 
-	schedule wait.Schedule // of its loops and streams
+	schedule wait.Schedule // aligns the wake-ups of the replica's loops and streams
 
-	wallClock   func() time.Time // the machine's; nil means time.Now
+	wallClock   func() time.Time // the machine's clock; nil means time.Now
 	beforeWrite func()           // for tests: delays Raft's writes to the disk
 
 	keys      datadir.Keys
@@ -85,7 +85,7 @@ type Replica struct {
 	workloads *workloads.Workloads
 
 	provenance *provenance.Tracker
-	endpoint   *federatedbundles.Endpoint // nil without one
+	endpoint   *federatedbundles.Endpoint // nil without a bundle endpoint
 
 	catalog   *catalog.Catalog
 	members   *membership.Members
@@ -102,13 +102,13 @@ type Replica struct {
 	reach     reach
 	importer  *replication.Importer
 	gossip    *gossip.Gossip
-	clocks    atomic.Pointer[gossip.Gossip] // the same, for handshakes: Raft dials before it is open
+	clocks    atomic.Pointer[gossip.Gossip] // gossip, for TLS handshakes; atomic because Raft dials before gossip is open
 	observer  *reachability.Observer
 	publisher *publisher.Publisher
-	services  *file.Source          // nil without one
+	services  *file.Source          // nil without a services file
 	fileHosts *hostendpoints.Source // resolves the host names of services
-	kube      *kubecluster.Cluster  // nil without one
-	pod       *Pod                  // nil where it runs in none
+	kube      *kubecluster.Cluster  // nil without Kubernetes
+	pod       *Pod                  // nil outside a pod
 	process   Process
 	moved     Advertise // set by the process, for the next run
 	dns       *dns.Server

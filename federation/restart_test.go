@@ -43,7 +43,7 @@ func reopen(t *testing.T, a *agent) *Replica {
 	return r
 }
 
-func TestAfterARestartTheCatalogSharesItsSetsWithTheRaftState(t *testing.T) {
+func TestRestartSharesSetsWithRaftState(t *testing.T) {
 	t.Parallel()
 	r := reopen(t, snapshotted(t))
 	var stored *catalog.EndpointSet
@@ -53,7 +53,7 @@ func TestAfterARestartTheCatalogSharesItsSetsWithTheRaftState(t *testing.T) {
 	}
 }
 
-func TestAfterARestartDNSDoesNotWaitForTheServicesFile(t *testing.T) {
+func TestRestartDoesNotWaitForServicesFile(t *testing.T) {
 	t.Parallel()
 	r := reopen(t, snapshotted(t))
 	r.publisher = publisher.New(publisher.Config{Feeds: []*publisher.Feed{{Origin: "file"}}}, nil, r.metrics) // not read yet
@@ -68,7 +68,7 @@ func TestAfterARestartDNSDoesNotWaitForTheServicesFile(t *testing.T) {
 
 // The catalog is ahead of the Raft state while the log is replayed, and every replayed entry
 // wakes it.
-func TestACatalogThatIsAheadDoesNotCopyTheRaftState(t *testing.T) {
+func TestCatalogThatIsAheadDoesNotCopyTheRaftState(t *testing.T) {
 	r := reopen(t, snapshotted(t))
 	ahead := r.region.Own()
 	ahead.Version.Seq += 1000

@@ -28,7 +28,7 @@ import (
 func (r *Replica) run(ctx context.Context) error {
 	r.log.Info("replica starts", "cluster", r.info.Replica.Cluster, "peer", r.port.Addr(), "build", r.info.Replica.Build)
 	g, ctx := errgroup.WithContext(r.schedule.In(ctx))
-	for _, task := range r.tasks() { // before the record of this replica is brought up to date
+	for _, task := range r.tasks() { // create the tasks before this replica's record is updated
 		g.Go(func() error {
 			task.Repeat(ctx, r.log)
 			return nil
@@ -59,12 +59,12 @@ func (r *Replica) tasks() []feature.Task {
 	tasks := []feature.Task{
 		{Name: "follow the rotations", Every: rotator.Tick, Do: r.rotator.Follow()},
 		// This cannot be left to the leader, whose own credential may be tainted.
-		{Name: "revoke what tainted credentials created", Every: dutyEvery, Do: revoker.Reconcile},
+		{Name: "revoke what tainted credentials created", Every: taskEvery, Do: revoker.Reconcile},
 		// This registers what joined after the backup from which the authority region was restored.
 		{Name: "complete the registry of regions", Every: askTrustEvery, Do: r.authority.Reconcile},
-		{Name: "hand over a superseded trust list", Every: dutyEvery, Do: r.rotator.HandOverSuperseded},
-		{Name: "compare the region's data with what it has published", Every: dutyEvery, Do: r.follower.rollback.Examine},
-		{Name: "hold the gossiped health", Every: dutyEvery, Do: r.holdHealth},
+		{Name: "hand over a superseded trust list", Every: taskEvery, Do: r.rotator.HandOverSuperseded},
+		{Name: "compare the region's data with what it has published", Every: taskEvery, Do: r.follower.rollback.Examine},
+		{Name: "hold the gossiped health", Every: taskEvery, Do: r.holdHealth},
 	}
 	if r.cfg.Signer != "" {
 		ask := func(ctx context.Context) error { return r.rotator.AskSigner(ctx, r.cfg.Signer) }

@@ -49,7 +49,7 @@ func (r *Replica) countLoad(report lrs.Report) {
 	})
 }
 
-// serviceNames tells "top" which services clients can call.
+// serviceNames tells "federator top" which services clients can call.
 type serviceNames struct{ r *Replica }
 
 func (n serviceNames) Exists(name catalog.ServiceName) bool {

@@ -48,12 +48,12 @@ func (r *Replica) openDirectory(log *slog.Logger) (err error) {
 	r.addrs.Info, r.addrs.Dir = &r.info, r.dir
 	r.addrs.Fixed = r.cfg.Listen.Peer != "" || r.cfg.Listen.Gossip != ""
 	// A pod's advertised address may be unreachable from inside the pod.
-	r.addrs.Told = r.pod != nil || r.cfg.Advertise.Peer != "" || r.cfg.Advertise.Gossip != ""
+	r.addrs.Configured = r.pod != nil || r.cfg.Advertise.Peer != "" || r.cfg.Advertise.Gossip != ""
 	if r.pod == nil {
 		r.addrs.At = r.info.Replica
 	}
-	if !r.addrs.Told {
-		_, _ = r.addrs.LocateSelf() // which is done again every second
+	if !r.addrs.Configured {
+		_, _ = r.addrs.LocateSelf() // repeated every second
 	}
 	if err := os.MkdirAll(r.dir.Raft(), 0o700); err != nil {
 		return err
@@ -127,7 +127,7 @@ func (r *Replica) openCatalog() (err error) {
 	if regions > 0 {
 		r.log.Info("loaded the cached state of the federation", "regions", regions)
 	}
-	r.drills.CutOff("") // a drill may go on
+	r.drills.CutOff("") // an isolation drill may still be running
 	return nil
 }
 

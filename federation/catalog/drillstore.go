@@ -55,11 +55,11 @@ func (b *drillStore) read(objects []*Object) {
 			decoded = parseDrillObject(o)
 		}
 		parsed[id] = decoded
-		switch said := decoded.(type) {
+		switch spec := decoded.(type) {
 		case Drill:
-			b.drills = append(b.drills, said)
+			b.drills = append(b.drills, spec)
 		case Ballot:
-			b.ballots[said.Drill] = append(b.ballots[said.Drill], said)
+			b.ballots[spec.Drill] = append(b.ballots[spec.Drill], spec)
 		}
 	}
 	b.parsed = parsed

@@ -85,7 +85,7 @@ func (s *Server) checkSnapshot(ports *policycheck.Ports) *diagnose.View {
 		v.Traffic = s.Traffic()
 	}
 	if s.Strangers != nil {
-		v.Strangers = s.Strangers()
+		v.UnregisteredRegions = s.Strangers()
 	}
 	if s.Diagnostics != nil {
 		v.Sources, v.Panics = s.Diagnostics.Sources(), s.Diagnostics.ServicesInPanic()

@@ -42,15 +42,15 @@ var ErrMoved = errors.New("this machine has another address now")
 
 // Tracker tracks the replica's addresses, and the results of other replicas' connection tests.
 type Tracker struct {
-	Info    *datadir.ReplicaInfo
-	Dir     datadir.Dir
-	Members *membership.Members
-	Peers   *membership.Peers
-	Gossip  *gossip.Gossip
-	Log     *slog.Logger
-	Told    bool // the configuration or the pod's runner sets the advertised addresses
-	Fixed   bool // the configuration sets the listen addresses for other replicas
-	Trials  Trials
+	Info       *datadir.ReplicaInfo
+	Dir        datadir.Dir
+	Members    *membership.Members
+	Peers      *membership.Peers
+	Gossip     *gossip.Gossip
+	Log        *slog.Logger
+	Configured bool // the configuration or the pod's runner sets the advertised addresses
+	Fixed      bool // the configuration sets the listen addresses for other replicas
+	Trials     Trials
 
 	Look  func() (interfaces.Machine, error) // lists the machine's addresses; nil uses the real interfaces
 	Bound []net.Addr                         // the addresses at which the replica listens for other replicas

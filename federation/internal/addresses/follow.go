@@ -62,7 +62,7 @@ func (w *Tracker) move(recorded catalog.Replica, known addressHistories, m inter
 // the replica must restart for that.
 func (w *Tracker) FollowAddress(ctx context.Context) error {
 	f := follower{Tracker: w}
-	for !w.Told && wait.Poll(ctx, whereEvery) {
+	for !w.Configured && wait.Poll(ctx, whereEvery) {
 		if f.step(ctx, time.Now()) {
 			return ErrMoved
 		}

@@ -81,7 +81,7 @@ func localCases() []problemCase {
 		wantText: "it is revoked",
 	}, {
 		name:     "an unknown region sends reports",
-		setup:    func(v *View) { v.Strangers = []string{"new"} },
+		setup:    func(v *View) { v.UnregisteredRegions = []string{"new"} },
 		want:     []finding{{Severity: "error", Code: "region-unregistered", Subject: "region new"}},
 		wantText: "backup",
 	}, {

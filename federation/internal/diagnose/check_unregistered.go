@@ -14,7 +14,7 @@ var codeRegionUnregistered = problem.Declare("region-unregistered", problem.Erro
 // checkUnregistered reports the regions that a restored authority region does not know. The authority region
 // learns of them from their reports, and the other regions from the trust list.
 func (v *View) checkUnregistered() (out []feature.Problem) {
-	regions := slices.Clone(v.Strangers)
+	regions := slices.Clone(v.UnregisteredRegions)
 	// The authority region publishes a region's record before the trust list that has its CA.
 	hasRegistry := slices.ContainsFunc(v.Regions, func(r *RegionView) bool { return r.Authority && r.Record != nil })
 	current := hasRegistry && v.PublishedTrustSequence >= v.Trust.Sequence

@@ -59,10 +59,10 @@ type View struct {
 	Panics  []Panic
 	Traffic map[health.Destination]health.Traffic
 
-	// Strangers are the regions that report to this authority region and are not in its registry.
-	Strangers []string
-	Unreached []Unreached
-	XDS       *pb.XDSServer // with its clients
+	// UnregisteredRegions are the regions that report to this authority region and are not in its registry.
+	UnregisteredRegions []string
+	Unreached           []Unreached
+	XDS                 *pb.XDSServer // with its clients
 
 	ProbeFault      error // why health checks cannot run; nil if they can
 	ProbeFaultSince time.Time

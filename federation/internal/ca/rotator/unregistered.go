@@ -25,9 +25,9 @@ func (r *Rotator) noteUnregistered(report *rotation.Report) {
 	r.unregistered.put(region, true)
 }
 
-// Strangers returns the regions that send reports to this leader and are not in its registry. They joined
+// UnregisteredRegions returns the regions that send reports to this leader and are not in its registry. They joined
 // after the backup from which the authority region was restored.
-func (r *Rotator) Strangers() []string {
+func (r *Rotator) UnregisteredRegions() []string {
 	r.mu.Lock()
 	regions := slices.DeleteFunc(slices.Sorted(maps.Keys(r.unregistered)), func(region string) bool {
 		_, recent := r.unregistered.get(region)
