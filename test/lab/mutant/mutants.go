@@ -75,8 +75,8 @@ func IgnoresFlips() Mutant {
 func NeverRenews() Mutant {
 	return Mutant{
 		Name: "never-renews", File: "identity/renewer.go",
-		Old: "\t\tif left <= 0 {\n\t\t\t_ = r.RenewNow(ctx) // recorded there\n",
-		New: "\t\tif left <= 0 && (!MUTATED || r.Source.Leaf() == nil) {\n\t\t\t_ = r.RenewNow(ctx) // recorded there\n",
+		Old: "\t\tif left <= 0 {\n\t\t\t_ = r.RenewNow(ctx) // RenewNow logs and records its error\n",
+		New: "\t\tif left <= 0 && (!MUTATED || r.Source.Leaf() == nil) {\n\t\t\t_ = r.RenewNow(ctx) // RenewNow logs and records its error\n",
 		Why: "a replica that has a certificate never gets another one, so that its peers refuse it when that expires",
 	}
 }
