@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // injector starts a fault in a sandbox, and returns the function that ends it.
@@ -22,8 +23,8 @@ type injector = func(*sandbox) (repair func())
 
 func hide(name string) injector {
 	return func(s *sandbox) func() {
-		s.must(os.Rename(name, name+".hidden"))
-		return func() { s.must(os.Rename(name+".hidden", name)) }
+		must.OK(s, os.Rename(name, name+".hidden"))
+		return func() { must.OK(s, os.Rename(name+".hidden", name)) }
 	}
 }
 
@@ -31,7 +32,7 @@ func hide(name string) injector {
 func remove(names ...string) injector {
 	return func(s *sandbox) func() {
 		for _, name := range names {
-			s.must(os.RemoveAll(name))
+			must.OK(s, os.RemoveAll(name))
 		}
 		return func() {}
 	}
@@ -41,7 +42,7 @@ func remove(names ...string) injector {
 func blockOpen(name string) injector {
 	return func(s *sandbox) func() {
 		f, err := os.OpenFile(name, os.O_RDWR, 0)
-		s.must(err)
+		must.OK(s, err)
 		await.True(s, sandboxTimeout, "the lease is granted", func() bool {
 			_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
 			if err != nil && err != unix.EAGAIN {
@@ -49,22 +50,22 @@ func blockOpen(name string) injector {
 			}
 			return err == nil
 		})
-		s.must(os.Chtimes(name, time.Now(), time.Now())) // makes the agent read it
-		return func() { s.must(f.Close()) }
+		must.OK(s, os.Chtimes(name, time.Now(), time.Now())) // makes the agent read it
+		return func() { must.OK(s, f.Close()) }
 	}
 }
 
 func reloading(inject injector) injector {
 	return func(s *sandbox) func() {
 		repair := inject(s)
-		s.must(s.agent.Process.Signal(syscall.SIGHUP))
+		must.OK(s, s.agent.Process.Signal(syscall.SIGHUP))
 		return repair
 	}
 }
 
 func withoutNotifySocket(s *sandbox) func() {
-	s.must(s.notify.Close())
-	s.must(os.Remove("notify"))
+	must.OK(s, s.notify.Close())
+	must.OK(s, os.Remove("notify"))
 	return func() {
 		await.True(s, sandboxTimeout, "the agent is ready", func() bool { status, _ := s.get("/readyz"); return status == 200 })
 		s.listenForNotifications()
@@ -77,11 +78,11 @@ func withFullNotifySocket(s *sandbox) func() {
 	s.listenForNotifications()
 	for sent := 1; sent > 0; { // the socket's queue may be longer than one sender's buffer
 		fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
-		s.must(err)
+		must.OK(s, err)
 		for sent = 0; unix.Sendto(fd, []byte("x"), 0, &unix.SockaddrUnix{Name: "notify"}) == nil; {
 			sent++
 		}
-		s.must(unix.Close(fd))
+		must.OK(s, unix.Close(fd))
 	}
 	return s.readNotifications
 }
@@ -90,14 +91,14 @@ func withFullNotifySocket(s *sandbox) func() {
 // event.
 func withoutDescriptors(s *sandbox) func() {
 	var before unix.Rlimit
-	s.must(unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, nil, &before))
-	s.must(unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: before.Max}, nil))
+	must.OK(s, unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, nil, &before))
+	must.OK(s, unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: before.Max}, nil))
 	s.writeServices(endpointA, endpointC)
 	return func() {
 		await.True(s, sandboxTimeout, "the services file cannot be read", func() bool {
 			return strings.Contains(s.stderr.text(), "open services.yaml")
 		})
-		s.must(unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, &before, nil))
+		must.OK(s, unix.Prlimit(s.agent.Process.Pid, unix.RLIMIT_NOFILE, &before, nil))
 		s.awaitAnswer(endpointA, endpointC)
 	}
 }
@@ -113,7 +114,7 @@ func withoutSourcePorts(s *sandbox) func() {
 			out, _, _ := runCLI(s.T, "", "check", "--socket", "run/s")
 			return strings.Contains(out, "health-checks-blocked")
 		})
-		s.must(os.WriteFile(setting, []byte("32768 60999"), 0))
+		must.OK(s, os.WriteFile(setting, []byte("32768 60999"), 0))
 		release()
 	}
 }
@@ -121,8 +122,8 @@ func withoutSourcePorts(s *sandbox) func() {
 func takePort(port string) injector {
 	return func(s *sandbox) func() {
 		l, err := net.Listen("tcp4", ":"+port)
-		s.must(err)
-		return func() { s.must(l.Close()) }
+		must.OK(s, err)
+		return func() { must.OK(s, l.Close()) }
 	}
 }
 
@@ -203,7 +204,7 @@ func serveNames(s *sandbox, handler mdns.HandlerFunc) (stop func()) {
 		return func() {}
 	}
 	conn, err := net.ListenPacket("udp", "127.0.0.1:53")
-	s.must(err)
+	must.OK(s, err)
 	started := make(chan struct{})
 	server := &mdns.Server{PacketConn: conn, Handler: handler, NotifyStartedFunc: func() { close(started) }}
 	go func() { _ = server.ActivateAndServe() }()
@@ -228,20 +229,20 @@ func withPeer(signal syscall.Signal) injector {
 		peer := s.agentCommand(flags...)
 		peer.Stderr = peerLog.writer
 		silent := func() float64 { return s.metric("federator_gossip_region_silent", "eu-central") }
-		s.must(peer.Start())
+		must.OK(s, peer.Start())
 		await.True(s, sandboxTimeout, "the other region answers", func() bool {
 			return s.metric("federator_gossip_rtt_seconds", "eu-central") > 0 && silent() == 0
 		})
-		s.must(peer.Process.Signal(signal))
+		must.OK(s, peer.Process.Signal(signal))
 		await.True(s, sandboxTimeout, "the other region is silent", func() bool { return silent() == 1 })
 		return func() {
 			if signal == syscall.SIGKILL {
 				_ = peer.Wait()
 				peer = s.agentCommand(flags...)
 				peer.Stderr = peerLog.writer
-				s.must(peer.Start())
+				must.OK(s, peer.Start())
 			}
-			s.must(peer.Process.Signal(syscall.SIGCONT))
+			must.OK(s, peer.Process.Signal(syscall.SIGCONT))
 			await.True(s, sandboxTimeout, "the other region is back", func() bool { return silent() == 0 })
 		}
 	}
@@ -260,12 +261,12 @@ func apiServer(accepts bool) injector {
 		return func() {
 			release()
 			l, err := net.ListenTCP("tcp4", &net.TCPAddr{Port: 6443})
-			s.must(err)
+			must.OK(s, err)
 			defer l.Close()
-			s.must(l.SetDeadline(time.Now().Add(sandboxTimeout)))
+			must.OK(s, l.SetDeadline(time.Now().Add(sandboxTimeout)))
 			conn, err := l.Accept()
-			s.must(err)
-			s.must(conn.Close())
+			must.OK(s, err)
+			must.OK(s, conn.Close())
 		}
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -94,7 +95,7 @@ func newSandbox(t *testing.T) *sandbox {
 	s.ip("link set eth0 up", "link set eth1 up", "link set peer0 up", "link set peer1 up", "address add "+ownAddress+"/24 dev eth0",
 		"address add "+otherAddress+"/24 dev eth1", "route add local "+endpointNet+" dev lo")
 	endpoints, err := net.Listen("tcp", ":8080")
-	s.must(err)
+	must.OK(s, err)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.failing.Load() && strings.HasPrefix(r.Host, endpointB) {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -102,7 +103,7 @@ func newSandbox(t *testing.T) *sandbox {
 	})}
 	go func() { _ = server.Serve(endpoints) }()
 	t.Cleanup(func() { _ = server.Close(); s.client.CloseIdleConnections() })
-	s.must(os.Mkdir("run", 0o700))
+	must.OK(s, os.Mkdir("run", 0o700))
 	s.write("config.yaml", "leafLifetime: 1m\n")
 	s.writeServices(endpointA, endpointB)
 	s.listenForNotifications()
@@ -110,13 +111,6 @@ func newSandbox(t *testing.T) *sandbox {
 	s.federator("init", "--trust-domain", "acme.example", "--region", "us-west", "--cluster", "west-1", "--name", "a", "--data-dir", "data",
 		"--recovery-key-file", "key", "--peer-address", ownAddress+":7443", "--gossip-address", ownAddress+":7946", "--dns-address", ownAddress+":53")
 	return s
-}
-
-func (s *sandbox) must(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
 }
 
 func (s *sandbox) tryIP(commands ...string) error {
@@ -128,11 +122,11 @@ func (s *sandbox) tryIP(commands ...string) error {
 	return nil
 }
 
-func (s *sandbox) ip(commands ...string) { s.Helper(); s.must(s.tryIP(commands...)) }
+func (s *sandbox) ip(commands ...string) { s.Helper(); must.OK(s, s.tryIP(commands...)) }
 
 func (s *sandbox) write(name, text string) {
-	s.must(os.WriteFile(name+".tmp", []byte(text), 0o600))
-	s.must(os.Rename(name+".tmp", name))
+	must.OK(s, os.WriteFile(name+".tmp", []byte(text), 0o600))
+	must.OK(s, os.Rename(name+".tmp", name))
 }
 
 func (s *sandbox) writeServices(endpoints ...string) {
@@ -177,7 +171,7 @@ func (s *sandbox) start() {
 			exited <- agent.Wait()
 		}
 	}()
-	s.must(<-started)
+	must.OK(s, <-started)
 	s.agent, s.exited = agent, exited
 }
 
@@ -193,8 +187,8 @@ func (s *sandbox) wait() (err error) {
 
 func (s *sandbox) stop() {
 	s.Helper()
-	s.must(s.agent.Process.Signal(syscall.SIGTERM))
-	s.must(s.wait())
+	must.OK(s, s.agent.Process.Signal(syscall.SIGTERM))
+	must.OK(s, s.wait())
 }
 
 func (s *sandbox) get(path string) (status int, body string) {
@@ -269,7 +263,7 @@ func (s *sandbox) checkRecovery() {
 
 func (s *sandbox) listenForNotifications() {
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: "notify"})
-	s.must(err)
+	must.OK(s, err)
 	s.Cleanup(func() { _ = conn.Close() })
 	s.notify = conn
 }
@@ -302,10 +296,10 @@ type outputPipe struct {
 
 func newOutputPipe(s *sandbox) *outputPipe {
 	reader, writer, err := os.Pipe()
-	s.must(err)
+	must.OK(s, err)
 	s.Cleanup(func() { _, _ = reader.Close(), writer.Close() })
 	_, err = unix.FcntlInt(writer.Fd(), unix.F_SETPIPE_SZ, os.Getpagesize())
-	s.must(err)
+	must.OK(s, err)
 	p := &outputPipe{reader: reader, writer: writer}
 	go func() {
 		for chunk := make([]byte, 256); ; time.Sleep(time.Duration(p.delay.Load())) {
@@ -348,7 +342,7 @@ func (p *outputPipe) slowDown() (repair func()) {
 func (p *outputPipe) fill(s *sandbox) (repair func()) {
 	p.paused.Lock()
 	fd, err := unix.Open(fmt.Sprint("/proc/self/fd/", p.writer.Fd()), unix.O_WRONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
-	s.must(err)
+	must.OK(s, err)
 	defer unix.Close(fd)
 	await.True(s, sandboxTimeout, "the pipe is full", func() bool {
 		parked := p.parked.Load()

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 )
 
@@ -225,7 +226,7 @@ func setValve(pick func(*svidCase) *valve, state valveState) disturbance {
 func thenRemoveToken(d disturbance) disturbance {
 	return func(c *svidCase) func() {
 		repair := d(c)
-		return func() { c.ok(os.RemoveAll(c.path("run/out/jwt"))); repair() }
+		return func() { must.OK(c, os.RemoveAll(c.path("run/out/jwt"))); repair() }
 	}
 }
 
@@ -240,13 +241,13 @@ func replaceFile(name string, substitute func(path string) error) disturbance {
 		c.makeDir(filepath.Dir(name))
 		moved := os.Rename(path, aside) == nil
 		if substitute != nil {
-			c.ok(substitute(path))
+			must.OK(c, substitute(path))
 		}
 		return func() {
 			if moved {
-				c.ok(os.Rename(aside, path))
+				must.OK(c, os.Rename(aside, path))
 			} else {
-				c.ok(os.Remove(path))
+				must.OK(c, os.Remove(path))
 			}
 		}
 	}
@@ -265,8 +266,8 @@ func blockFirstReplica(c *svidCase) func() {
 
 func closeOutput(c *svidCase) func() {
 	r, w, err := os.Pipe()
-	c.ok(err)
-	c.ok(r.Close())
+	must.OK(c, err)
+	must.OK(c, r.Close())
 	c.Cleanup(func() { _ = w.Close() })
 	c.output = w
 	return nil
@@ -274,11 +275,11 @@ func closeOutput(c *svidCase) func() {
 
 func fillOutput(c *svidCase) func() {
 	r, w, err := os.Pipe()
-	c.ok(err)
+	must.OK(c, err)
 	c.Cleanup(func() { _, _ = r.Close(), w.Close() })
 	raw, err := w.SyscallConn()
-	c.ok(err)
-	c.ok(raw.Control(func(fd uintptr) {
+	must.OK(c, err)
+	must.OK(c, raw.Control(func(fd uintptr) {
 		for err == nil { // the descriptor is non-blocking until a process inherits it
 			_, err = syscall.Write(int(fd), make([]byte, 512))
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/spiffe/bundle"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/peering/token"
 )
@@ -67,7 +68,7 @@ func startSVIDRegion(t *testing.T) *svidRegion {
 	agent.until("the replica", func() bool { return c.succeeds("ca", "set", "--workload", "10s", "--yes") })
 	agent.until("a voter", func() bool { return c.succeeds("svid", "issue", "shop/web", "--out", c.path("first")) })
 	var trust struct{ Pins []string }
-	c.ok(json.Unmarshal([]byte(c.ask("svid", "trust", "-o", "json")), &trust))
+	must.OK(c, json.Unmarshal([]byte(c.ask("svid", "trust", "-o", "json")), &trust))
 	r.pin = strings.Join(trust.Pins, ",") // the active and the spare root, in no particular order
 	c.start("svid", "serve", "-f", c.workloads(), "--socket", r.socket, "--listen", r.workloadAPI).
 		until("the Workload API", func() bool { return certificateAt(t, r.workloadAPI) != "" })
@@ -110,9 +111,9 @@ func (r *svidRegion) newDir(t *testing.T) *svidCase {
 	c := &svidCase{T: t, region: r}
 	var err error
 	c.dir, err = os.MkdirTemp("", "svid") // the path of t.TempDir is too long for sockets
-	c.ok(err)
+	must.OK(c, err)
 	c.output, err = os.Create(c.path("log"))
-	c.ok(err)
+	must.OK(c, err)
 	log := c.output
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -132,16 +133,9 @@ func (r *svidRegion) newCase(t *testing.T) *svidCase {
 	return c
 }
 
-func (c *svidCase) ok(err error) {
-	c.Helper()
-	if err != nil {
-		c.Fatal(err)
-	}
-}
-
 func (c *svidCase) path(name string) string { return filepath.Join(c.dir, name) }
 
-func (c *svidCase) makeDir(name string) { c.ok(files.MakePublicDir(c.path(name))) }
+func (c *svidCase) makeDir(name string) { must.OK(c, files.MakePublicDir(c.path(name))) }
 
 func (c *svidCase) log() string { return c.read("log") }
 
@@ -151,7 +145,7 @@ func (c *svidCase) read(name string) string {
 }
 
 func (c *svidCase) write(name, content string) string {
-	c.ok(os.WriteFile(c.path(name), []byte(content), 0o600))
+	must.OK(c, os.WriteFile(c.path(name), []byte(content), 0o600))
 	return c.path(name)
 }
 
@@ -249,10 +243,10 @@ func certificateAt(t *testing.T, socket string) string {
 // machineToken writes a token whose addresses are the valves.
 func (c *svidCase) machineToken() string {
 	t, err := token.Parse(strings.TrimSpace(c.ask("svid", "token", "create", "shop/web")))
-	c.ok(err)
+	must.OK(c, err)
 	t.Addresses = []string{c.spare.address, c.replica.address}
 	text, err := t.Encode()
-	c.ok(err)
+	must.OK(c, err)
 	return c.write("token", text)
 }
 
@@ -261,10 +255,10 @@ func (c *svidCase) redeemedToken() string {
 	file := c.machineToken()
 	c.ask("svid", "fetch", "--out", c.path("first"), "--state", c.path("run/state"), "--join", file)
 	var state map[string]any
-	c.ok(json.Unmarshal([]byte(c.read("run/state/machine.json")), &state))
+	must.OK(c, json.Unmarshal([]byte(c.read("run/state/machine.json")), &state))
 	state["addresses"] = []string{c.spare.address, c.replica.address}
 	text, err := json.Marshal(state)
-	c.ok(err)
+	must.OK(c, err)
 	c.write("run/state/machine.json", string(text))
 	return file
 }
@@ -305,12 +299,12 @@ type svidProcess struct {
 // start runs federator under umask 077.
 func (c *svidCase) start(args ...string) *svidProcess {
 	program, err := os.Executable()
-	c.ok(err)
+	must.OK(c, err)
 	test := []string{program, "-test.run=^TestAsCommand$", "-resolver=" + c.resolver.address, "--", "--timeout=3s"}
 	cmd := exec.Command("/bin/sh", slices.Concat([]string{"-c", `umask 077; exec "$@"`, "sh"}, test, args)...)
 	cmd.Env = []string{"GORACE=atexit_sleep_ms=0"}
 	cmd.Stdout, cmd.Stderr = c.output, c.output
-	c.ok(cmd.Start())
+	must.OK(c, cmd.Start())
 	p := &svidProcess{c, cmd, make(chan struct{})}
 	go func() { _ = cmd.Wait(); close(p.ended) }()
 	c.Cleanup(func() {
@@ -347,7 +341,7 @@ func (p *svidProcess) until(what string, done func() bool) {
 }
 
 func (p *svidProcess) stop() {
-	p.ok(p.cmd.Process.Signal(syscall.SIGTERM))
+	must.OK(p, p.cmd.Process.Signal(syscall.SIGTERM))
 	if !p.ends(svidTimeout) {
 		p.Fatal("the command ignores SIGTERM")
 	} else if !p.cmd.ProcessState.Success() {
@@ -385,11 +379,11 @@ func (r *svidRegion) refusalsEndTheCommand(t *testing.T) {
 func (r *svidRegion) foreignBundleIsRetried(t *testing.T) {
 	c := r.newDir(t)
 	root, err := identity.NewRoot("partner.example", time.Now())
-	c.ok(err)
+	must.OK(c, err)
 	partner := bundle.Bundle{Refresh: 24 * time.Hour}
 	partner.Roots = append(partner.Roots, root.Certificate)
 	document, err := partner.MarshalJSON()
-	c.ok(err)
+	must.OK(c, err)
 	// The command makes the first request, and the leader all others.
 	var requests atomic.Int64
 	recovered := make(chan struct{})

@@ -25,6 +25,8 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // browser starts a headless Chromium.
@@ -46,7 +48,7 @@ func browser(t *testing.T) context.Context {
 	t.Cleanup(stop)
 	ctx, cancel := chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
-	must(t, chromedp.Do(ctx)) // the first call starts the browser, which runs until ctx ends
+	must.OK(t, chromedp.Do(ctx)) // the first call starts the browser, which runs until ctx ends
 	ctx, late := context.WithTimeout(ctx, 2*time.Minute)
 	t.Cleanup(late)
 	return ctx
@@ -182,13 +184,13 @@ func TestReportHTMLInBrowser(t *testing.T) {
 			defer cancel()
 			url, asked := serve(t, MakeReport(tt.story))
 			var events browserEvents
-			must(t, events.listen(tab))
-			must(t, prepare(tab, tt.scheme))
-			must(t, chromedp.Do(tab, chromedp.EmulateViewport(tt.width, 900), chromedp.Navigate(url)))
+			must.OK(t, events.listen(tab))
+			must.OK(t, prepare(tab, tt.scheme))
+			must.OK(t, chromedp.Do(tab, chromedp.EmulateViewport(tt.width, 900), chromedp.Navigate(url)))
 			got, err := chromedp.Run(tab, chromedp.Evaluate[renderedPage](inspectScript))
-			must(t, err)
+			must.OK(t, err)
 			shot, err := chromedp.Run(tab, chromedp.FullScreenshot(100))
-			must(t, err)
+			must.OK(t, err)
 			events.mu.Lock()
 			defer events.mu.Unlock()
 			requests := append(asked(), events.requests...)
@@ -216,13 +218,6 @@ func prepare(tab context.Context, scheme string) error {
 		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
 	})
 	return err
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // serve serves the report, and returns its URL and a function that lists the requested paths. The page has an inline icon, so the

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -19,7 +20,7 @@ func TestApplyCostIsIndependentOfOtherServices(t *testing.T) {
 			runtime.ReadMemStats(&before)
 			_, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(document), DryRun: true})
 			runtime.ReadMemStats(&after)
-			f.must(err)
+			must.OK(f.t, err)
 			least = min(least, after.TotalAlloc-before.TotalAlloc)
 		}
 		return least

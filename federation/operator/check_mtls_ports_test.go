@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -48,10 +49,10 @@ func tcpServer(t *testing.T, handle func(net.Conn)) string {
 // mtlsServer returns the address of a server with a certificate of shop/ACCOUNT for an hour, which was issued some time ago.
 func (f *fixture) mtlsServer(ca *identity.Intermediate, account string, age time.Duration) string {
 	key, err := identity.NewKey()
-	f.must(err)
+	must.OK(f.t, err)
 	request := identity.WorkloadRequest{Namespace: "shop", ServiceAccount: account, PublicKey: key.Public(), TTL: time.Hour}
 	chain, err := ca.SignWorkload(request, time.Now())
-	f.must(err)
+	must.OK(f.t, err)
 	f.server.Now = func() time.Time { return time.Now().Add(age) }
 	return tlsServer(f.t, &tls.Config{ClientAuth: tls.RequireAnyClientCert,
 		Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}})
@@ -61,9 +62,9 @@ func TestCheckJudgesTheCertificatesOfServers(t *testing.T) {
 	f := newFixture(t)
 	f.apply(cart("shop/cart"))
 	_, err := f.server.RequireMTLS(f.localContext(), &pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}})
-	f.must(err)
+	must.OK(f.t, err)
 	otherRoot, err := identity.NewRoot(domain, time.Now())
-	f.must(err)
+	must.OK(f.t, err)
 	for _, tt := range []struct {
 		ca         *identity.Intermediate
 		account    string
@@ -108,7 +109,7 @@ func TestCheckReportsAnMTLSPortThatDoesNotEnforceIt(t *testing.T) {
 	f := newFixture(t)
 	f.apply(cart("shop/cart"))
 	_, err = f.server.RequireMTLS(f.localContext(), &pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}})
-	f.must(err)
+	must.OK(f.t, err)
 	for _, tt := range []struct{ name, server, want string }{
 		{"HTTP", web.Listener.Addr().String(), "error: plaintext at 10.1.0.1:8443"},
 		{"gRPC", l.Addr().String(), "error: plaintext at 10.1.0.1:8443"},

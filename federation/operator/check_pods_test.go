@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestCheckDoesNotBlameAPIServerForExpiringCA(t *testing.T) {
 	f := newFixture(t)
 	key, err := identity.NewKey()
-	f.must(err)
+	must.OK(f.t, err)
 	_, expiring := f.ca.SignPod(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: &key.PublicKey, TTL: time.Hour}, f.ca.Certificate.NotAfter.Add(-30*time.Minute))
 	if expiring == nil {
 		t.Fatal("expected a CA with half an hour left to refuse")

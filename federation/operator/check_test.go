@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -15,7 +16,7 @@ func TestCheckAdvisesScalingSinglePod(t *testing.T) {
 	f := newFixture(t)
 	f.server.Pods = Pods{"federator-system", "federator"}
 	r, err := f.server.Check(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	i := slices.IndexFunc(r.GetProblems(), func(p *pb.Problem) bool { return p.GetCode() == "few-replicas" })
 	if i < 0 {
 		t.Fatalf("found %v", r.GetProblems())

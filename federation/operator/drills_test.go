@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -42,7 +43,7 @@ func evacuating(region string) catalog.Drill {
 func (f *fixture) spec(d catalog.Drill) []byte {
 	f.t.Helper()
 	b, err := json.Marshal(d)
-	f.must(err)
+	must.OK(f.t, err)
 	return b
 }
 
@@ -59,7 +60,7 @@ func (f *fixture) asOperator(name string) context.Context {
 func (f *fixture) audited() string {
 	f.t.Helper()
 	r, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{})
-	f.must(err)
+	must.OK(f.t, err)
 	var lines []string
 	for _, e := range r.GetEntries() {
 		lines = append(lines, e.GetActor()+" "+e.GetAction()+" "+e.GetSubject()+" "+e.GetDetail())
@@ -70,14 +71,14 @@ func (f *fixture) audited() string {
 func TestDrillLifecycle(t *testing.T) {
 	f := newDrillFixture(t)
 	planned, err := f.server.PlanDrill(f.localContext(), &pb.PlanDrillRequest{Spec: f.spec(evacuating("us-west"))})
-	f.must(err)
+	must.OK(f.t, err)
 	var plan drill.Plan
-	f.must(json.Unmarshal(planned.GetPlan(), &plan))
+	must.OK(f.t, json.Unmarshal(planned.GetPlan(), &plan))
 	if plan.Concerned != 1 || len(planned.GetUnsafe()) > 0 || plan.Load[0].After != 0 {
 		t.Errorf("unexpected plan: %s", planned.GetPlan())
 	}
 	d, err := f.start(evacuating("us-west"))
-	f.must(err)
+	must.OK(f.t, err)
 	if !strings.HasPrefix(d.GetId(), "us-west-20") || d.GetState() != "pending" || d.GetForced() || d.GetActor() != "uid:0@a" || d.GetRegion() != "us-west" {
 		t.Errorf("unexpected drill: %v", d)
 	}
@@ -91,14 +92,14 @@ func TestDrillLifecycle(t *testing.T) {
 	_, err = f.start(evacuating("eu-central"))
 	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
 	longer, err := f.server.ExtendDrill(f.localContext(), &pb.ExtendDrillRequest{By: durationpb.New(time.Minute)})
-	f.must(err)
+	must.OK(f.t, err)
 	if longer.GetHold().AsDuration() != 2*time.Minute {
 		t.Errorf("expected the hold to be extended to 2m, found %v", longer.GetHold().AsDuration())
 	}
 	_, err = f.server.ExtendDrill(f.localContext(), &pb.ExtendDrillRequest{Id: d.GetId(), By: durationpb.New(25 * time.Hour)})
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	stopped, err := f.server.StopDrill(f.localContext(), &pb.StopDrillRequest{Reason: "enough"})
-	f.must(err)
+	must.OK(f.t, err)
 	if stopped.GetOutcome() != "stopped" || stopped.GetDetail() != "enough" {
 		t.Errorf("unexpected end: %v", stopped)
 	}
@@ -107,13 +108,13 @@ func TestDrillLifecycle(t *testing.T) {
 	_, err = f.server.StopDrill(f.localContext(), &pb.StopDrillRequest{})
 	expectRefusal(t, err, codes.FailedPrecondition, "NO_DRILL")
 	list, err := f.server.ListDrills(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if len(list.GetDrills()) != 1 || list.GetDrills()[0].GetOutcome() != "stopped" {
 		t.Errorf("unexpected history: %v", list)
 	}
 	for format, part := range map[string]string{"text": "outcome", "json": `"verdict"`, "html": "<svg"} {
 		r, err := f.server.ReportDrill(f.localContext(), &pb.ReportDrillRequest{Format: format})
-		f.must(err)
+		must.OK(f.t, err)
 		if !strings.Contains(string(r.GetReport()), part) || r.GetVerdict() != "open" {
 			t.Errorf("%s: verdict %s, %s", format, r.GetVerdict(), r.GetReport())
 		}
@@ -130,7 +131,7 @@ func TestDrillLifecycle(t *testing.T) {
 func TestStartDrillRequiresForceIfUnsafe(t *testing.T) {
 	f := newDrillFixture(t)
 	_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"safety":{"minRegions":2}}`)})
-	f.must(err)
+	must.OK(f.t, err)
 	_, err = f.start(evacuating("us-west"))
 	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
 	if !strings.Contains(err.Error(), "it would leave 1 region serving, the policy asks for 2") || !strings.Contains(err.Error(), "--force") {
@@ -139,7 +140,7 @@ func TestStartDrillRequiresForceIfUnsafe(t *testing.T) {
 	forced := evacuating("us-west")
 	forced.Forced = true
 	d, err := f.start(forced)
-	f.must(err)
+	must.OK(f.t, err)
 	if !d.GetForced() || !strings.Contains(f.audited(), ", forced") {
 		t.Errorf("expected the force to be recorded, found %v and\n%s", d, f.audited())
 	}
@@ -150,7 +151,7 @@ func TestStartDrillIgnoresForceIfSafe(t *testing.T) {
 	d := evacuating("us-west")
 	d.Forced = true
 	got, err := f.start(d)
-	f.must(err)
+	must.OK(f.t, err)
 	if got.GetForced() {
 		t.Error("a safe drill was recorded as forced")
 	}
@@ -193,7 +194,7 @@ func TestOpenGateRequiresListedOperator(t *testing.T) {
 	_, err := f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "till"})
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	made, err := f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "till", Operators: []string{"bo", "ada", "bo"}})
-	f.must(err)
+	must.OK(f.t, err)
 	if made.GetOpen() || !slices.Equal(made.GetOperators(), []string{"ada", "bo"}) {
 		t.Errorf("unexpected gate: %v", made)
 	}
@@ -211,12 +212,12 @@ func TestOpenGateRequiresListedOperator(t *testing.T) {
 	_, err = f.server.OpenGate(f.asOperator("ada"), &pb.OpenGateRequest{Name: "till", Duration: durationpb.New(25 * time.Hour)})
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	opened, err := f.server.OpenGate(f.asOperator("ada"), open)
-	f.must(err)
+	must.OK(f.t, err)
 	if !opened.GetOpen() || opened.GetOpenedBy() != identity.OperatorID(domain, "ada").String() {
 		t.Errorf("unexpected gate: %v", opened)
 	}
 	closed, err := f.server.CloseGate(f.localContext(), &pb.CloseGateRequest{Name: "till"})
-	f.must(err)
+	must.OK(f.t, err)
 	if closed.GetOpen() || closed.GetOpenUntil() != nil {
 		t.Errorf("unexpected gate: %v", closed)
 	}
@@ -225,9 +226,9 @@ func TestOpenGateRequiresListedOperator(t *testing.T) {
 func TestGateBlocksDrillUntilOpen(t *testing.T) {
 	f := newDrillFixture(t)
 	_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(`{"safety":{"gates":["till"]}}`)})
-	f.must(err)
+	must.OK(f.t, err)
 	list, err := f.server.ListGates(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if g := list.GetGates(); len(g) != 1 || !g[0].GetMissing() || !slices.Equal(g[0].GetPolicies(), []string{"shop/checkout"}) {
 		t.Errorf("expected the missing gate to be listed, found %v", list)
 	}
@@ -235,15 +236,15 @@ func TestGateBlocksDrillUntilOpen(t *testing.T) {
 		t.Errorf("expected check to find the missing gate, found %v", found)
 	}
 	_, err = f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "till", Operators: []string{"ada"}})
-	f.must(err)
+	must.OK(f.t, err)
 	_, err = f.start(evacuating("us-west"))
 	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
 	_, err = f.server.OpenGate(f.asOperator("ada"), &pb.OpenGateRequest{Name: "till", Duration: durationpb.New(time.Hour)})
-	f.must(err)
+	must.OK(f.t, err)
 	_, err = f.start(evacuating("us-west"))
-	f.must(err)
+	must.OK(f.t, err)
 	_, err = f.server.DeleteGate(f.localContext(), &pb.DeleteGateRequest{Name: "till"})
-	f.must(err)
+	must.OK(f.t, err)
 	_, err = f.server.DeleteGate(f.localContext(), &pb.DeleteGateRequest{Name: "till"})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
@@ -251,7 +252,7 @@ func TestGateBlocksDrillUntilOpen(t *testing.T) {
 func (f *fixture) problemCodes() []string {
 	f.t.Helper()
 	r, err := f.server.Check(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	var out []string
 	for _, p := range r.GetProblems() {
 		out = append(out, p.GetCode())
@@ -265,9 +266,9 @@ func TestScheduleLifecycle(t *testing.T) {
 	apply := func() *pb.ApplyScheduleResponse {
 		t.Helper()
 		spec, err := json.Marshal(sc)
-		f.must(err)
+		must.OK(f.t, err)
 		r, err := f.server.ApplySchedule(f.localContext(), &pb.ApplyScheduleRequest{Name: "nightly", Spec: spec})
-		f.must(err)
+		must.OK(f.t, err)
 		return r
 	}
 	if r := apply(); r.GetAction() != "created" || len(r.GetWarnings()) > 0 || r.GetSchedule().GetRegion() != "us-west" || r.GetSchedule().GetNext() == nil {
@@ -289,7 +290,7 @@ func TestScheduleLifecycle(t *testing.T) {
 	sc.Scope.Service = catalog.ServiceName{}
 	apply()
 	d, err := f.server.RunSchedule(f.localContext(), &pb.RunScheduleRequest{Name: "nightly"})
-	f.must(err)
+	must.OK(f.t, err)
 	if d.GetSchedule() != "" || !strings.HasPrefix(d.GetId(), "nightly-") || !strings.Contains(d.GetReason(), "nightly") {
 		t.Errorf("expected an operator's drill, found %v", d)
 	}
@@ -297,14 +298,14 @@ func TestScheduleLifecycle(t *testing.T) {
 		t.Errorf("expected check to tell of the drill, found %v", found)
 	}
 	s, err := f.server.Status(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if len(s.GetDrills()) != 1 || s.GetDrills()[0].GetId() != d.GetId() {
 		t.Errorf("expected status to tell of the drill, found %v", s.GetDrills())
 	}
 	_, err = f.server.DeleteSchedule(f.localContext(), &pb.DeleteScheduleRequest{Name: "nightly"})
-	f.must(err)
+	must.OK(f.t, err)
 	list, err := f.server.ListSchedules(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if len(list.GetSchedules()) != 0 {
 		t.Errorf("expected no schedule, found %v", list)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/drill"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -19,9 +20,9 @@ func TestStartDrillStopsOverlappingUserDrills(t *testing.T) {
 	users.Scope.Service = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
 	f.do(&state.StartDrill{Drill: users})
 	d, err := f.start(evacuating("us-west"))
-	f.must(err)
+	must.OK(f.t, err)
 	old, err := f.server.GetDrill(f.localContext(), &pb.GetDrillRequest{Id: "kube-1"})
-	f.must(err)
+	must.OK(f.t, err)
 	if old.GetOutcome() != "interrupted" || old.GetDetail() != "drill "+d.GetId()+", started by an operator, replaces it" || d.GetState() != "pending" {
 		t.Errorf("expected the users' drill to give way, found %v and %v", old, d)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -14,18 +15,18 @@ func TestEvacuateReportsSafetyRulesUnlessForced(t *testing.T) {
 	f := newFixture(t)
 	f.apply(document)
 	applied, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(`{"safety":{"minRegions":2,"minEndpointsPercent":40,"gates":["freeze"]}}`)})
-	f.must(err)
+	must.OK(f.t, err)
 	if len(applied.GetWarnings()) != 2 || !strings.Contains(applied.GetWarnings()[0], "no region can be evacuated") || !strings.Contains(applied.GetWarnings()[1], "gate freeze does not exist") {
 		t.Errorf("unexpected warnings: %v", applied.GetWarnings())
 	}
 	got, err := f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "shop/checkout"})
-	f.must(err)
+	must.OK(f.t, err)
 	if want := `{"safety":{"minRegions":2,"minEndpointsPercent":40,"gates":["freeze"]}}`; string(got.GetSpec()) != want {
 		t.Errorf("expected the policy %s, found %s", want, got.GetSpec())
 	}
 	for _, force := range []bool{false, true} {
 		e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Minute), Force: force})
-		f.must(err)
+		must.OK(f.t, err)
 		want := "for 1 service(s): shop/checkout (it would leave 1 region serving, the policy asks for 2)"
 		if force {
 			want = ""
@@ -34,7 +35,7 @@ func TestEvacuateReportsSafetyRulesUnlessForced(t *testing.T) {
 			t.Errorf("forced %v: expected %q, found %q, forced %v", force, want, e.GetIgnored(), e.GetForced())
 		}
 		audit, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{})
-		f.must(err)
+		must.OK(f.t, err)
 		if last := audit.GetEntries()[0]; strings.Contains(last.GetDetail(), `"forced":true`) != force {
 			t.Errorf("forced %v: the audit trail says %v", force, last)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/egress/external"
 	"github.com/federator/federator/internal/egress/gateway"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestExplainCallThroughEgressGateway(t *testing.T) {
@@ -24,7 +25,7 @@ func TestExplainCallThroughEgressGateway(t *testing.T) {
 		t.Helper()
 		request := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "a.files.example:443"}
 		r, err := f.server.RoutesServer().ExplainCall(f.localContext(), request)
-		f.must(err)
+		must.OK(f.t, err)
 		if r.GetTarget() != "shop/files" || !strings.Contains(r.GetExit(), want) {
 			t.Errorf("got %v, want the exit %q", r, want)
 		}
@@ -105,7 +106,7 @@ func TestExplainCallsFromMachine(t *testing.T) {
 		},
 	} {
 		r, err := explain(c.from, c.to, c.method)
-		f.must(err)
+		must.OK(f.t, err)
 		if diff := cmp.Diff(c.want, summarizeCall(r), cmpopts.IgnoreFields(callSummary{}, "Target")); diff != "" {
 			t.Errorf("%s to %s (-want +got):\n%s", c.from, c.to, diff)
 		}

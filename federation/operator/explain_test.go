@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/peering/pb"
 )
@@ -54,7 +55,7 @@ func (f *fixture) submitDocuments(documents string, dryRun bool) (warnings strin
 	request := f.changeRequest(documents)
 	request.DryRun = dryRun
 	response, err := f.objectsService().Apply(f.localContext(), request)
-	f.must(err)
+	must.OK(f.t, err)
 	for _, change := range response.GetChanges() {
 		warnings += strings.Join(change.GetWarnings(), "\n")
 	}
@@ -99,7 +100,7 @@ func (f *fixture) explain(r *routespb.ExplainRequest) explanation {
 	f.t.Helper()
 	r.Resolve = &pb.ResolveRequest{Service: "shop/cart"}
 	e, err := f.server.RoutesServer().Explain(f.localContext(), r)
-	f.must(err)
+	must.OK(f.t, err)
 	out := explanation{Outcome: e.GetOutcome(), Warnings: strings.Join(e.GetWarnings(), "\n"), UnsplitDNS: e.GetDns().GetUnsplit()}
 	for _, m := range e.GetMatches() {
 		if m.GetMatched() {
@@ -277,7 +278,7 @@ func TestRoutesAreRefusedWhileAReplicaOfAnyRegionIsOld(t *testing.T) {
 	f.applyDocuments(route)
 	old := replicaOf("eu-central", "e1", "eu-1")
 	old.MaxProtocol = state.TrafficProtocol - 1
-	f.must(f.server.Catalog.Apply(catalog.Delta{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Replica: &old}}}, time.Now()))
+	must.OK(f.t, f.server.Catalog.Apply(catalog.Delta{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Replica: &old}}}, time.Now()))
 	f.do(&state.RegisterRegion{Region: "south", Founder: "s"})
 
 	_, err := f.objectsService().Apply(f.localContext(), f.changeRequest(route))
@@ -285,5 +286,5 @@ func TestRoutesAreRefusedWhileAReplicaOfAnyRegionIsOld(t *testing.T) {
 		t.Errorf("expected the old replica and the unknown region, found %v", err)
 	}
 	_, err = f.objectsService().Delete(f.localContext(), f.changeRequest(route))
-	f.must(err)
+	must.OK(f.t, err)
 }

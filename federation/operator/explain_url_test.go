@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/ingress/ingresscheck"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // withGateways gives the fixture a store that follows its catalog, with a cluster that has no objects yet.
@@ -96,7 +97,7 @@ type listedObject struct{ Cluster, Name, Reason, Problems string }
 func (f *fixture) listed(kind string) (objects []listedObject) {
 	f.t.Helper()
 	r, err := f.objectsService().List(f.localContext(), &kindspb.ListRequest{Kind: kind, FromClusters: true})
-	f.must(err)
+	must.OK(f.t, err)
 	for _, o := range r.GetObjects() {
 		objects = append(objects, listedObject{
 			Cluster:  o.GetCluster(),
@@ -235,7 +236,7 @@ func TestRouteWithServiceAndGatewayParents(t *testing.T) {
 		t.Errorf("versions for clients of the service (-want +got):\n%s", diff)
 	}
 	_, err := f.objectsService().Delete(f.localContext(), f.changeRequest(both))
-	f.must(err)
+	must.OK(f.t, err)
 	f.server.Ingress.Sync()
 	f.expectURL("https://a.example.com", urlExplanation{Listener: "https", Outcome: "no-match"})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -59,7 +60,7 @@ func (f *fixture) wantExporters(want string) {
 func audited(t *testing.T, f *fixture, action string) (details []string) {
 	t.Helper()
 	list, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{})
-	f.must(err)
+	must.OK(f.t, err)
 	for _, e := range list.GetEntries() {
 		if e.GetAction() == action {
 			details = append(details, e.GetSubject()+": "+e.GetDetail())
@@ -72,7 +73,7 @@ func TestApplyExportRulesRequiresForceToRefuseExports(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	shop := rule("shop", "shop/*", "region:us-west")
 	dry, err := f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: []*pb.ExportRuleInfo{shop}, DryRun: true})
-	f.must(err)
+	must.OK(f.t, err)
 	if got := dry.GetTakesAway(); len(got) != 1 || got[0].GetCluster() != "eu-1" || got[0].GetRegion() != "eu-central" || got[0].GetEndpoints() != 2 || got[0].GetRules()[0] != "shop" || dry.GetRules()[0].GetAction() != "created" {
 		t.Errorf("expected the dry run to name what eu-1 loses, found %v", dry)
 	}
@@ -89,7 +90,7 @@ func TestApplyExportRulesRequiresForceToRefuseExports(t *testing.T) {
 	}
 
 	_, err = f.applyRules(true, shop)
-	f.must(err)
+	must.OK(f.t, err)
 	f.wantExporters("west-1")
 	if found := audited(t, f, "force-export-rules"); len(found) != 1 || found[0] != "exportrule/shop: takes away 1 export(s): shop/checkout of cluster eu-1" {
 		t.Errorf("expected the force in the audit trail, found %v", found)
@@ -98,18 +99,18 @@ func TestApplyExportRulesRequiresForceToRefuseExports(t *testing.T) {
 		t.Errorf("expected the rule in the audit trail, found %v", found)
 	}
 	again, err := f.applyRules(false, shop)
-	f.must(err)
+	must.OK(f.t, err)
 	if again.GetRules()[0].GetAction() != "unchanged" || len(again.GetTakesAway()) > 0 {
 		t.Errorf("expected nothing to change, found %v", again)
 	}
 	list, err := f.server.ListExportRules(f.localContext(), &pb.ListExportRulesRequest{Consistent: true})
-	f.must(err)
+	must.OK(f.t, err)
 	if got := list.GetRules(); len(got) != 1 || got[0].GetRefuses() != 1 || got[0].GetMeta().GetGeneration() != 1 || string(got[0].GetSpec()) != `{"services":["shop/*"],"clusters":["region:us-west"]}` {
 		t.Errorf("found %v", got)
 	}
 
 	gone, err := f.server.DeleteExportRule(f.localContext(), &pb.DeleteExportRuleRequest{Name: "shop"})
-	f.must(err)
+	must.OK(f.t, err)
 	if len(gone.GetGivesBack()) != 1 || len(gone.GetTakesAway()) > 0 {
 		t.Errorf("expected it to give back what it took, found %v", gone)
 	}
@@ -122,7 +123,7 @@ func TestApplyExportRulesOrdersWrites(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	// The deny rule comes first in the file. If it were also written first, it would briefly refuse every export.
 	r, err := f.applyRules(false, rule("a-deny", "*/*", ""), rule("shop", "shop/*", "west-1 eu-1"))
-	f.must(err)
+	must.OK(f.t, err)
 	if len(r.GetTakesAway()) > 0 || len(r.GetRules()) != 2 || r.GetRules()[0].GetName() != "a-deny" {
 		t.Errorf("expected nothing to be taken away, found %v", r)
 	}
@@ -138,7 +139,7 @@ func TestApplyExportRulesOrdersWrites(t *testing.T) {
 	_, err = f.server.DeleteExportRule(f.localContext(), &pb.DeleteExportRuleRequest{Name: "shop"}) // a-deny would refuse both
 	expectRefusal(t, err, codes.FailedPrecondition, "TAKES_AWAY")
 	_, err = f.server.DeleteExportRule(f.localContext(), &pb.DeleteExportRuleRequest{Name: "shop", Force: true})
-	f.must(err)
+	must.OK(f.t, err)
 	f.wantExporters("")
 	if found := audited(t, f, "force-export-rules"); len(found) != 1 || !strings.Contains(found[0], "2 export(s)") {
 		t.Errorf("expected the force in the audit trail, found %v", found)
@@ -149,7 +150,7 @@ func TestApplyExportRulesRequiresForceWithoutSafeOrder(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	split := []*pb.ExportRuleInfo{rule("a", "shop/*", "west-1"), rule("b", "shop/*", "eu-1")}
 	dry, err := f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: split, DryRun: true})
-	f.must(err)
+	must.OK(f.t, err)
 	if len(dry.GetTakesAway()) > 0 || len(dry.GetRules()[0].GetWarnings()) != 1 {
 		t.Errorf("expected a warning and nothing taken away in the end, found %v", dry)
 	}
@@ -157,7 +158,7 @@ func TestApplyExportRulesRequiresForceWithoutSafeOrder(t *testing.T) {
 	expectRefusal(t, err, codes.FailedPrecondition, "NO_SAFE_ORDER")
 	f.wantExporters("eu-1 west-1")
 	_, err = f.applyRules(true, split...)
-	f.must(err)
+	must.OK(f.t, err)
 	f.wantExporters("eu-1 west-1")
 	if found := audited(t, f, "force-export-rules"); len(found) != 1 || !strings.Contains(found[0], "for a moment") {
 		t.Errorf("expected the force in the audit trail, found %v", found)
@@ -183,7 +184,7 @@ func TestApplyExportRulesValidation(t *testing.T) {
 		}
 	}
 	r, err := f.applyRules(true, rule("a", "bank/*", "west-1 mars-1 region:venus mars-*"))
-	f.must(err)
+	must.OK(f.t, err)
 	if got := r.GetRules()[0].GetWarnings(); len(got) != 1 || got[0] != "not part of the federation: cluster mars-1, region venus; the rule applies to them once they join" {
 		t.Errorf("expected what nobody knows to be named, found %v", got)
 	}
@@ -206,7 +207,7 @@ func TestApplyExportRulesLimitsPatterns(t *testing.T) {
 func TestCheckExport(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	_, err := f.applyRules(true, rule("a-deny", "*/*", ""), rule("shop", "shop/*", "region:us-west mars-1"))
-	f.must(err)
+	must.OK(f.t, err)
 	type verdict struct {
 		Region            string
 		Allowed, Exported bool
@@ -243,7 +244,7 @@ func TestCheckExport(t *testing.T) {
 		},
 	} {
 		r, err := f.server.CheckExport(f.localContext(), &pb.CheckExportRequest{Service: tt.service, Cluster: tt.cluster})
-		f.must(err)
+		must.OK(f.t, err)
 		got := verdict{r.GetRegion(), r.GetAllowed(), r.GetExported(), r.GetNaming(), r.GetAllowing()}
 		if diff := cmp.Diff(tt.want, got); diff != "" {
 			t.Errorf("%s of %s (-want +got):\n%s", tt.service, tt.cluster, diff)
@@ -256,15 +257,15 @@ func TestCheckExport(t *testing.T) {
 func TestRefusedExportsAreReported(t *testing.T) {
 	f := newTwoExporterFixture(t)
 	_, err := f.applyRules(true, rule("shop", "shop/*", "west-1"))
-	f.must(err)
+	must.OK(f.t, err)
 	r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout"})
-	f.must(err)
+	must.OK(f.t, err)
 	why := "cluster eu-1 of eu-central exports it, refused by export rule shop"
 	if !slices.Contains(r.GetExplanation(), why) || !slices.ContainsFunc(r.GetOmissions(), func(o *pb.Omission) bool { return o.GetSubject() == "cluster eu-1" && o.GetReason() == why }) {
 		t.Errorf("expected resolve to say it, found %v and %v", r.GetExplanation(), r.GetOmissions())
 	}
 	status, err := f.server.Status(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	for _, c := range status.GetClusters() {
 		if want := map[string]uint32{"eu-1": 1}[c.GetName()]; c.GetRefused() != want {
 			t.Errorf("status of %s: expected %d refused, found %d", c.GetName(), want, c.GetRefused())
@@ -276,14 +277,14 @@ func TestRefusedExportsAreReported(t *testing.T) {
 	}
 
 	_, err = f.applyRules(true, rule("shop", "shop/*", ""))
-	f.must(err)
+	must.OK(f.t, err)
 	_, err = f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout"})
 	expectRefusal(t, err, codes.NotFound, "REFUSED")
 	if !strings.Contains(err.Error(), "cluster west-1 exports it, refused by export rule shop") {
 		t.Errorf("expected the rule to be named, found %v", err)
 	}
 	applied, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte("services: [{name: shop/cart, ports: [{port: 80}], endpoints: [{address: 10.1.0.9}]}]")})
-	f.must(err)
+	must.OK(f.t, err)
 	if got := applied.GetWarnings(); len(got) != 1 || got[0] != "service shop/cart of cluster west-1 is refused by export rule shop, so no clients are sent to it" {
 		t.Errorf("expected a warning, found %v", got)
 	}
@@ -292,7 +293,7 @@ func TestRefusedExportsAreReported(t *testing.T) {
 func (f *fixture) problems() map[string]*pb.Problem {
 	f.t.Helper()
 	r, err := f.server.Check(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	out := map[string]*pb.Problem{}
 	for _, p := range r.GetProblems() {
 		out[p.GetCode()] = p

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/replication"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -71,16 +72,16 @@ func newFixture(t *testing.T) *fixture {
 	self := replicaOf("us-west", "a", "west-1")
 	f.openNode(self)
 	root, err := identity.NewRoot(domain, time.Now())
-	f.must(err)
+	must.OK(f.t, err)
 	f.ca = f.intermediate(root)
 	trust := identity.NewVerifier(domain, root.Certificate)
 	signed, err := root.SignList(identity.List{
 		TrustDomain: domain, Sequence: 1, Roots: [][]byte{root.Certificate.Raw}, IssuedAt: time.Now(),
 		Intermediates: []identity.ListedIntermediate{{Region: "us-west", Epoch: 1, KeyID: f.ca.KeyID()}},
 	})
-	f.must(err)
+	must.OK(f.t, err)
 	_, err = trust.Update(signed)
-	f.must(err)
+	must.OK(f.t, err)
 	cat := catalog.New("us-west", "us-west")
 	f.server = New(Config{
 		Self: self, TrustDomain: domain, Authority: "us-west", Zone: "clusterset.local", DNS: true, Started: time.Now(),
@@ -116,26 +117,26 @@ func goodRenewal(now time.Time) identity.RenewerState {
 func (f *fixture) openNode(self catalog.Replica) {
 	f.t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	f.must(err)
+	must.OK(f.t, err)
 	f.node, err = state.Open(state.Options{
 		Dir: f.t.TempDir(), RaftID: self.RaftID(), Stream: loopback{l}, Bootstrap: true, Timing: state.Timing{Heartbeat: 50 * time.Millisecond},
 		AddressOf: func(string) (string, bool) { return l.Addr().String(), true },
 	})
-	f.must(err)
-	f.t.Cleanup(func() { f.must(f.node.Shutdown()) })
+	must.OK(f.t, err)
+	f.t.Cleanup(func() { must.OK(f.t, f.node.Shutdown()) })
 	await.True(f.t, 10*time.Second, "a leader", f.node.IsLeader)
 }
 
 func (f *fixture) intermediate(root *identity.Root) *identity.Intermediate {
 	f.t.Helper()
 	key, err := identity.NewKey()
-	f.must(err)
+	must.OK(f.t, err)
 	cert, err := root.SignIntermediate("us-west", 1, key.Public(), time.Now())
-	f.must(err)
+	must.OK(f.t, err)
 	der, err := identity.MarshalKey(key)
-	f.must(err)
+	must.OK(f.t, err)
 	ca, err := identity.OpenIntermediate(cert.Raw, root.Certificate.Raw, der)
-	f.must(err)
+	must.OK(f.t, err)
 	return ca
 }
 
@@ -144,7 +145,7 @@ func (f *fixture) importEurope() {
 	r := replicaOf("eu-central", "e0", "eu-1")
 	cluster := catalog.Cluster{Name: "eu-1", HealthOwner: "e0", Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.2.0.0/16"), Zone: "b"}}}
 	checkout := set("eu-1", "file", "checkout", "10.2.0.1", "10.2.0.2")
-	f.must(f.server.Catalog.Reset(catalog.Snapshot{
+	must.OK(f.t, f.server.Catalog.Reset(catalog.Snapshot{
 		Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 1},
 		Records: []catalog.Record{{Replica: &r}, {Cluster: &cluster}, {Set: &checkout}},
 	}, time.Now()))
@@ -169,10 +170,10 @@ func (f *fixture) Propose(ctx context.Context, meta state.Meta, cmd state.Comman
 	cat := f.server.Catalog
 	deltas, ok := f.node.DeltasSince(cat.Version("us-west"))
 	if !ok {
-		f.must(cat.Reset(f.node.Own(), time.Now()))
+		must.OK(f.t, cat.Reset(f.node.Own(), time.Now()))
 	}
 	for _, d := range deltas {
-		f.must(cat.Apply(d, time.Now()))
+		must.OK(f.t, cat.Apply(d, time.Now()))
 	}
 	return result, err
 }
@@ -200,17 +201,10 @@ func (f *fixture) removeRegion(ctx context.Context, region, actor, origin string
 	return record, nil
 }
 
-func (f *fixture) must(err error) {
-	f.t.Helper()
-	if err != nil {
-		f.t.Fatal(err)
-	}
-}
-
 func (f *fixture) do(cmd state.Command) {
 	f.t.Helper()
 	_, err := f.Propose(context.Background(), state.Meta{Actor: "test"}, cmd)
-	f.must(err)
+	must.OK(f.t, err)
 }
 
 // localContext returns the context of a call over the local socket.

@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/kinds/objectapi"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // A replica creates its region once it is the leader, which is shortly after it starts to accept calls.
@@ -27,8 +28,8 @@ func TestChangeWaitsUntilRegionIsFounded(t *testing.T) {
 	case <-time.After(100 * time.Millisecond):
 	}
 	_, err := f.node.Propose(t.Context(), state.Meta{Actor: "test"}, &state.Found{TrustDomain: domain, Region: "us-west", Epoch: 1, Authority: true, Founder: "f", Replica: self, Intermediate: []byte("certificate")})
-	f.must(err)
-	f.must(<-changed)
+	must.OK(f.t, err)
+	must.OK(f.t, <-changed)
 }
 
 func TestChangeFailsIfRegionStaysUnfounded(t *testing.T) {

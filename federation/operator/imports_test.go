@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/pb"
 )
@@ -22,7 +23,7 @@ func TestResolveTellsAClientInTheClusterItsClustersetIP(t *testing.T) {
 	}
 	for address, want := range map[string]string{"10.2.9.9": "10.96.0.7", "192.0.2.1": "10.2.0.1", "": "10.2.0.1"} {
 		r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", ClientAddress: address})
-		f.must(err)
+		must.OK(f.t, err)
 		inside := strings.Contains(strings.Join(r.GetExplanation(), "\n"), "clients in cluster eu-1 with its clusterset IP 10.96.0.7")
 		if got := r.GetDnsAnswers(); len(got) == 0 || got[0] != want || inside != (want == "10.96.0.7") || inside != strings.Contains(r.GetFromReason(), "of this cluster") {
 			t.Errorf("a client at %q is told %v, expected %s", address, r, want)
@@ -37,7 +38,7 @@ func TestResolveAppliesRampOfDNS(t *testing.T) {
 	home := catalog.Locality{Region: "eu-central", Zone: "a"}
 	shares := func() (home, away uint32, why string) {
 		r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", From: "eu-central"})
-		f.must(err)
+		must.OK(f.t, err)
 		for _, p := range r.GetPriorities() {
 			for _, l := range p.GetLocalities() {
 				if l.GetRegion() != "eu-central" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func routeNamed(name string) string {
@@ -20,7 +21,7 @@ func edgePolicyOfAPI(settings string) string {
 func (f *fixture) deleteDocuments(documents string) (warnings string) {
 	f.t.Helper()
 	response, err := f.objectsService().Delete(f.localContext(), f.changeRequest(documents))
-	f.must(err)
+	must.OK(f.t, err)
 	f.server.Ingress.Sync()
 	for _, change := range response.GetChanges() {
 		warnings += strings.Join(change.GetWarnings(), "\n")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -35,7 +36,7 @@ func TestMaintenanceValidation(t *testing.T) {
 	forced := f.changeRequest(everyCheckout)
 	forced.Force = true
 	response, err := f.objectsService().Apply(f.localContext(), forced)
-	f.must(err)
+	must.OK(f.t, err)
 	expectText(t, "with force", response.String(), "no healthy endpoint is left of shop/checkout")
 }
 
@@ -50,19 +51,19 @@ func TestMaintenanceLifecycle(t *testing.T) {
 	expectText(t, "a past one", f.dryRunDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2020-01-01T00:00:00Z")), "it ended at 2020")
 
 	endpoints, err := f.server.Endpoints(f.localContext(), &pb.EndpointsRequest{Service: "shop/checkout", Region: "us-west"})
-	f.must(err)
+	must.OK(f.t, err)
 	var rows string
 	for _, e := range endpoints.GetEndpoints() {
 		rows += fmt.Sprintln(e.GetAddress(), e.GetHealth(), e.GetHealthFrom())
 	}
 	expectText(t, "endpoints", rows, "10.1.0.1 draining maintenance\n10.2.0.1 healthy source\n")
 	resolution, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout"})
-	f.must(err)
+	must.OK(f.t, err)
 	expectText(t, "resolve", fmt.Sprint(resolution.GetExplanation()), "endpoint 10.1.0.1 of cluster west-1 is in maintenance since")
 	expectText(t, "its DNS answers", fmt.Sprint(resolution.GetDnsAnswers()), "[10.2.0.1]")
 
 	services, err := f.server.Services(f.localContext(), &pb.ServicesRequest{Namespace: "shop"})
-	f.must(err)
+	must.OK(f.t, err)
 	expectText(t, "services", services.String(), "in_maintenance:1")
 
 	f.applyDocuments(maintenanceOf("m", "endpoint: 10.2.0.2, until: 2200-01-01T00:00:00Z"))

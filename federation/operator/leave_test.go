@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -24,7 +25,7 @@ func TestLeaveCompromisedReportsExposedSecrets(t *testing.T) {
 	f.server.Config.Keyring = func(context.Context) (uint64, [][]byte, []string) { return 1, held, nil }
 	leave := func(name string) string {
 		r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: name, Force: true, Compromised: true})
-		f.must(err)
+		must.OK(f.t, err)
 		return strings.Join(r.GetWarnings(), "\n")
 	}
 	if warnings := leave("b"); rotations != 1 || !strings.Contains(warnings, "a rotation has started") || strings.Contains(warnings, "certificate authority") {

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -19,11 +20,11 @@ func fixtureWithCanary(t *testing.T, identities string) *fixture {
 
 func TestMTLSNeedsNoForceForACanaryWithTheParentsIdentity(t *testing.T) {
 	f := fixtureWithCanary(t, "[shop/cart]")
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
 	if p := f.problems()["mtls-shared-servers"]; p != nil {
 		t.Errorf("check reports the canary as another service: %v", p)
 	}
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart-v2"}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart-v2"}))
 }
 
 func TestMTLSIsRefusedIfItWouldBreakARoute(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -37,7 +38,7 @@ func TestMTLSIsRefusedIfItWouldBreakAnotherService(t *testing.T) {
 			f.apply(payAnd(c.cart))
 			err := f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay"})
 			if c.names == "" {
-				f.must(err)
+				must.OK(f.t, err)
 				return
 			}
 			expectRefusal(t, err, codes.FailedPrecondition, "SHARED_SERVERS")
@@ -54,7 +55,7 @@ func TestMTLSIsRefusedIfAPlaintextPortHasTheSameTargetPort(t *testing.T) {
 	request := &pb.RequireMTLSRequest{Service: "shop/pay", Ports: []string{"tls"}}
 	expectRefusal(t, f.requireMTLS(request), codes.FailedPrecondition, "SHARED_SERVERS")
 	request.Redirect = map[string]string{"old": "tls"}
-	f.must(f.requireMTLS(request))
+	must.OK(f.t, f.requireMTLS(request))
 }
 
 func TestCheckReportsAServiceThatSharesServersWithAnMTLSPolicy(t *testing.T) {
@@ -69,26 +70,26 @@ func TestCheckReportsAServiceThatSharesServersWithAnMTLSPolicy(t *testing.T) {
 	const cart = "identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"
 	both, one := []string{"shop/a", "shop/b"}, []string{"shop/a"}
 	f.apply("services: [" + payService + "]")
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: []string{"shop/*"}}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: []string{"shop/*"}}))
 	reports("")
 	f.apply("services: [{name: shop/cart, " + cart + "}]") // the policy outlives its service
 	reports("error")
 	f.apply(payAnd(cart))
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: both})) // the plaintext clients of shop/cart lose nothing more
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: both})) // the plaintext clients of shop/cart lose nothing more
 	reports("error")
 
 	expectRefusal(t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: one}), codes.FailedPrecondition, "SHARED_SERVERS")
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: both}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Callers: both}))
 	reports("")
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: one, Force: true}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: one, Force: true}))
 	reports("warning")
 }
 
 func TestServicesThatShareServersMoveToMTLSWithForce(t *testing.T) {
 	f := newFixture(t)
 	f.apply(payAnd("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Force: true}))
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Force: true}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
 }
 
 func TestMTLSUpdateIsRefusedIfOtherCallersLoseAccess(t *testing.T) {
@@ -111,19 +112,19 @@ func TestMTLSUpdateIsRefusedIfOtherCallersLoseAccess(t *testing.T) {
 				return f.requireMTLS(&pb.RequireMTLSRequest{Service: service, Callers: strings.Fields(callers), Force: force})
 			}
 			f.apply(payAnd("identities: [shop/app], ports: [{port: 9000}], endpoints: [{address: 10.1.0.2}]"))
-			f.must(require("shop/pay", c.pay, true))
-			f.must(require("shop/cart", c.cart, true))
+			must.OK(f.t, require("shop/pay", c.pay, true))
+			must.OK(f.t, require("shop/cart", c.cart, true))
 			err := require("shop/pay", c.next, false)
 			if !c.refused {
-				f.must(err)
+				must.OK(f.t, err)
 				return
 			}
 			expectRefusal(t, err, codes.FailedPrecondition, "SHARED_SERVERS")
 			if !strings.Contains(err.Error(), "shop/cart") || !strings.Contains(err.Error(), "--force") {
 				t.Errorf("expected the error to name shop/cart and --force, found %v", err)
 			}
-			f.must(require("shop/pay", c.next, true))
-			f.must(require("shop/cart", c.next, false))
+			must.OK(f.t, require("shop/pay", c.next, true))
+			must.OK(f.t, require("shop/cart", c.next, false))
 		})
 	}
 }
@@ -137,7 +138,7 @@ func TestMTLSRemembersSubsumedCallers(t *testing.T) {
 		{nil, []string{"shop/*", "shop/b", "shop/a"}},
 		{[]string{"shop/b"}, nil},
 	} {
-		f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: step.callers, Loosen: true}))
+		must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/pay", Callers: step.callers, Loosen: true}))
 		if found := f.server.Catalog.Conditions().MTLS["shop/pay"].Subsumed; !slices.Equal(found, step.subsumed) {
 			t.Errorf("callers %v: expected %v to be remembered, found %v", step.callers, step.subsumed, found)
 		}

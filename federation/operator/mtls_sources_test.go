@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/policy/access"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -17,20 +18,20 @@ func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T
 	f := newFixture(t)
 	f.apply(cart("shop/cart"))
 	_, err := f.server.store().Propose(f.localContext(), &state.RaiseProtocol{Protocol: catalog.TrafficProtocol})
-	f.must(err)
+	must.OK(f.t, err)
 	fromCluster := func(removed bool) {
 		stored := traffic.FromCluster[access.StoredMTLS]{Spec: access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: removed}}
 		_, err := f.server.store().Write(f.localContext(), catalog.ObjectKey{Kind: catalog.KindClusterMTLS, Name: "west-1/shop/cart"}, stored)
-		f.must(err)
+		must.OK(f.t, err)
 	}
 	listed := func() []*pb.MTLSInfo {
 		r, err := f.server.ListMTLS(f.localContext(), &pb.ListMTLSRequest{})
-		f.must(err)
+		must.OK(f.t, err)
 		return r.GetPolicies()
 	}
 	request := &pb.DeleteMTLSRequest{Service: "shop/cart"}
 	fromCluster(false)
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart", Ports: []string{"tls"}}))
 	if got := listed(); len(got) != 1 || !slices.Equal(got[0].GetPorts(), []uint32{80, 443}) || len(got[0].GetClusters()) != 1 || got[0].GetMeta() == nil {
 		t.Errorf("got %v, want both sources and their ports", got)
 	}
@@ -45,7 +46,7 @@ func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T
 		t.Errorf("got %v, want the requirement of the deleted object", got)
 	}
 	_, err = f.server.DeleteMTLS(f.localContext(), request)
-	if f.must(err); len(listed()) > 0 || len(f.server.Catalog.Conditions().MTLS) > 0 {
+	if must.OK(f.t, err); len(listed()) > 0 || len(f.server.Catalog.Conditions().MTLS) > 0 {
 		t.Errorf("mTLS is still required: %v", listed())
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -34,19 +35,19 @@ func TestMTLSRequireAndDelete(t *testing.T) {
 	} {
 		expectRefusal(t, require(r), codes.InvalidArgument, "INVALID")
 	}
-	f.must(require(&pb.RequireMTLSRequest{Ports: tls, Redirect: moved, Callers: few}))
+	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Redirect: moved, Callers: few}))
 	for _, r := range []*pb.RequireMTLSRequest{{Ports: tls, Redirect: moved}, {Ports: tls, Callers: few}, {Ports: []string{"old"}, Callers: few}} {
 		expectRefusal(t, require(r), codes.FailedPrecondition, "LOOSENS")
 	}
-	f.must(require(&pb.RequireMTLSRequest{Ports: tls, Loosen: true}))
+	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Loosen: true}))
 
 	f.apply(cart(""))
-	f.must(require(&pb.RequireMTLSRequest{Ports: tls, Callers: few}))
+	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: tls, Callers: few}))
 	if s := f.server.Catalog.Conditions().MTLS["shop/cart"].Servers; len(s.Identities) != 1 || !slices.Equal(s.Ports, []uint16{8443}) {
 		t.Errorf("expected the policy to remember its servers, found %v", s)
 	}
 	resolved, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/cart"})
-	f.must(err)
+	must.OK(f.t, err)
 	if f.problems()["mtls-not-offered"] == nil || !strings.Contains(strings.Join(resolved.GetRemarks(), "\n"), "not sent to cluster west-1") {
 		t.Errorf("expected check and resolve to name the cluster, found %v and %v", f.problemCodes(), resolved.GetRemarks())
 	}
@@ -56,7 +57,7 @@ func TestMTLSRequireAndDelete(t *testing.T) {
 		}
 	}
 	_, err = f.server.DeleteMTLS(f.localContext(), &pb.DeleteMTLSRequest{Service: "shop/cart"})
-	f.must(err)
+	must.OK(f.t, err)
 	if left := f.server.Catalog.Conditions().MTLS; len(left) > 0 {
 		t.Errorf("expected no policy, found %v", left)
 	}
@@ -65,10 +66,10 @@ func TestMTLSRequireAndDelete(t *testing.T) {
 func TestSignSVIDAcceptsOnlyWorkloadsWithoutHostNames(t *testing.T) {
 	f := newFixture(t)
 	key, err := identity.NewKey()
-	f.must(err)
+	must.OK(f.t, err)
 	sign := func(id identity.ID, ttl time.Duration, names ...string) error {
 		csr, err := identity.NewRequest(key, id, names, nil)
-		f.must(err)
+		must.OK(f.t, err)
 		_, err = f.server.SignSVID(f.localContext(), &pb.SignSVIDRequest{Csr: csr, Ttl: durationpb.New(ttl)})
 		return err
 	}
@@ -80,7 +81,7 @@ func TestSignSVIDAcceptsOnlyWorkloadsWithoutHostNames(t *testing.T) {
 	} {
 		expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	}
-	f.must(sign(id, 0))
+	must.OK(f.t, sign(id, 0))
 	if lines := audited(t, f, "sign-svid"); len(lines) != 1 {
 		t.Errorf("expected one line in the audit trail, found %v", lines)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -33,7 +34,7 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 			europe := newEurope(f)
 			if tt.held {
 				_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["us-west"]}`)})
-				f.must(err)
+				must.OK(f.t, err)
 				europe.adopt(f.storedObject(europe.policy))
 			} else {
 				europe.do(time.Now().Add(-time.Minute), &state.PutObject{ObjectKey: europe.policy, Spec: []byte(`{}`)})
@@ -44,7 +45,7 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 				t.Fatal("the deletion is not seen")
 			}
 			r, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["eu-central"]}`)})
-			f.must(err)
+			must.OK(f.t, err)
 			europe.adopt(f.storedObject(europe.policy))
 			for region, held := range map[string]*catalog.Object{"us-west": f.storedObject(europe.policy), "eu-central": europe.state.Object(europe.policy)} {
 				if held == nil || held.Deleted || held.Version.Generation != 3 || string(held.Spec) != string(r.GetPolicy().GetSpec()) {
@@ -87,10 +88,10 @@ func newEurope(f *fixture) *europe {
 func (e *europe) do(now time.Time, cmd state.Command) {
 	e.local.t.Helper()
 	env, err := state.NewEnvelope(state.Meta{ID: state.NewID(), Time: now, Actor: "other"}, cmd)
-	e.local.must(err)
+	must.OK(e.local.t, err)
 	result, _, err := e.state.Apply(env)
-	e.local.must(err)
-	e.local.must(result.Err())
+	must.OK(e.local.t, err)
+	must.OK(e.local.t, result.Err())
 }
 
 // adopt merges an object of the other region.
@@ -103,7 +104,7 @@ func (e *europe) adopt(o *catalog.Object) {
 func (e *europe) publish() {
 	e.local.t.Helper()
 	e.seq++
-	e.local.must(e.local.server.Catalog.Apply(catalog.Delta{
+	must.OK(e.local.t, e.local.server.Catalog.Apply(catalog.Delta{
 		Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: e.seq}, Upserts: []catalog.Record{{Object: e.state.Object(e.policy)}},
 	}, time.Now()))
 }
@@ -122,7 +123,7 @@ func TestConsistentReadCatchesUp(t *testing.T) {
 	read := func(consistent bool) (listed int, get error) {
 		t.Helper()
 		list, err := f.server.ListPolicies(f.localContext(), &pb.ListPoliciesRequest{Consistent: consistent})
-		f.must(err)
+		must.OK(f.t, err)
 		_, get = f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "default", Consistent: consistent})
 		return len(list.GetPolicies()), get
 	}

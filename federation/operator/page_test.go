@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/pages"
 	"github.com/federator/federator/internal/kinds/objectapi"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -27,18 +28,18 @@ import (
 func (f *fixture) dial() pb.OperatorClient {
 	f.t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	f.must(err)
+	must.OK(f.t, err)
 	s := grpc.NewServer(grpc.MaxSendMsgSize(rpc.MaxMessage))
 	pb.RegisterOperatorServer(s, f.server)
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l) }()
 	conn, err := grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(rpc.MaxMessage)))
-	f.must(err)
+	must.OK(f.t, err)
 	f.t.Cleanup(func() {
-		f.must(conn.Close())
+		must.OK(f.t, conn.Close())
 		s.Stop()
-		f.must(<-done)
+		must.OK(f.t, <-done)
 	})
 	return pb.NewOperatorClient(conn)
 }
@@ -57,7 +58,7 @@ func (f *fixture) importMany(services, endpoints int) (names []string) {
 		names = append(names, one.Service.String())
 		snapshot.Records = append(snapshot.Records, catalog.Record{Set: &one})
 	}
-	f.must(f.server.Catalog.Reset(snapshot, time.Now()))
+	must.OK(f.t, f.server.Catalog.Reset(snapshot, time.Now()))
 	return names
 }
 
@@ -72,7 +73,7 @@ func TestPagingOfServicesBeyondMessageSize(t *testing.T) {
 	}
 	var found []string
 	parts := 0
-	f.must(pages.Each(t.Context(), &pb.ServicesRequest{Page: &pb.Page{}}, agent.Services, func(part *pb.ServicesResponse, _ bool) error {
+	must.OK(f.t, pages.Each(t.Context(), &pb.ServicesRequest{Page: &pb.Page{}}, agent.Services, func(part *pb.ServicesResponse, _ bool) error {
 		parts++
 		if proto.Size(part) > objectapi.MaxPageBytes+64<<10 {
 			t.Errorf("part %d has %d bytes", parts, proto.Size(part))
@@ -95,7 +96,7 @@ func TestPagingOfEndpointsBeyondMessageSize(t *testing.T) {
 		t.Errorf("expected more than one message holds, found %v", err)
 	}
 	ids := map[string]bool{}
-	f.must(pages.Each(t.Context(), &pb.EndpointsRequest{Service: service, Page: &pb.Page{}}, agent.Endpoints, func(part *pb.EndpointsResponse, _ bool) error {
+	must.OK(f.t, pages.Each(t.Context(), &pb.EndpointsRequest{Service: service, Page: &pb.Page{}}, agent.Endpoints, func(part *pb.EndpointsResponse, _ bool) error {
 		for _, e := range part.GetEndpoints() {
 			ids[e.GetId()] = true
 		}
@@ -112,9 +113,9 @@ func TestPagingOfEveryList(t *testing.T) {
 	f.importMany(3, 3)
 	for _, name := range []string{"shop/a", "shop/b", "shop/c"} {
 		_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: name, Spec: []byte(`{"regionOrder":["us-west"]}`)})
-		f.must(err)
+		must.OK(f.t, err)
 		_, err = f.server.CreateToken(f.localContext(), &pb.CreateTokenRequest{Description: name})
-		f.must(err)
+		must.OK(f.t, err)
 	}
 	agent := f.dial()
 	one := func() *pb.Page { return &pb.Page{Size: 1} }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -27,14 +28,14 @@ func TestListPoliciesFitsMessageWithManyClusterPolicies(t *testing.T) {
 			p.Policy.RegionOrder = append(p.Policy.RegionOrder, strings.Repeat("r", 50)+fmt.Sprint(n))
 		}
 		spec, err := json.Marshal(p)
-		f.must(err)
+		must.OK(f.t, err)
 		origin := catalog.PolicyOrigin{Cluster: "west-1", Namespace: "shop", Name: fmt.Sprintf("p%04d", i)}
 		records = append(records, catalog.Record{Object: &catalog.Object{ObjectKey: origin.Key(), Version: catalog.ObjectVersion{Generation: 1, HLC: 1, Region: "us-west"}, Spec: spec}})
 	}
 	f.server.Catalog = catalog.New("us-west", "us-west")
-	f.must(f.server.Catalog.Reset(catalog.Snapshot{Region: "us-west", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
+	must.OK(f.t, f.server.Catalog.Reset(catalog.Snapshot{Region: "us-west", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
 	list, err := f.server.ListPolicies(f.localContext(), &pb.ListPoliciesRequest{})
-	f.must(err)
+	must.OK(f.t, err)
 	shown := list.GetClusterPolicies()
 	if n := len(shown) + int(list.GetClusterPoliciesLeftOut()); n != many || list.GetClusterPoliciesLeftOut() == 0 {
 		t.Fatalf("expected what does not fit of %d to be counted, found %d shown and %d left out", many, len(shown), list.GetClusterPoliciesLeftOut())

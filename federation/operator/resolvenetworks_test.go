@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -20,7 +21,7 @@ func behindGateways(t *testing.T) *Server {
 	f := newFixture(t)
 	object := func(region string, key catalog.ObjectKey, spec any) catalog.Record {
 		text, err := json.Marshal(spec)
-		f.must(err)
+		must.OK(f.t, err)
 		return catalog.Record{Object: &catalog.Object{ObjectKey: key, Spec: text, Version: catalog.ObjectVersion{Generation: 1, Region: region}}}
 	}
 	c := catalog.New("us-west", "elsewhere")
@@ -35,7 +36,7 @@ func behindGateways(t *testing.T) *Server {
 			page := catalog.LanePage{Lanes: []catalog.Lane{{Number: catalog.FirstLanePort, LaneTarget: target, State: catalog.LaneOpen}}}
 			records = append(records, object(region, catalog.LanePageKey(region, 0), page))
 		}
-		f.must(c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
+		must.OK(f.t, c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
 	}
 	c.SetGatewayHealth(map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayReady, Reaches: map[string]bool{"eu-central": true}}})
 	f.server.Catalog = c

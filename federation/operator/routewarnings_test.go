@@ -11,13 +11,14 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
 func (f *fixture) remarksOn(service string) string {
 	f.t.Helper()
 	r, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: service})
-	f.must(err)
+	must.OK(f.t, err)
 	return strings.Join(r.GetRemarks(), "\n")
 }
 
@@ -48,7 +49,7 @@ func TestParentPoliciesApplyToDirectCallersOfBackend(t *testing.T) {
 	f := newFixture(t)
 	direct := func(caller string) string {
 		e, err := f.server.RoutesServer().Explain(f.localContext(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/cart-v2"}, Caller: caller})
-		f.must(err)
+		must.OK(f.t, err)
 		return e.GetAccess()[0].GetDecision() + ": " + e.GetAccess()[0].GetReason()
 	}
 	f.applyDocuments(cartVersions + shopObject("MTLSPolicy", "cart", "{callers: [shop/web]}"))
@@ -104,7 +105,7 @@ func TestExpiredFaultIsShownAsExpired(t *testing.T) {
 	f.server.Now = func() time.Time { return later }
 	f.expectText(f.applyDocuments(fault), "the fault expired at ", "delete the policy and apply it again")
 	list, err := f.objectsService().List(f.localContext(), &kindspb.ListRequest{Kind: "TrafficPolicy"})
-	f.must(err)
+	must.OK(f.t, err)
 	f.expectText(list.GetObjects()[0].GetStatus().GetReason(), "Expired")
 }
 
@@ -123,9 +124,9 @@ func TestExplainIncludesPoliciesOfSharedServers(t *testing.T) {
 		}
 	}
 
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/alias", Force: true}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/alias", Force: true}))
 	e, err := f.server.RoutesServer().Explain(f.localContext(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/cart"}})
-	f.must(err)
+	must.OK(f.t, err)
 	f.expectText(e.GetAccess()[0].GetReason(), "the call is in plaintext (the policies of shop/alias also apply to these servers)")
 }
 
@@ -137,7 +138,7 @@ func TestExplainIncludesPoliciesOfOtherParents(t *testing.T) {
 	f.applyDocuments(cartSplit + shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], defaultDeny: true}"))
 	call := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "cart-v2.shop.svc.clusterset.local:80"}
 	r, err := f.server.RoutesServer().ExplainCall(f.localContext(), call)
-	f.must(err)
+	must.OK(f.t, err)
 	f.expectText(r.GetAccess()[0].GetDecision(), routespb.Denied)
 }
 

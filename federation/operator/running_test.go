@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -22,9 +23,9 @@ func TestListAudit(t *testing.T) {
 	f := newFixture(t)
 	f.apply(document)
 	_, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "us-west", Duration: durationpb.New(time.Minute)})
-	f.must(err)
+	must.OK(f.t, err)
 	r, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{Actor: "uid:0"})
-	f.must(err)
+	must.OK(f.t, err)
 	if len(r.GetEntries()) != 2 {
 		t.Fatalf("expected two entries, found %v", r)
 	}
@@ -36,7 +37,7 @@ func TestListAudit(t *testing.T) {
 		t.Errorf("unexpected entry: %v", first)
 	}
 	one, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{Limit: 1})
-	f.must(err)
+	must.OK(f.t, err)
 	if len(one.GetEntries()) != 1 || one.GetEntries()[0].GetIndex() != last.GetIndex() {
 		t.Errorf("expected the newest only, found %v", one)
 	}
@@ -56,7 +57,7 @@ func TestLeaveOfLastReplicaRequiresForce(t *testing.T) {
 		t.Error("the replica left though it was refused")
 	}
 	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Force: true})
-	f.must(err)
+	must.OK(f.t, err)
 	if f.left != 1 || len(r.GetWarnings()) != 1 || len(r.GetVoters()) != 0 {
 		t.Errorf("expected to have left with a warning, found %d and %v", f.left, r)
 	}
@@ -66,7 +67,7 @@ func TestLeaveOfStandby(t *testing.T) {
 	f := newFixture(t)
 	f.do(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
 	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "b"})
-	f.must(err)
+	must.OK(f.t, err)
 	if f.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(f.server.store().Replicas()) != 1 {
 		t.Errorf("unexpected answer %v, left %d, replicas %v", r, f.left, f.server.store().Replicas())
 	}
@@ -83,7 +84,7 @@ func TestRemoveRegionRequiresUnreachableOrForce(t *testing.T) {
 	_, err = f.server.RemoveRegion(f.localContext(), &pb.RemoveRegionRequest{Region: "mars"})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 	r, err := f.server.RemoveRegion(f.localContext(), &pb.RemoveRegionRequest{Region: "eu-central", Force: true})
-	f.must(err)
+	must.OK(f.t, err)
 	if !r.GetRegion().GetRemoved() || slices.Contains(f.server.Known.Regions(), "eu-central") {
 		t.Errorf("expected it removed, found %v and %v", r, f.server.Known.Regions())
 	}
@@ -92,7 +93,7 @@ func TestRemoveRegionRequiresUnreachableOrForce(t *testing.T) {
 func TestKeyringShowsFingerprintsOnly(t *testing.T) {
 	f := newFixture(t)
 	r, err := f.server.RotateKeyring(f.localContext(), &pb.RotateKeyringRequest{Without: []string{"eu-central"}})
-	f.must(err)
+	must.OK(f.t, err)
 	sum := sha256.Sum256([]byte{1})
 	if len(r.GetKeys()) != 2 || r.GetKeys()[0].GetFingerprint() != fmt.Sprintf("%x", sum[:4]) || !r.GetKeys()[0].GetPrimary() || r.GetKeys()[1].GetPrimary() {
 		t.Errorf("unexpected keyring: %v", r)
@@ -123,7 +124,7 @@ func TestBackupIsCompleteAndReadable(t *testing.T) {
 		f.do(&state.Audit{Action: "fill", Target: "space", Detail: strings.Repeat(fmt.Sprint(i), 300)})
 	}
 	stream := &backupStream{ctx: f.localContext()}
-	f.must(f.server.Backup(nil, stream))
+	must.OK(f.t, f.server.Backup(nil, stream))
 	var archive []byte
 	for i, p := range stream.list {
 		if len(p.GetData()) > backupPart || (p.GetRegion() != nil) != (i == 0) || (p.GetSha256() != nil) != (i == len(stream.list)-1) {
@@ -140,7 +141,7 @@ func TestBackupIsCompleteAndReadable(t *testing.T) {
 		t.Errorf("expected the backup to begin with its head, found %.40q", archive)
 	}
 	manifest, read, err := state.ReadBackup(bytes.NewReader(archive))
-	f.must(err)
+	must.OK(f.t, err)
 	audit := read.Audit(1)
 	if manifest.Region != "us-west" || len(audit) != 1 || !strings.HasPrefix(audit[0].Detail, "backup: ") {
 		t.Errorf("expected the backup to hold its own line of the trail, found %v", audit)

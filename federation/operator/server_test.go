@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
 )
@@ -32,7 +33,7 @@ services:
 func (f *fixture) apply(text string) *pb.ApplyServicesResponse {
 	f.t.Helper()
 	r, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(text)})
-	f.must(err)
+	must.OK(f.t, err)
 	return r
 }
 
@@ -40,7 +41,7 @@ func TestStatusListsEveryRegion(t *testing.T) {
 	f := newFixture(t)
 	f.apply(document)
 	s, err := f.server.Status(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if !s.GetReady() || s.GetServices() != 1 || s.GetEndpoints() != 4 || s.GetRaft().GetState() != "leader" || s.GetRaft().GetLeader() != "a" {
 		t.Errorf("unexpected status: %v", s)
 	}
@@ -65,7 +66,7 @@ func TestCheckOfHealthySingleReplica(t *testing.T) {
 	f.apply(document)
 	f.do(&state.GrantLease{Cluster: "west-1", Owner: "a"})
 	r, err := f.server.Check(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if len(r.GetProblems()) != 1 || r.GetProblems()[0].GetCode() != "few-replicas" || r.GetProblems()[0].GetCheck() != "replicas and voters of the region" {
 		t.Errorf("unexpected problems: %v", r.GetProblems())
 	}
@@ -80,7 +81,7 @@ func TestMembers(t *testing.T) {
 	f.gossip.dead["b"] = true
 	f.gossip.members = append(f.gossip.members, gossip.Member{Region: "us-west", Name: "b", State: gossip.MemberSilent})
 	r, err := f.server.Members(f.localContext(), &pb.MembersRequest{})
-	f.must(err)
+	must.OK(f.t, err)
 	type member struct {
 		Region, Name, Role, State string
 		Self                      bool
@@ -111,14 +112,14 @@ func TestMembers(t *testing.T) {
 func TestTokenLifecycle(t *testing.T) {
 	f := newFixture(t)
 	made, err := f.server.CreateToken(f.localContext(), &pb.CreateTokenRequest{Region: "eu-central", Cluster: "eu-1", Description: "rack 7"})
-	f.must(err)
+	must.OK(f.t, err)
 	parsed, err := token.Parse(made.GetToken())
-	f.must(err)
+	must.OK(f.t, err)
 	if parsed.Region != "us-west" || !slices.Equal(parsed.Addresses, []string{"a.us-west:7443"}) || len(parsed.Pins) != 1 {
 		t.Errorf("unexpected token: %v %v", parsed, parsed.Addresses)
 	}
 	list, err := f.server.ListTokens(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if len(list.GetTokens()) != 1 {
 		t.Fatalf("expected one token, found %v", list)
 	}
@@ -157,25 +158,25 @@ func TestEvacuationLifecycle(t *testing.T) {
 	f.apply(document)
 	for _, length := range []time.Duration{time.Minute, time.Hour} {
 		e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(length), Reason: "power"})
-		f.must(err)
+		must.OK(f.t, err)
 		if left := e.GetRemaining().AsDuration(); left > length || left < length-time.Second || e.GetIgnored() != "" || e.GetMeta().GetActor() != "uid:0@a" {
 			t.Errorf("unexpected evacuation: %v", e)
 		}
 	}
 	list, err := f.server.ListEvacuations(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if len(list.GetEvacuations()) != 1 || list.GetEvacuations()[0].GetReason() != "power" || list.GetEvacuations()[0].GetMeta().GetGeneration() != 2 {
 		t.Errorf("unexpected evacuations: %v", list)
 	}
 	res, err := f.server.Resolve(f.localContext(), &pb.ResolveRequest{Service: "shop/checkout", From: "eu-central"})
-	f.must(err)
+	must.OK(f.t, err)
 	if slices.Contains(res.GetDnsAnswers(), "10.2.0.1") || len(res.GetDnsAnswers()) == 0 || len(res.GetOmissions()) == 0 {
 		t.Errorf("expected answers without eu-central, found %v", res)
 	}
 	_, err = f.server.StopEvacuation(f.localContext(), &pb.StopEvacuationRequest{Region: "eu-central"})
-	f.must(err)
+	must.OK(f.t, err)
 	list, err = f.server.ListEvacuations(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if len(list.GetEvacuations()) != 0 {
 		t.Errorf("expected none, found %v", list)
 	}
@@ -186,12 +187,12 @@ func TestEvacuationLifecycle(t *testing.T) {
 func TestEvacuateWarnsOfServiceWithoutEndpoints(t *testing.T) {
 	f := newFixture(t) // only eu-central has shop/checkout
 	e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Minute)})
-	f.must(err)
+	must.OK(f.t, err)
 	if !strings.Contains(e.GetIgnored(), "shop/checkout") {
 		t.Errorf("expected to read that shop/checkout is spared, found %q", e.GetIgnored())
 	}
 	r, err := f.server.Check(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if !slices.ContainsFunc(r.GetProblems(), func(p *pb.Problem) bool { return p.GetCode() == "evacuation-ignored" }) {
 		t.Errorf("expected check to report it, found %v", r.GetProblems())
 	}
@@ -220,7 +221,7 @@ func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 		return out
 	}
 	dry, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(document), DryRun: true})
-	f.must(err)
+	must.OK(f.t, err)
 	if !slices.Equal(actions(dry), []change{{"shop/checkout", "created"}}) || len(f.sets("west-1")) != 0 {
 		t.Errorf("a dry run reported %q and left %d sets", actions(dry), len(f.sets("west-1")))
 	}
@@ -240,7 +241,7 @@ func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
 		},
 	} {
 		r, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "west-1", Document: []byte(step.text), Prune: step.prune})
-		f.must(err)
+		must.OK(f.t, err)
 		if diff := cmp.Diff(step.want, actions(r)); diff != "" {
 			t.Errorf("changes (-want +got):\n%s", diff)
 		}
@@ -264,7 +265,7 @@ func TestPruneAllRequiresEmptyList(t *testing.T) {
 		}
 	}
 	r, err := prune("clients: [{prefix: 10.1.0.0/16}]")
-	f.must(err)
+	must.OK(f.t, err)
 	if len(r.GetChanges()) != 0 || len(f.sets("west-1")) != 1 || !strings.Contains(strings.Join(r.GetWarnings(), " "), "nothing was changed") {
 		t.Errorf("clients alone changed %v and left %d services, with warnings %q", r.GetChanges(), len(f.sets("west-1")), r.GetWarnings())
 	}
@@ -295,7 +296,7 @@ func TestApplyPolicyIsIdempotentAndWarnsOfUnknownNames(t *testing.T) {
 	apply := func(spec string, dry bool) *pb.ApplyPolicyResponse {
 		t.Helper()
 		r, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(spec), DryRun: dry})
-		f.must(err)
+		must.OK(f.t, err)
 		return r
 	}
 	for _, step := range []struct {
@@ -314,12 +315,12 @@ func TestApplyPolicyIsIdempotentAndWarnsOfUnknownNames(t *testing.T) {
 		}
 	}
 	list, err := f.server.ListPolicies(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if len(list.GetPolicies()) != 1 || list.GetPolicies()[0].GetMeta().GetGeneration() != 2 {
 		t.Errorf("unexpected policies: %v", list)
 	}
 	_, err = f.server.DeletePolicy(f.localContext(), &pb.DeletePolicyRequest{Name: "shop/checkout"})
-	f.must(err)
+	must.OK(f.t, err)
 	_, err = f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "shop/checkout"})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
@@ -328,9 +329,9 @@ func TestWriteSupersedesUnadoptedVersion(t *testing.T) {
 	f := newFixture(t)
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}
 	theirs := catalog.Object{ObjectKey: key, Spec: json.RawMessage(`{}`), Actor: "other", Version: catalog.ObjectVersion{Generation: 7, HLC: 1, Region: "eu-central"}}
-	f.must(f.server.Catalog.Apply(catalog.Delta{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Object: &theirs}}}, time.Now()))
+	must.OK(f.t, f.server.Catalog.Apply(catalog.Delta{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}, Upserts: []catalog.Record{{Object: &theirs}}}, time.Now()))
 	r, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["us-west"]}`)})
-	f.must(err)
+	must.OK(f.t, err)
 	if r.GetAction() != "changed" || r.GetPolicy().GetMeta().GetGeneration() != 8 {
 		t.Errorf("expected generation 8, found %v", r)
 	}
@@ -339,17 +340,17 @@ func TestWriteSupersedesUnadoptedVersion(t *testing.T) {
 func TestCreateOperator(t *testing.T) {
 	f := newFixture(t)
 	key, err := identity.NewKey()
-	f.must(err)
+	must.OK(f.t, err)
 	csr, err := identity.NewRequest(key, identity.OperatorID(domain, "ada"), nil, nil)
-	f.must(err)
+	must.OK(f.t, err)
 	r, err := f.server.CreateOperator(f.localContext(), &pb.CreateOperatorRequest{Name: "ada", Role: "admin", Csr: csr})
-	f.must(err)
+	must.OK(f.t, err)
 	verifier := f.server.Trust.(*identity.Verifier)
 	if id, err := verifier.VerifyChain(r.GetChain(), time.Now()); err != nil || id != identity.OperatorID(domain, "ada") {
 		t.Errorf("expected a chain that proves ada, found %v and %v", id, err)
 	}
 	list, err := f.server.ListOperators(f.localContext(), nil)
-	f.must(err)
+	must.OK(f.t, err)
 	if len(list.GetOperators()) != 1 || list.GetOperators()[0].GetRole() != "admin" || len(r.GetTrustList()) == 0 || len(r.GetAddresses()) != 1 {
 		t.Errorf("unexpected operators %v, or answer %v", list, r)
 	}
@@ -361,7 +362,7 @@ func TestCreateOperator(t *testing.T) {
 		expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	}
 	_, err = f.server.DeleteOperator(f.localContext(), &pb.DeleteOperatorRequest{Name: "ada"})
-	f.must(err)
+	must.OK(f.t, err)
 	f.server.Signer = func() (*identity.Intermediate, bool) { return nil, false }
 	_, err = f.server.CreateOperator(f.localContext(), &pb.CreateOperatorRequest{Name: "ada", Role: "admin", Csr: csr})
 	expectRefusal(t, err, codes.FailedPrecondition, "NOT_VOTER")
@@ -383,7 +384,7 @@ func TestResolveExplainsAndSuggests(t *testing.T) {
 	} {
 		c.request.Service = "shop/checkout"
 		r, err := f.server.Resolve(f.localContext(), c.request)
-		f.must(err)
+		must.OK(f.t, err)
 		if r.GetFrom() != c.from || len(r.GetDnsAnswers()) == 0 || r.GetDnsAnswers()[0] != c.first || len(r.GetExplanation()) == 0 {
 			t.Errorf("%v: expected %s from %s, found %v", c.request, c.first, c.from, r)
 		}
@@ -410,7 +411,7 @@ func TestServicesAndEndpointsAreListed(t *testing.T) {
 	f := newFixture(t)
 	f.apply(document)
 	list, err := f.server.Services(f.localContext(), &pb.ServicesRequest{Namespace: "shop", Region: "eu-central"})
-	f.must(err)
+	must.OK(f.t, err)
 	if len(list.GetServices()) != 1 || list.GetServices()[0].GetHealthy() != 4 || len(list.GetServices()[0].GetBackends()) != 2 {
 		t.Errorf("unexpected services: %v", list)
 	}
@@ -420,7 +421,7 @@ func TestServicesAndEndpointsAreListed(t *testing.T) {
 	change := catalog.HealthChange{Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}, Endpoint: "10.2.0.2", Health: catalog.Unhealthy, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 1}}
 	f.server.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: "eu-1", Changes: []catalog.HealthChange{change}}, time.Now())
 	r, err := f.server.Endpoints(f.localContext(), &pb.EndpointsRequest{Service: "shop/checkout"})
-	f.must(err)
+	must.OK(f.t, err)
 	type endpoint struct {
 		Region, Address, Health, HealthFrom string
 		Port                                int

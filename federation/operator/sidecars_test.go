@@ -29,6 +29,7 @@ import (
 	"github.com/federator/federator/internal/sidecar/plaintext"
 	"github.com/federator/federator/internal/sidecar/strictmtls"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -143,23 +144,23 @@ func TestRequireMTLSOnlyIfNoCallWouldFail(t *testing.T) {
 		t.Errorf("a replica that does not block the command is listed among the callers: %v", err)
 	}
 	expectRefusal(t, require(&pb.RequireMTLSRequest{Window: durationpb.New(time.Second)}), codes.InvalidArgument, "INVALID")
-	f.must(require(&pb.RequireMTLSRequest{Ports: []string{"http"}, Window: hour}))
+	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: []string{"http"}, Window: hour}))
 
 	cluster.recordCall(sidecar.PodName{}, 80, 0, true)
-	f.must(require(&pb.RequireMTLSRequest{Ports: []string{"http"}, Callers: []string{"shop/web"}})) // the port is strict already
-	f.must(require(&pb.RequireMTLSRequest{Callers: []string{"shop/web"}}))                          // batch-1 is not in the default window
+	must.OK(f.t, require(&pb.RequireMTLSRequest{Ports: []string{"http"}, Callers: []string{"shop/web"}})) // the port is strict already
+	must.OK(f.t, require(&pb.RequireMTLSRequest{Callers: []string{"shop/web"}}))                          // batch-1 is not in the default window
 	if policy := f.server.Catalog.Conditions().MTLS["shop/cart"]; len(policy.Servers.Identities) > 0 {
 		t.Errorf("the policy also applies to other servers that run as %v", policy.Servers.Identities)
 	}
 	listed, err := f.server.ListMTLS(f.localContext(), &pb.ListMTLSRequest{})
-	f.must(err)
+	must.OK(f.t, err)
 	expectContains(t, listed, "shop/cart", "shop/web")
 
 	_, err = f.server.DeleteMTLS(f.localContext(), &pb.DeleteMTLSRequest{Service: "shop/cart"})
-	f.must(err)
+	must.OK(f.t, err)
 	expectContains(t, require(&pb.RequireMTLSRequest{}), "address 10.1.9.9 called port 80")
 	forced, err := f.server.RequireMTLS(f.localContext(), &pb.RequireMTLSRequest{Service: "shop/cart", Force: true})
-	f.must(err)
+	must.OK(f.t, err)
 	expectContains(t, forced.GetWarnings(), "address 10.1.9.9 called port 80")
 }
 
@@ -171,13 +172,13 @@ func TestPlaintextCallersOfAnotherRegionAreNamed(t *testing.T) {
 	europe.recordCall(sidecar.PodName{Namespace: "shop", Name: "web-7"}, 80, 0, false)
 
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	f.must(err)
+	must.OK(f.t, err)
 	server := grpc.NewServer()
 	europe.surveyor.Feature().Register(server)
 	go func() { _ = server.Serve(listener) }() // Stop ends it
 	defer server.Stop()
 	conn, err := grpc.NewClient(listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	f.must(err)
+	must.OK(f.t, err)
 	defer conn.Close()
 	cluster.surveyor.Connect = func(catalog.Replica) (*grpc.ClientConn, error) { return conn, nil }
 
@@ -193,7 +194,7 @@ func TestExportWithSidecarsNeedsNoIdentities(t *testing.T) {
 	canary := set("west-1", "kube", "cart-v2") // it has no pods yet
 	f.do(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: append(sets, canary)})
 	f.applyDocuments(shopRoute("cart", "[{backendRefs: [{name: cart}, {name: cart-v2}]}]"))
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/cart"}))
 	for _, b := range f.server.Catalog.Service(shopService("cart")).Traffic.Rules[0].Backends {
 		if b.Problem != "" {
 			t.Errorf("backend %s fails its requests: %s", b.Service, b.Problem)
@@ -212,7 +213,7 @@ func TestExplainCallsFromPod(t *testing.T) {
 	cluster.deploy("cart", 2, true)
 	cluster.deploy("vault", 3, true)
 	cluster.deploy("mixed", 4, true, false)
-	f.must(f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/vault", Callers: []string{"shop/cart"}}))
+	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/vault", Callers: []string{"shop/cart"}}))
 	policy := access.Decode(traffic.Origin{Kind: access.AccessPolicy, Cluster: "west-1", Namespace: "shop", Name: "readers"},
 		[]byte(`{"spec":{"targetRefs":[{"kind":"Service","name":"cart"}],"allow":[{"callers":["shop/web"],"methods":["GET"],"ports":[80]}]}}`))
 	partner := sidecar.EgressException{Network: netip.MustParsePrefix("192.0.2.0/24")}
@@ -311,7 +312,7 @@ func TestExplainCallsFromPod(t *testing.T) {
 		},
 	} {
 		r, err := explain(c.pod, c.to, c.method)
-		f.must(err)
+		must.OK(f.t, err)
 		if diff := cmp.Diff(c.want, summarizeCall(r)); diff != "" {
 			t.Errorf("%s to %s (-want +got):\n%s", c.pod, c.to, diff)
 		}
@@ -368,7 +369,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	} {
 		request := &routespb.ExplainCallRequest{Pod: "shop/web-0", Destination: "cart.shop.svc.clusterset.local:80", Path: path}
 		r, err := f.server.RoutesServer().ExplainCall(f.localContext(), request)
-		f.must(err)
+		must.OK(f.t, err)
 		matches := r.GetRouting().GetMatches()
 		got := routing{Match: r.GetMatch(), Rule: int(matches[len(matches)-1].GetRule()), MTLS: r.GetMtls()}
 		if diff := cmp.Diff(want, got); diff != "" {
@@ -380,7 +381,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	cart.Identities = []string{"shop/cart"}
 	f.do(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: []catalog.EndpointSet{cart}})
 	info, err := f.server.RequireMTLS(f.localContext(), &pb.RequireMTLSRequest{Service: "shop/cart", Force: true})
-	f.must(err)
+	must.OK(f.t, err)
 	expectContains(t, info.GetWarnings(), "port 80 of shop/cart-v2 is strict too")
 }
 
@@ -439,7 +440,7 @@ func TestExplainClaimsNoDenialByASidecarThatIsNotConnected(t *testing.T) {
 		client := &pb.XDSClient{Role: "sidecar", Node: c.connected, Identity: "spiffe://" + domain + "/ns/shop/sa/any"}
 		f.server.XDS = connectedClients{clients: []*pb.XDSClient{client}}
 		r, err := f.server.RoutesServer().ExplainCall(f.localContext(), &routespb.ExplainCallRequest{Pod: "shop/web-0", Destination: c.to})
-		f.must(err)
+		must.OK(f.t, err)
 		if got := r.GetAccess(); len(got) != 1 || got[0].GetDecision() != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}

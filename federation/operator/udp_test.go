@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/pb"
 )
 
@@ -14,7 +15,7 @@ func TestCheckReportsBlockedUDPOnceWithDirection(t *testing.T) {
 	e0.LostHere = true
 	found := func() []string {
 		answer, err := f.server.Check(t.Context(), &pb.CheckRequest{})
-		f.must(err)
+		must.OK(f.t, err)
 		var list []string
 		for _, p := range answer.GetProblems() {
 			if p.GetCode() == "udp-blocked" || p.GetCode() == "address-unreached" {
@@ -33,7 +34,7 @@ func TestCheckReportsBlockedUDPOnceWithDirection(t *testing.T) {
 		t.Errorf("expected %q as well, found %q", there, got)
 	}
 	status, err := f.server.Status(t.Context(), &pb.StatusRequest{})
-	f.must(err)
+	must.OK(f.t, err)
 	if got := status.GetAddressProblems(); len(got) != 2 {
 		t.Errorf("expected both ways in status, found %q", got)
 	}

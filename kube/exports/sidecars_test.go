@@ -27,14 +27,14 @@ func TestEndpointsAreMarkedWithTheSidecarsOfTheirPods(t *testing.T) {
 				return pod.Name != "plain", excluded[pod.Name]
 			})
 		})
-		must := func(_ any, err error) {
+		succeeded := func(_ any, err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		createPod := func(namespace, name, address string) {
-			must(p.cluster.Core.CoreV1().Pods(namespace).Create(t.Context(), &corev1.Pod{
+			succeeded(p.cluster.Core.CoreV1().Pods(namespace).Create(t.Context(), &corev1.Pod{
 				ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name)},
 				Spec:       corev1.PodSpec{ServiceAccountName: name},
 				Status:     corev1.PodStatus{PodIPs: []corev1.PodIP{{IP: address}}},
@@ -61,9 +61,9 @@ func TestEndpointsAreMarkedWithTheSidecarsOfTheirPods(t *testing.T) {
 		createPod("shop", "manual", "10.0.0.4")
 		slice := testSlice("web-1", "web", podEndpoint("plain", "10.0.0.1"), podEndpoint("excluding", "10.0.0.2"), podEndpoint("foreign", "10.0.0.3"),
 			podEndpoint("", "10.0.0.4"), podEndpoint("unknown", "10.0.0.5"), podEndpoint("late", "10.0.0.6"))
-		must(p.cluster.Core.DiscoveryV1().EndpointSlices("shop").Create(t.Context(), slice, metav1.CreateOptions{}))
-		must(p.cluster.Core.CoreV1().Services("shop").Create(t.Context(), testService("web"), metav1.CreateOptions{}))
-		must(p.custom.MulticlusterV1beta1().ServiceExports("shop").Create(t.Context(), testExport("web"), metav1.CreateOptions{}))
+		succeeded(p.cluster.Core.DiscoveryV1().EndpointSlices("shop").Create(t.Context(), slice, metav1.CreateOptions{}))
+		succeeded(p.cluster.Core.CoreV1().Services("shop").Create(t.Context(), testService("web"), metav1.CreateOptions{}))
+		succeeded(p.custom.MulticlusterV1beta1().ServiceExports("shop").Create(t.Context(), testExport("web"), metav1.CreateOptions{}))
 		start()
 		expect([]string{"", "", "", "manual", "before", ""})
 		createPod("shop", "late", "10.0.0.6")

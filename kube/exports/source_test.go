@@ -21,6 +21,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/source"
@@ -100,13 +101,6 @@ func receive(t *testing.T, changed <-chan struct{}) {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestSourceWaitsForInformerSync(t *testing.T) {
 	p, start := newSourceFixture(t)
 	away := errors.New("the API server knows no serviceexports")
@@ -130,9 +124,9 @@ func TestSourcePublishesDespiteUnreadableNodes(t *testing.T) {
 	})
 	ctx := t.Context()
 	_, err := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, testExport("web"), metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	_, err = p.cluster.Core.CoreV1().Services("shop").Create(ctx, testService("web"), metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	start()
 	u := p.until(t, "the service is exported", func(u source.Update) bool { return len(u.Sets) == 1 })
 	if !u.Unplaced {
@@ -154,7 +148,7 @@ func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
 
 	changed := p.Changed()
 	_, err := exports.Create(ctx, testExport("web"), metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	receive(t, changed)
 	if v := p.Exports(); len(v) != 1 || v[0].Valid || v[0].Reason != "NoService" {
 		t.Fatalf("verdicts %+v", v)
@@ -163,9 +157,9 @@ func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
 		t.Fatalf("verdict %+v", v)
 	}
 	_, err = services.Create(ctx, testService("web"), metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	_, err = endpoints.Create(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1")), metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	p.until(t, "the service has an endpoint", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 1 })
 	if families, err := p.metrics.Gather(); err != nil || len(families) != 2 {
 		t.Errorf("metrics %v, %v", families, err)
@@ -173,16 +167,16 @@ func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
 
 	_, err = endpoints.Update(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1", withConditions(false, true, true))),
 		metav1.UpdateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	p.until(t, "the endpoint drains", func(u source.Update) bool {
 		return len(u.Sets) == 1 && u.Sets[0].Endpoints[0].Health == catalog.Draining
 	})
 	_, err = endpoints.Update(ctx, testSlice("web-1", "elsewhere", podEndpoint("p1", "10.0.0.1")), metav1.UpdateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	p.until(t, "the slice has left the service", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 0 })
-	must(t, services.Delete(ctx, "web", metav1.DeleteOptions{}))
+	must.OK(t, services.Delete(ctx, "web", metav1.DeleteOptions{}))
 	p.until(t, "the service is gone", func(u source.Update) bool { return len(u.Sets) == 0 && u.Err == nil })
-	must(t, exports.Delete(ctx, "web", metav1.DeleteOptions{}))
+	must.OK(t, exports.Delete(ctx, "web", metav1.DeleteOptions{}))
 	for changed := p.Changed(); len(p.Exports()) > 0; changed = p.Changed() {
 		receive(t, changed)
 	}

@@ -15,6 +15,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/source"
 )
@@ -43,13 +44,13 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 	ctx := t.Context()
 	for _, name := range []string{"web", "old", "private"} {
 		_, err := p.cluster.Core.CoreV1().Services("shop").Create(ctx, testService(name), metav1.CreateOptions{})
-		must(t, err)
+		must.OK(t, err)
 		_, err = p.cluster.Core.DiscoveryV1().EndpointSlices("shop").Create(ctx,
 			testSlice(name+"-1", name, podEndpoint("p1", "10.0.0.1")), metav1.CreateOptions{})
-		must(t, err)
+		must.OK(t, err)
 	}
 	_, err := p.cluster.MCS.MulticlusterV1beta1().ServiceExports("shop").Create(ctx, testExport("web"), metav1.CreateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	start()
 	u := p.until(t, "the published services are followed", func(u source.Update) bool { return len(u.Sets) == 2 })
 	if !strings.Contains(u.Unlisted, "ServiceExports") || u.Err != nil {
@@ -59,7 +60,7 @@ func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
 	dead := testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1"))
 	dead.Endpoints[0].Conditions.Ready = new(false)
 	_, err = slices.Update(ctx, dead, metav1.UpdateOptions{})
-	must(t, err)
+	must.OK(t, err)
 	u = p.until(t, "the endpoint is dead", func(u source.Update) bool {
 		at, ok := source.Find(u.Sets, catalog.ServiceName{Namespace: "shop", Name: "web"})
 		return ok && len(u.Sets[at].Endpoints) == 1 && u.Sets[at].Endpoints[0].Health == catalog.Unhealthy

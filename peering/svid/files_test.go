@@ -17,12 +17,13 @@ import (
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func names(t *testing.T, dir string) []string {
 	t.Helper()
 	all, err := os.ReadDir(dir)
-	must(t, err)
+	must.OK(t, err)
 	var out []string
 	for _, f := range all {
 		if !strings.HasPrefix(f.Name(), versions) {
@@ -38,18 +39,18 @@ func TestFilesAreReadableByOtherSoftware(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
 	a := newAuthority(t)
 	_, err := a.keeper(dir).Once(t.Context())
-	must(t, err)
+	must.OK(t, err)
 	domain := spiffeid.RequireTrustDomainFromString("acme.example")
 	bundle, err := x509bundle.Load(domain, filepath.Join(dir, BundleFile))
-	must(t, err)
+	must.OK(t, err)
 	svid, err := x509svid.Load(filepath.Join(dir, CertificateFile), filepath.Join(dir, KeyFile))
-	must(t, err)
+	must.OK(t, err)
 	if id, _, err := x509svid.Verify(svid.Certificates, bundle); err != nil || id.String() != web().String() || len(svid.Certificates) != 2 {
 		t.Errorf("found %s of %d, %v", id, len(svid.Certificates), err)
 	}
 	for name, want := range map[string]os.FileMode{CertificateFile: 0o644, KeyFile: 0o600, BundleFile: 0o644, current: 0o755} {
 		info, err := os.Stat(filepath.Join(dir, name))
-		must(t, err)
+		must.OK(t, err)
 		if info.Mode().Perm() != want {
 			t.Errorf("%s: expected mode %o, found %o", name, want, info.Mode().Perm())
 		}
@@ -60,12 +61,12 @@ func TestWriteKeepsCurrentAndPreviousVersion(t *testing.T) {
 	dir := t.TempDir()
 	k := newAuthority(t).keeper(dir)
 	// A crash can leave these behind.
-	must(t, os.Mkdir(filepath.Join(dir, versions+"half"), 0o700))
-	must(t, os.Symlink("nowhere", filepath.Join(dir, next)))
-	must(t, os.Symlink("nowhere", filepath.Join(dir, KeyFile+"-new")))
+	must.OK(t, os.Mkdir(filepath.Join(dir, versions+"half"), 0o700))
+	must.OK(t, os.Symlink("nowhere", filepath.Join(dir, next)))
+	must.OK(t, os.Symlink("nowhere", filepath.Join(dir, KeyFile+"-new")))
 	for i := range 4 {
 		_, err := k.Once(t.Context())
-		must(t, err)
+		must.OK(t, err)
 		want := []string{current, versions, BundleFile, KeyFile, CertificateFile}
 		if i > 0 {
 			want = slices.Insert(want, 1, versions)
@@ -81,7 +82,7 @@ func TestWriteIsAtomicForReaders(t *testing.T) {
 	dir := t.TempDir()
 	k := newAuthority(t).keeper(dir)
 	_, err := k.Once(t.Context())
-	must(t, err)
+	must.OK(t, err)
 	read := func() error {
 		version, err := os.Readlink(filepath.Join(dir, current))
 		if err != nil {
@@ -112,7 +113,7 @@ func TestWriteIsAtomicForReaders(t *testing.T) {
 	})
 	for range 50 {
 		_, err := k.Once(t.Context())
-		must(t, err)
+		must.OK(t, err)
 		// Real renewals are far apart, so one read never spans two of them.
 		for before := reads.Load(); reads.Load() == before; {
 			runtime.Gosched()
@@ -125,7 +126,7 @@ func TestWriteIsAtomicForReaders(t *testing.T) {
 func TestWriteLeavesForeignFilesAlone(t *testing.T) {
 	for _, name := range []string{CertificateFile, KeyFile, BundleFile} {
 		dir := t.TempDir()
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte("mine"), 0o600))
+		must.OK(t, os.WriteFile(filepath.Join(dir, name), []byte("mine"), 0o600))
 		if _, err := newAuthority(t).keeper(dir).Once(t.Context()); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -141,14 +142,14 @@ func TestLoadRequiresMatchingCertificate(t *testing.T) {
 		t.Errorf("an empty directory: %v, %v", leaf, err)
 	}
 	_, err := newAuthority(t).keeper(dir).Once(t.Context())
-	must(t, err)
+	must.OK(t, err)
 	if leaf, err := Load(dir, web()); err != nil || leaf == nil || leaf.NotAfter.Before(time.Now()) {
 		t.Errorf("found %v, %v", leaf, err)
 	}
 	if leaf, err := Load(dir, identity.WorkloadID("acme.example", "shop", "api")); err == nil || leaf != nil {
 		t.Error("another account's certificate was taken")
 	}
-	must(t, os.WriteFile(filepath.Join(dir, KeyFile), []byte("damaged"), 0o600))
+	must.OK(t, os.WriteFile(filepath.Join(dir, KeyFile), []byte("damaged"), 0o600))
 	if leaf, err := Load(dir, web()); err == nil || leaf != nil {
 		t.Error("a damaged key was taken")
 	}

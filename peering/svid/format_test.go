@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestNewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
@@ -31,15 +33,15 @@ func TestNewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
 	})
 	for _, name := range []string{KeyFile, KeyStoreFile} {
 		info, err := os.Stat(filepath.Join(dir, name))
-		must(t, err)
+		must.OK(t, err)
 		if uid := int(info.Sys().(*syscall.Stat_t).Uid); info.Mode() != 0o600 || uid != owner.UID {
 			t.Errorf("%s: expected it for user %d alone, found %s of %d", name, owner.UID, info.Mode(), uid)
 		}
 	}
 	store, err := os.ReadFile(filepath.Join(dir, KeyStoreFile))
-	must(t, err)
+	must.OK(t, err)
 	_, stored, above, err := pkcs12.DecodeChain(store, StorePassword)
-	must(t, err)
+	must.OK(t, err)
 	if leaf, err := Load(dir, web()); !stored.Equal(leaf) || len(above) != 1 {
 		t.Errorf("expected the chain of %s in the key store, found %s below %d; %v", CertificateFile, stored.Subject, len(above), err)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestKeeperRenewsAtHalfLifeWithNewKey(t *testing.T) {
@@ -56,7 +57,7 @@ func keyIDs(t *testing.T, a *authority) []string {
 	var out []string
 	for _, k := range a.keys {
 		spki, err := identity.MarshalPublic(k)
-		must(t, err)
+		must.OK(t, err)
 		out = append(out, identity.SPKIKeyID(spki).String())
 	}
 	slices.Sort(out)
@@ -108,7 +109,7 @@ func TestKeeperReusesExistingCertificateUntilDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
 		_, err := a.keeper(dir).Once(t.Context())
-		must(t, err)
+		must.OK(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		time.Sleep(10 * time.Minute)
@@ -127,7 +128,7 @@ func TestKeeperReusesExistingCertificateUntilDue(t *testing.T) {
 			t.Errorf("%d certificates once it is due", a.made.Load())
 		}
 		cancel()
-		must(t, <-done)
+		must.OK(t, <-done)
 		if text := logs.String(); !strings.Contains(text, "keeping the existing certificate") ||
 			!strings.Contains(text, web().String()) || !strings.Contains(text, "due="+due) {
 			t.Errorf("expected a log line about the kept certificate, due at %s, found %q", due, text)
@@ -165,7 +166,7 @@ func TestKeeperNoticesClockJump(t *testing.T) {
 			t.Errorf("%d certificates in ten minutes of clocks that are apart", a.made.Load())
 		}
 		cancel()
-		must(t, <-done)
+		must.OK(t, <-done)
 	})
 }
 
@@ -187,7 +188,7 @@ func TestKeeperRenewsOnTimeWhenClockIsSetBack(t *testing.T) {
 			t.Errorf("expected a few early renewals and then one each half lifetime, found %d and then %d in an hour", before, a.made.Load())
 		}
 		cancel()
-		must(t, <-done)
+		must.OK(t, <-done)
 	})
 }
 

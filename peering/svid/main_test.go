@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -36,15 +37,15 @@ var errAway = errors.New("the API server is away")
 func newAuthority(t *testing.T) *authority {
 	t.Helper()
 	root, err := identity.NewRoot("acme.example", time.Now())
-	must(t, err)
+	must.OK(t, err)
 	key, err := identity.NewKey()
-	must(t, err)
+	must.OK(t, err)
 	cert, err := root.SignIntermediate("us-west", 1, key.Public(), time.Now())
-	must(t, err)
+	must.OK(t, err)
 	der, err := identity.MarshalKey(key)
-	must(t, err)
+	must.OK(t, err)
 	ca, err := identity.OpenIntermediate(cert.Raw, root.Certificate.Raw, der)
-	must(t, err)
+	must.OK(t, err)
 	return &authority{t: t, ca: ca, ttl: time.Hour}
 }
 
@@ -65,11 +66,4 @@ func (a *authority) fetch(_ context.Context, key crypto.Signer) (Fetched, error)
 
 func (a *authority) keeper(dir string) *Keeper {
 	return &Keeper{Dir: dir, ID: web(), Fetch: a.fetch, Now: time.Now, Jitter: func() float64 { return 0 }, Log: slog.New(slog.DiscardHandler)}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

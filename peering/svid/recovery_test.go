@@ -13,13 +13,14 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // runInBackground runs a keeper until the test ends.
 func runInBackground(t *testing.T, k *Keeper) {
 	done := make(chan error, 1)
 	go func() { done <- k.Run(t.Context()) }()
-	t.Cleanup(func() { must(t, <-done) })
+	t.Cleanup(func() { must.OK(t, <-done) })
 	synctest.Wait()
 }
 
@@ -72,8 +73,8 @@ func TestCheckFailsWhenTheFilesCannotWork(t *testing.T) {
 		k := newAuthority(t).keeper(t.TempDir())
 		k.Format.PKCS12 = true
 		_, err := k.Once(t.Context())
-		if must(t, err); tt.change != nil {
-			must(t, tt.change(k.Dir))
+		if must.OK(t, err); tt.change != nil {
+			must.OK(t, tt.change(k.Dir))
 		}
 		if _, err := Check(k.Dir, time.Now().Add(tt.after)); !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s: expected %q, found %v", name, tt.want, err)
@@ -91,12 +92,12 @@ func TestBundleFilesChangeOnlyWithTheRoots(t *testing.T) {
 		k, found := a.keeper(dir), map[string]snapshot{}
 		k.Format.PKCS12 = true
 		_, err := k.Once(t.Context())
-		must(t, err)
+		must.OK(t, err)
 		for _, name := range []string{BundleFile, TrustStoreFile} {
 			info, err := os.Stat(filepath.Join(dir, name))
-			must(t, err)
+			must.OK(t, err)
 			content, err := os.ReadFile(filepath.Join(dir, name))
-			must(t, err)
+			must.OK(t, err)
 			found[name] = snapshot{info, content}
 		}
 		return found
@@ -116,18 +117,18 @@ func TestBundleFilesChangeOnlyWithTheRoots(t *testing.T) {
 
 func TestModesDoNotDependOnTheUmask(t *testing.T) {
 	top := t.TempDir()
-	must(t, os.Chmod(top, 0o710))
+	must.OK(t, os.Chmod(top, 0o710))
 	defer syscall.Umask(syscall.Umask(0o077))
 	k := newAuthority(t).keeper(filepath.Join(top, "a", "b"))
 	k.Format.PKCS12 = true
 	_, err := k.Once(t.Context())
-	must(t, err)
+	must.OK(t, err)
 	for name, want := range map[string]os.FileMode{
 		".": 0o710, "a": 0o755, "a/b": 0o755, "a/b/..data": 0o755,
 		"a/b/svid.pem": public, "a/b/bundle.pem": public, "a/b/bundle.p12": public, "a/b/key.pem": secret, "a/b/svid.p12": secret,
 	} {
 		info, err := os.Stat(filepath.Join(top, name))
-		if must(t, err); info.Mode().Perm() != want {
+		if must.OK(t, err); info.Mode().Perm() != want {
 			t.Errorf("%s: expected mode %o, found %o", name, want, info.Mode().Perm())
 		}
 	}
@@ -138,7 +139,7 @@ func TestRemovedFilesAreReplacedLongBeforeTheNextRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		runInBackground(t, newAuthority(t).keeper(dir))
 		for _, path := range []string{dir, filepath.Join(dir, BundleFile), filepath.Join(dir, current)} {
-			must(t, os.RemoveAll(path))
+			must.OK(t, os.RemoveAll(path))
 			advance(pollInterval)
 			if _, err := Check(dir, time.Now()); err != nil {
 				t.Errorf("after the removal of %s: %v", path, err)
@@ -149,14 +150,14 @@ func TestRemovedFilesAreReplacedLongBeforeTheNextRenewal(t *testing.T) {
 
 func TestKeeperRequestsNothingThatItCannotStore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "out")
-	must(t, os.WriteFile(dir, nil, secret))
+	must.OK(t, os.WriteFile(dir, nil, secret))
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
 		k := a.keeper(dir)
 		k.Retryable = func(error) bool { return true }
 		runInBackground(t, k)
 		advance(time.Hour)
-		must(t, os.Remove(dir))
+		must.OK(t, os.Remove(dir))
 		if advance(10 * time.Second); a.made.Load() != 1 {
 			t.Errorf("expected one certificate, found %d", a.made.Load())
 		}
@@ -183,7 +184,7 @@ func TestCertificateThatIsNotValidYetIsReplacedSoon(t *testing.T) {
 			}
 			if tt.foundAtStart {
 				_, err := k.Once(t.Context())
-				must(t, err)
+				must.OK(t, err)
 				a.ahead.Store(0)
 			}
 			runInBackground(t, k)

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/federator/federator/internal/test/must"
 )
 
 // runFor runs a keeper for a while of virtual time.
@@ -17,7 +19,7 @@ func runFor(t *testing.T, k *Keeper, while time.Duration) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), while)
 	defer cancel()
-	must(t, k.Run(ctx))
+	must.OK(t, k.Run(ctx))
 }
 
 func TestReloadRunsOncePerCertificate(t *testing.T) {
@@ -78,7 +80,7 @@ func TestCheckExplainsUnusableCertificate(t *testing.T) {
 	expectCheck(2*time.Minute, "no reload has succeeded")
 	k.Reload = func(context.Context) error { return nil }
 	_, err := k.Once(t.Context())
-	must(t, err)
+	must.OK(t, err)
 	expectCheck(2*time.Minute, "<nil>")
 	expectCheck(2*time.Hour, "expired at")
 }
@@ -94,7 +96,7 @@ func TestRenewalDoesNotHideThatReloadsFail(t *testing.T) {
 	}
 	renew(errAway)
 	failingSince := time.Now().Add(-2 * slowReload)
-	must(t, os.Chtimes(filepath.Join(k.Dir, current, reloadMarker), failingSince, failingSince))
+	must.OK(t, os.Chtimes(filepath.Join(k.Dir, current, reloadMarker), failingSince, failingSince))
 	for range 3 {
 		renew(errAway)
 		if _, err := Check(k.Dir, time.Now()); !strings.Contains(fmt.Sprint(err), "no reload has succeeded") {

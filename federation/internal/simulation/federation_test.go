@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // federation is a simulated federation. It must be used inside synctest.Test.
@@ -29,17 +30,10 @@ func newFederation(t *testing.T, regions int) *federation {
 	f.signers = catalog.Signers{CAs: map[[sha256.Size]byte]string{}, Verify: identity.RegionObjects.SignedBy}
 	var err error
 	f.root, err = identity.NewRoot(trustDomain, time.Now())
-	f.must(err)
+	must.OK(f.t, err)
 	t.Cleanup(func() { time.Sleep(10 * time.Second) }) // memberlist's goroutines end when they time out
 	f.add(regions)
 	return f
-}
-
-func (f *federation) must(err error) {
-	f.t.Helper()
-	if err != nil {
-		f.t.Fatal(err)
-	}
 }
 
 // add registers new regions with the authority region, and starts them.
@@ -54,17 +48,17 @@ func (f *federation) add(regions int) {
 	}
 	added := f.replicas[first:]
 	for _, r := range added {
-		f.must(r.open(f.t.TempDir(), seeds))
+		must.OK(f.t, r.open(f.t.TempDir(), seeds))
 		f.t.Cleanup(func() {
 			r.stop()
 			r.running.Wait()
-			f.must(r.region.Shutdown())
+			must.OK(f.t, r.region.Shutdown())
 		})
 	}
 	for _, r := range added {
-		f.must(r.found(f.t.Context()))
+		must.OK(f.t, r.found(f.t.Context()))
 		if r.index > 0 {
-			f.must(f.replicas[0].region.Write(f.t.Context(), &state.RegisterRegion{
+			must.OK(f.t, f.replicas[0].region.Write(f.t.Context(), &state.RegisterRegion{
 				Region: r.self.Region, Founder: r.founder(), Clusters: []string{r.self.Cluster}, Intermediate: r.ca.Certificate.Raw, Seed: &r.self,
 			}))
 		}
@@ -85,13 +79,13 @@ func (f *federation) add(regions int) {
 func (f *federation) newReplica(h *host) *replica {
 	region, address := regionName(h.index), h.address().String()
 	key, err := identity.NewKey()
-	f.must(err)
+	must.OK(f.t, err)
 	certificate, err := f.root.SignIntermediate(region, 1, key.Public(), time.Now())
-	f.must(err)
+	must.OK(f.t, err)
 	encoded, err := identity.MarshalKey(key)
-	f.must(err)
+	must.OK(f.t, err)
 	ca, err := identity.OpenIntermediate(certificate.Raw, f.root.Certificate.Raw, encoded)
-	f.must(err)
+	must.OK(f.t, err)
 	f.signers.CAs[ca.KeyID()] = region
 	self := catalog.Replica{
 		Name: replicaName, Region: region, Cluster: region + "-1", DiskID: "disk", PeerAddress: address, GossipAddress: address,

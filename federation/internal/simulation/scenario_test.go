@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // traffic is an amount of messages, or a rate.
@@ -148,7 +149,7 @@ func (f *federation) writePolicy(deleted bool) time.Duration {
 	if !deleted {
 		put.Spec = []byte(`{"failover":["region-000","region-001"]}`)
 	}
-	f.must(f.writer().region.Write(f.t.Context(), put))
+	must.OK(f.t, f.writer().region.Write(f.t.Context(), put))
 	converged := f.until("the write is in effect", func(r *replica) bool {
 		o := r.catalog.Object(put.ObjectKey)
 		return o != nil && o.Deleted == deleted

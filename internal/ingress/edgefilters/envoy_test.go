@@ -36,6 +36,7 @@ import (
 	"github.com/federator/federator/internal/ingress/ratelimit"
 	"github.com/federator/federator/internal/policy/traffic"
 	testenvoy "github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -52,13 +53,6 @@ type gateway struct {
 	// served counts the requests that have reached the backend.
 	served  atomic.Int64
 	address string
-}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
 }
 
 // add adds a host name, with the policies of its Gateway, its route and its rule as far as they are given, in YAML.
@@ -102,7 +96,7 @@ func serveRateLimits(t *testing.T, g *ingress.Gateway) string {
 		Caller:   func(context.Context) identity.ID { return identity.WorkloadID("example", "shop", ingress.Account("g")) },
 		Metrics:  prometheus.NewRegistry(),
 	}).RegisterForEnvoys(server)
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(server.Stop)
 	return l.Addr().String()
@@ -124,7 +118,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "max-age=3600")
 	w.Header().Set("Serial", fmt.Sprint(g.served.Add(1)))
-	_, _ = w.Write(append(must(json.Marshal(r.Header)), strings.Repeat(" ", 1000)...))
+	_, _ = w.Write(append(must.Get(json.Marshal(r.Header)), strings.Repeat(" ", 1000)...))
 }
 
 func (g *gateway) bootstrap(t *testing.T) *bootstrapv3.Bootstrap {
@@ -224,7 +218,7 @@ func (g *gateway) get(host string, headers ...string) response {
 }
 
 func send(url, host string, body io.Reader, headers ...string) response {
-	r := must(http.NewRequest(http.MethodGet, url, body))
+	r := must.Get(http.NewRequest(http.MethodGet, url, body))
 	if body != nil {
 		r.Method = http.MethodPost
 	}

@@ -32,6 +32,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -133,12 +134,12 @@ func tokens(t *testing.T, g *gateway) func(*testing.T) {
 }
 
 func keyTypes(t *testing.T, g *gateway) func(*testing.T) {
-	rsaKey := must(rsa.GenerateKey(rand.Reader, 2048))
+	rsaKey := must.Get(rsa.GenerateKey(rand.Reader, 2048))
 	issuers := []*issuer.Issuer{
 		issuer.WithKey("rs256", rsaKey, jose.RS256),
 		issuer.WithKey("ps512", rsaKey, jose.PS512),
-		issuer.WithKey("es384", must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader)), jose.ES384),
-		issuer.WithKey("es512", must(ecdsa.GenerateKey(elliptic.P521(), rand.Reader)), jose.ES512),
+		issuer.WithKey("es384", must.Get(ecdsa.GenerateKey(elliptic.P384(), rand.Reader)), jose.ES384),
+		issuer.WithKey("es512", must.Get(ecdsa.GenerateKey(elliptic.P521(), rand.Reader)), jose.ES512),
 		issuer.WithKey("eddsa", ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), jose.EdDSA),
 	}
 	for _, i := range issuers {
@@ -209,10 +210,10 @@ func serveKeySet(t *testing.T, i *issuer.Issuer, name string) (url, certificate 
 		requests.Add(1)
 		_, _ = io.WriteString(w, i.JWKS())
 	}))
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	key := must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{name}, NotAfter: time.Now().Add(time.Hour)}
 	template.Subject.CommonName = name
-	der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
+	der := must.Get(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
@@ -230,7 +231,7 @@ func remoteKeySets(t *testing.T, g *gateway) func(*testing.T) {
 	private, privateCA, _ := serveKeySet(t, a, "localhost")
 	misnamed, misnamedCA, misnamedRequests := serveKeySet(t, a, "other.example")
 	g.systemRoots = filepath.Join(t.TempDir(), "roots.pem")
-	must(0, os.WriteFile(g.systemRoots, []byte(publicCA), 0o600))
+	must.Get(0, os.WriteFile(g.systemRoots, []byte(publicCA), 0o600))
 	add("public", public, "")
 	add("private", private, privateCA)
 	add("untrusted", private, "")
@@ -340,14 +341,14 @@ func webSocket(t *testing.T, g *gateway) func(*testing.T) {
 		if r := send("http://"+g.address, "socket", strings.NewReader(message), key, upgrade); r.status != 413 {
 			t.Errorf("a body with the header Upgrade: expected 413, found %d", r.status)
 		}
-		conn := must(net.Dial("tcp", g.address))
+		conn := must.Get(net.Dial("tcp", g.address))
 		defer conn.Close()
-		must(fmt.Fprintf(conn, "GET /echo HTTP/1.1\r\nHost: socket\r\nAccept-Encoding: gzip\r\n%s\r\n%s\r\n%s\r\n\r\n", key, upgrade, connection))
+		must.Get(fmt.Fprintf(conn, "GET /echo HTTP/1.1\r\nHost: socket\r\nAccept-Encoding: gzip\r\n%s\r\n%s\r\n%s\r\n\r\n", key, upgrade, connection))
 		reader := bufio.NewReader(conn)
-		if status := must(http.ReadResponse(reader, nil)).StatusCode; status != 101 {
+		if status := must.Get(http.ReadResponse(reader, nil)).StatusCode; status != 101 {
 			t.Fatalf("expected status 101, found %d", status)
 		}
-		must(io.WriteString(conn, message))
+		must.Get(io.WriteString(conn, message))
 		echo := make([]byte, len(message))
 		if _, err := io.ReadFull(reader, echo); err != nil || string(echo) != message {
 			t.Errorf("expected the message back, found %.100q and the error %v", echo, err)
@@ -362,7 +363,7 @@ func compression(t *testing.T, g *gateway) func(*testing.T) {
 			r := g.expect(t, accepted, 200, "compressed", "Accept-Encoding: "+accepted)
 			if got := r.header.Get("Content-Encoding"); got != want {
 				t.Errorf("%s: expected the encoding %q, found %q", accepted, want, got)
-			} else if want == "gzip" && !strings.Contains(string(must(io.ReadAll(must(gzip.NewReader(strings.NewReader(r.body)))))), accepted) {
+			} else if want == "gzip" && !strings.Contains(string(must.Get(io.ReadAll(must.Get(gzip.NewReader(strings.NewReader(r.body)))))), accepted) {
 				t.Errorf("%s: the body is not that of the backend", accepted)
 			}
 		}

@@ -18,19 +18,13 @@ import (
 	"github.com/federator/federator/internal/ingress/compile"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/svid"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
 const trustDomain = "acme.example"
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // domain is a trust domain with the regions west and east.
 type domain struct {
@@ -41,29 +35,29 @@ type domain struct {
 
 func newDomain() *domain {
 	now := time.Now()
-	d := &domain{root: must(identity.NewRoot(trustDomain, now)), cas: map[string]*identity.Intermediate{}}
+	d := &domain{root: must.Get(identity.NewRoot(trustDomain, now)), cas: map[string]*identity.Intermediate{}}
 	list := identity.List{TrustDomain: trustDomain, Sequence: 1, IssuedAt: now, Roots: [][]byte{d.root.Certificate.Raw}}
 	for _, region := range []string{"west", "east"} {
-		key := must(identity.NewKey())
-		certificate := must(d.root.SignIntermediate(region, 1, key.Public(), now))
-		d.cas[region] = must(identity.OpenIntermediate(certificate.Raw, d.root.Certificate.Raw, must(identity.MarshalKey(key))))
+		key := must.Get(identity.NewKey())
+		certificate := must.Get(d.root.SignIntermediate(region, 1, key.Public(), now))
+		d.cas[region] = must.Get(identity.OpenIntermediate(certificate.Raw, d.root.Certificate.Raw, must.Get(identity.MarshalKey(key))))
 		list.Intermediates = append(list.Intermediates, identity.ListedIntermediate{Region: region, Epoch: 1, KeyID: d.cas[region].KeyID()})
 	}
 	d.verifier = identity.NewVerifier(trustDomain, d.root.Certificate)
-	must(d.verifier.Update(must(d.root.SignList(list))))
+	must.Get(d.verifier.Update(must.Get(d.root.SignList(list))))
 	return d
 }
 
 func (d *domain) workload(region, account string) svid.Bundle {
-	key := must(identity.NewKey())
+	key := must.Get(identity.NewKey())
 	request := identity.WorkloadRequest{Namespace: "system", ServiceAccount: account, PublicKey: key.Public()}
-	return svid.Bundle{Chain: must(d.cas[region].SignWorkload(request, time.Now())), Key: key, Roots: []*x509.Certificate{d.root.Certificate}}
+	return svid.Bundle{Chain: must.Get(d.cas[region].SignWorkload(request, time.Now())), Key: key, Roots: []*x509.Certificate{d.root.Certificate}}
 }
 
 func (d *domain) replica(region string) *identity.Source {
-	source := must(identity.NewSource())
+	source := must.Get(identity.NewSource())
 	request := identity.ReplicaRequest{Name: "a", PublicKey: source.Signer().Public()}
-	must(0, source.Replace(must(d.cas[region].SignReplica(request, time.Now()))))
+	must.Get(0, source.Replace(must.Get(d.cas[region].SignReplica(request, time.Now()))))
 	return source
 }
 
@@ -79,9 +73,9 @@ func (d *domain) connect(t *testing.T) (*Server, *Client) {
 	server.SetCertificate(d.workload("west", "controller"))
 	server.SetSecrets(map[traffic.Name]*compile.Secret{{Namespace: "shop", Name: "kept"}: {Data: map[string][]byte{"a": make([]byte, MaxSecretBytes)}}})
 	server.SetStates(map[compile.Key]*State{{Kind: compile.Gateway, Name: traffic.Name{Namespace: "shop", Name: "web"}}: {UID: "1"}})
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
 	var running sync.WaitGroup
-	running.Go(func() { must(0, server.Serve(t.Context(), l)) })
+	running.Go(func() { must.Get(0, server.Serve(t.Context(), l)) })
 	t.Cleanup(running.Wait)
 	client := &Client{
 		Address:    func() (string, error) { return l.Addr().String(), nil },
@@ -91,7 +85,7 @@ func (d *domain) connect(t *testing.T) (*Server, *Client) {
 		TokenFile:  filepath.Join(t.TempDir(), "token"),
 		Log:        log,
 	}
-	must(0, os.WriteFile(client.TokenFile, []byte("good\n"), 0o600))
+	must.Get(0, os.WriteFile(client.TokenFile, []byte("good\n"), 0o600))
 	return server, client
 }
 
@@ -136,7 +130,7 @@ func TestBothSidesRefuseAnyOtherPeer(t *testing.T) {
 		"a replica of another region": {func(_ *Server, c *Client) { c.TLS.Source = d.replica("east") }, ""},
 		"a replica of another root":   {func(_ *Server, c *Client) { c.TLS.Source = newDomain().replica("west") }, ""},
 		"a replica of another cluster": {
-			func(_ *Server, c *Client) { must(0, os.WriteFile(c.TokenFile, []byte("bad"), 0o600)) }, "refuses this replica: a wrong token"},
+			func(_ *Server, c *Client) { must.Get(0, os.WriteFile(c.TokenFile, []byte("bad"), 0o600)) }, "refuses this replica: a wrong token"},
 		"another workload":                 {func(s *Server, _ *Client) { s.SetCertificate(d.workload("west", "web")) }, "not authorised"},
 		"the controller of another region": {func(s *Server, _ *Client) { s.SetCertificate(d.workload("east", "controller")) }, "region east"},
 	} {

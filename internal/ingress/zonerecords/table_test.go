@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/policy/publiczone"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // federation is a catalog with the regions west and east, which each have a cluster of their name.
@@ -33,36 +34,29 @@ func newFederation(t *testing.T) *federation {
 			}
 		}
 		f.seq[region] = 1
-		f.must(f.Catalog.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
+		must.OK(f, f.Catalog.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
 	}
 	return f
-}
-
-func (f *federation) must(err error) {
-	f.Helper()
-	if err != nil {
-		f.Fatal(err)
-	}
 }
 
 func (f *federation) publish(region string, r catalog.Record) {
 	f.Helper()
 	f.seq[region]++
 	delta := catalog.Delta{Region: region, Version: catalog.Version{Epoch: 1, Seq: f.seq[region]}, Upserts: []catalog.Record{r}}
-	f.must(f.Catalog.Apply(delta, time.Now()))
+	must.OK(f, f.Catalog.Apply(delta, time.Now()))
 }
 
 func (f *federation) write(region string, kind catalog.ObjectKind, name, spec string) {
 	f.Helper()
 	data, err := yaml.YAMLToJSON([]byte(spec))
-	f.must(err)
+	must.OK(f, err)
 	version := catalog.ObjectVersion{Generation: f.seq[region], Region: region}
 	f.publish(region, catalog.Record{Object: &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: data, Version: version}})
 }
 
 func (f *federation) gatewayHas(namespace, relative string) {
 	service, err := publiczone.ServiceOf(relative)
-	f.must(err)
+	must.OK(f, err)
 	endpoint := catalog.Endpoint{ID: namespace + "/edge", Address: netip.MustParseAddr("203.0.113.1"), Weight: 1}
 	set := &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "west", Service: service}, Source: publiczone.Source}
 	set.Endpoints = []catalog.Endpoint{endpoint}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/test/must"
 )
 
 // Authority is a CA outside the federation.
@@ -38,7 +39,7 @@ func NewAuthority(t testing.TB) *Authority {
 
 func (a *Authority) sign(template *x509.Certificate) (*x509.Certificate, *ecdsa.PrivateKey) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	check(a.t, err)
+	must.OK(a.t, err)
 	parent, signer := a.certificate, a.key
 	if parent == nil {
 		parent, signer = template, key
@@ -48,9 +49,9 @@ func (a *Authority) sign(template *x509.Certificate) (*x509.Certificate, *ecdsa.
 		template.NotAfter = time.Now().AddDate(0, 0, 90)
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
-	check(a.t, err)
+	must.OK(a.t, err)
 	certificate, err := x509.ParseCertificate(der)
-	check(a.t, err)
+	must.OK(a.t, err)
 	return certificate, key
 }
 
@@ -63,7 +64,7 @@ func (a *Authority) Issue(commonName string, hosts ...string) ingress.KeyPair {
 func (a *Authority) IssueUntil(end time.Time, commonName string, hosts ...string) ingress.KeyPair {
 	certificate, key := a.sign(&x509.Certificate{Subject: pkix.Name{CommonName: commonName}, DNSNames: hosts, NotAfter: end})
 	der, err := x509.MarshalPKCS8PrivateKey(key)
-	check(a.t, err)
+	must.OK(a.t, err)
 	return ingress.KeyPair{
 		Chain: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Raw}),
 		Key:   pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}),
@@ -74,6 +75,6 @@ func (a *Authority) IssueUntil(end time.Time, commonName string, hosts ...string
 func (a *Authority) IssueForGo(commonName string, hosts ...string) []tls.Certificate {
 	pair := a.Issue(commonName, hosts...)
 	certificate, err := tls.X509KeyPair(pair.Chain, pair.Key)
-	check(a.t, err)
+	must.OK(a.t, err)
 	return []tls.Certificate{certificate}
 }

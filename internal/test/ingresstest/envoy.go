@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 )
 
@@ -53,7 +54,7 @@ func (r *Replica) NewEnvoy(gateway string) *Envoy {
 		e.fleet.Write(name, string(text))
 	}
 	text, err := json.Marshal(b.Ingress(e.Node, e.AdminSocket))
-	check(r.t, err)
+	must.OK(r.t, err)
 	e.Config = e.fleet.Write("envoy.json", string(text))
 	return e
 }
@@ -129,6 +130,6 @@ func (e *Envoy) Status(path string) (string, error) {
 func (e *Envoy) WriteFile(object, name string, data []byte) {
 	e.t.Helper()
 	dir := filepath.Join(e.Node.Files, object)
-	check(e.t, os.MkdirAll(dir, 0o700))
-	check(e.t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
+	must.OK(e.t, os.MkdirAll(dir, 0o700))
+	must.OK(e.t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/sidecar/localcatalog"
 	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wiring/builtin"
 	"github.com/federator/federator/internal/wiring/xds"
@@ -69,13 +70,6 @@ func NewReplica(t testing.TB, options ...func(*xds.Config)) *Replica {
 	return r
 }
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Apply stores the documents of a file as "federator apply" does.
 func (r *Replica) Apply(documents string) {
 	r.t.Helper()
@@ -102,7 +96,7 @@ func (r *Replica) Create(documents string) {
 	var batch compile.Batch
 	for document := range strings.SplitSeq(documents, "\n---\n") {
 		var head metav1.TypeMeta
-		check(r.t, yaml.Unmarshal([]byte(document), &head))
+		must.OK(r.t, yaml.Unmarshal([]byte(document), &head))
 		if head.Kind == "" {
 			continue
 		}
@@ -114,7 +108,7 @@ func (r *Replica) Create(documents string) {
 		if object == nil {
 			r.t.Fatalf("kind %s is not of the Gateway API", head.Kind)
 		}
-		check(r.t, yaml.UnmarshalStrict([]byte(document), object))
+		must.OK(r.t, yaml.UnmarshalStrict([]byte(document), object))
 		batch.Objects = append(batch.Objects, object)
 	}
 	r.Store.Cluster().Apply(batch)

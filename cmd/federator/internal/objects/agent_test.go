@@ -24,6 +24,7 @@ import (
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/internal/test/must"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -44,13 +45,6 @@ func (raftStream) Dial(a raft.ServerAddress, d time.Duration) (net.Conn, error) 
 	return net.DialTimeout("tcp", string(a), d)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func newAgent(t *testing.T, registry kinds.Registry) *agent {
 	t.Helper()
 	const domain = "acme.example"
@@ -62,7 +56,7 @@ func newAgent(t *testing.T, registry kinds.Registry) *agent {
 	a.openRaft(self)
 	var err error
 	a.root, err = identity.NewRoot(domain, time.Now())
-	must(t, err)
+	must.OK(t, err)
 	a.server = operator.New(operator.Config{
 		Self: self, TrustDomain: domain, Authority: self.Region, Started: time.Now(), Catalog: catalog.New(self.Region, self.Region),
 		Raft: a.node, Proposer: a, Trust: identity.NewVerifier(domain, a.root.Certificate),
@@ -70,7 +64,7 @@ func newAgent(t *testing.T, registry kinds.Registry) *agent {
 	_, err = a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.Found{
 		TrustDomain: domain, Region: self.Region, Epoch: 1, Authority: true, Founder: "f", Replica: self, Intermediate: a.root.Certificate.Raw,
 	})
-	must(t, err)
+	must.OK(t, err)
 	server := grpc.NewServer()
 	kindspb.RegisterObjectsServer(server, a.server.Objects(registry, func(context.Context, catalog.Role) error { return nil }))
 	a.serve(server)
@@ -79,28 +73,28 @@ func newAgent(t *testing.T, registry kinds.Registry) *agent {
 
 func (a *agent) openRaft(self catalog.Replica) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(a.t, err)
+	must.OK(a.t, err)
 	a.node, err = state.Open(state.Options{
 		Dir: a.t.TempDir(), RaftID: self.RaftID(), Stream: raftStream{l}, Bootstrap: true, Timing: state.Timing{Heartbeat: 50 * time.Millisecond},
 		AddressOf: func(string) (string, bool) { return l.Addr().String(), true },
 	})
-	must(a.t, err)
-	a.t.Cleanup(func() { must(a.t, a.node.Shutdown()) })
+	must.OK(a.t, err)
+	a.t.Cleanup(func() { must.OK(a.t, a.node.Shutdown()) })
 	await.True(a.t, time.Minute, "a leader", a.node.IsLeader)
 }
 
 func (a *agent) serve(server *grpc.Server) {
 	dir, err := os.MkdirTemp("", "objects") // the path of t.TempDir is too long for a socket
-	must(a.t, err)
+	must.OK(a.t, err)
 	a.socket = filepath.Join(dir, "s")
 	l, err := net.Listen("unix", a.socket)
-	must(a.t, err)
+	must.OK(a.t, err)
 	done := make(chan struct{})
 	go func() { _ = server.Serve(l); close(done) }()
 	a.t.Cleanup(func() {
 		server.Stop()
 		<-done
-		must(a.t, os.RemoveAll(dir))
+		must.OK(a.t, os.RemoveAll(dir))
 	})
 }
 

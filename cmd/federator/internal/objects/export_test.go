@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/builtin"
 )
 
@@ -17,7 +18,7 @@ import (
 func (a *agent) store(kind catalog.ObjectKind, name string, value any) {
 	a.t.Helper()
 	spec, err := json.Marshal(value)
-	must(a.t, err)
+	must.OK(a.t, err)
 	var cmd state.Command = &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: spec}
 	if kind != "rollout" {
 		key := catalog.ObjectKey{Kind: kind, Name: canary.ObjectName(name, "us-west")}
@@ -25,7 +26,7 @@ func (a *agent) store(kind catalog.ObjectKind, name string, value any) {
 	}
 	for _, cmd := range []state.Command{&state.RaiseProtocol{Protocol: state.TrafficProtocol}, cmd} {
 		_, err = a.Propose(a.t.Context(), state.Meta{Actor: "test"}, cmd)
-		must(a.t, err)
+		must.OK(a.t, err)
 	}
 }
 
@@ -88,7 +89,7 @@ func TestExportedFaultEndsWhenItsOriginalDoes(t *testing.T) {
 	next.succeeds(old.succeeds("", "get all -o yaml"), "apply -f -")
 	var stored traffic.Policy
 	next.node.Read(func(st *state.State) {
-		must(t, json.Unmarshal(st.Object(catalog.ObjectKey{Kind: "trafficpolicy", Name: "shop/chaos"}).Spec, &stored))
+		must.OK(t, json.Unmarshal(st.Object(catalog.ObjectKey{Kind: "trafficpolicy", Name: "shop/chaos"}).Spec, &stored))
 	})
 	f := stored.Fault
 	if f.Duration != nil || f.ExpiresAt.Before(before.Add(time.Hour-time.Second)) || f.ExpiresAt.After(after.Add(time.Hour+time.Second)) {

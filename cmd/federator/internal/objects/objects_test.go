@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/kinds"
 	"github.com/federator/federator/internal/rollout"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/builtin"
 )
 
@@ -212,7 +213,7 @@ func TestApplyingAnUnchangedGateLeavesItOpen(t *testing.T) {
 	key := catalog.ObjectKey{Kind: catalog.KindGate, Name: "freeze"}
 	open := fmt.Sprintf(`{"operators":["alice"],"openUntil":%q}`, time.Now().Add(time.Hour).Format(time.RFC3339))
 	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.PutObject{ObjectKey: key, Spec: []byte(open)})
-	must(t, err)
+	must.OK(t, err)
 	for _, operators := range []string{"alice", "bob"} {
 		a.succeeds(document("DrillGate", "freeze", "{operators: ["+operators+"]}"), "apply -f -")
 		if spec := string(a.server.Catalog.Object(key).Spec); strings.Contains(spec, "openUntil") != (operators == "alice") {
@@ -228,8 +229,8 @@ func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
 		"sub/c.json": `{"kind": "Policy", "name": "default", "spec": {}}`,
 		"empty.yaml": "# nothing\n", "README.md": "text", ".hidden.yaml": "{", "none/x.txt": "",
 	} {
-		must(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+		must.OK(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
+		must.OK(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
 	t.Chdir(dir)
 	for line, objects := range map[string]int{"-f .": 2, "-R -f .": 3, "-f a.yaml -f sub": 2, "-f a.yaml b.YML": 2, "-f . -f a.yaml": 2} {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wiring/builtin"
 )
 
@@ -81,7 +82,7 @@ func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
 	older := a.server.Self
 	older.MaxProtocol = 15
 	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.UpdateReplica{Replica: older})
-	must(t, err)
+	must.OK(t, err)
 	const warning = "warning: this is not one change"
 	a.succeeds(earlierKinds(a), "apply --dry-run -f -", warning, "protocol 16")
 	a.succeeds(earlierKinds(a), "apply -f -", warning)
@@ -109,8 +110,8 @@ func TestChangeAboveSizeLimit(t *testing.T) {
 	}
 	half := strings.Index(greetings.String()[greetings.Len()/2:], "---") + greetings.Len()/2
 	t.Chdir(t.TempDir()) // short names keep the request within its own limit
-	must(t, os.WriteFile("a", []byte(greetings.String()[:half]), 0o600))
-	must(t, os.WriteFile("b", []byte(greetings.String()[half:]), 0o600))
+	must.OK(t, os.WriteFile("a", []byte(greetings.String()[:half]), 0o600))
+	must.OK(t, os.WriteFile("b", []byte(greetings.String()[half:]), 0o600))
 	before := a.deltas()
 	a.fails("", "apply -f a -f b", "nothing was changed", "limit of one change")
 	if a.deltas() != before {

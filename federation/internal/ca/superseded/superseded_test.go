@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/federation/internal/ca/rotation"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/test/must"
 )
 
 var eastCA, southCA, otherKey = identity.KeyID{1}, identity.KeyID{2}, identity.KeyID{3}
@@ -78,18 +79,11 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func TestStoreAcceptsOnlyListsOfTrustedRoots(t *testing.T) {
-	newRoot := func() *identity.Root { return must(identity.NewRootFor("test.example", time.Hour, time.Now())) }
+	newRoot := func() *identity.Root { return must.Get(identity.NewRootFor("test.example", time.Hour, time.Now())) }
 	former, active, unknown := newRoot(), newRoot(), newRoot()
 	sign := func(root *identity.Root, sequence uint64, revoked ...identity.Revocation) []byte {
-		return must(root.SignList(identity.List{
+		return must.Get(root.SignList(identity.List{
 			TrustDomain: "test.example", Sequence: sequence, Roots: [][]byte{root.Certificate.Raw}, Revoked: revoked, IssuedAt: time.Now(),
 		}))
 	}
@@ -113,7 +107,7 @@ func TestStoreAcceptsOnlyListsOfTrustedRoots(t *testing.T) {
 			plan := &rotation.Plan{Version: c.planVersion}
 			plan.Root.Keys = []rotation.Key{key(former.Certificate, rotation.Old, c.tainted), key(active.Certificate, rotation.Active, false)}
 			verifier := identity.NewVerifier("test.example", active.Certificate)
-			must(verifier.Update(sign(active, 100)))
+			must.Get(verifier.Update(sign(active, 100)))
 			path := filepath.Join(t.TempDir(), "superseded")
 			open := func() *Store {
 				return &Store{Path: path, Verifier: verifier, Plan: func() *rotation.Plan { return plan }}
@@ -127,11 +121,11 @@ func TestStoreAcceptsOnlyListsOfTrustedRoots(t *testing.T) {
 			if err := restarted.Load(); err != nil {
 				t.Fatal(err)
 			}
-			if got := len(must(restarted.Review())); got != c.pending {
+			if got := len(must.Get(restarted.Review())); got != c.pending {
 				t.Errorf("%d lists are pending after a restart, want %d", got, c.pending)
 			}
-			must(verifier.Update(sign(active, 101, revocation)))
-			if got := must(restarted.Review()); len(got) != 0 {
+			must.Get(verifier.Update(sign(active, 101, revocation)))
+			if got := must.Get(restarted.Review()); len(got) != 0 {
 				t.Errorf("still pending after the revocation was repeated: %v", got)
 			}
 		})
