@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/ingress/automaton"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -51,7 +53,8 @@ type conversion struct {
 	Options
 	remarks
 	output
-	steps int
+	steps    int
+	searcher automaton.Searcher
 
 	sources []*source
 	mesh    meshConfig
@@ -124,4 +127,15 @@ func Convert(files []File, o Options) (*Result, error) {
 func (c *conversion) spend(steps int) bool {
 	c.steps += steps
 	return c.steps <= maxSteps && len(c.objects) <= maxObjects
+}
+
+// witnesses is [automaton.Searcher.Witnesses] within the limit of the conversion.
+func (c *conversion) witnesses(expressions []string, start, alphabet string) (texts []string, complete bool) {
+	if strings.Contains(alphabet, "x") {
+		alphabet = "x" + alphabet // which a reader of a reported request takes for any letter
+	}
+	c.searcher.Budget = maxSteps - c.steps
+	texts, complete = c.searcher.Witnesses(alphabet, start, expressions)
+	c.steps = maxSteps - c.searcher.Budget
+	return texts, complete
 }

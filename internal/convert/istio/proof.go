@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/federator/federator/internal/ingress/automaton"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -61,11 +62,11 @@ func (c *conversion) newProof(s *solution) *proof {
 			expressions[cond.attribute] = append(expressions[cond.attribute], cond.expression())
 		}
 	}
-	p.paths, p.complete = c.witnesses(paths, "/", pathAlphabet)
+	p.paths, p.complete = c.witnesses(paths, "/", automaton.RawPath)
 	for a, all := range expressions {
-		alphabet := headerAlphabet
+		alphabet := automaton.Value
 		if a.place == inQuery {
-			alphabet = queryAlphabet
+			alphabet = automaton.Query
 		}
 		values, complete := c.witnesses(all, "", alphabet)
 		p.values[a] = values

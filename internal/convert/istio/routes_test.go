@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/federator/federator/internal/ingress/automaton"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -246,7 +247,7 @@ func FuzzExpressions(f *testing.F) {
 	f.Add(`(?i)^a[^b-d]\b.*`, `(?P<n>ab|c){2,}$`, "Ax c")
 	f.Add(`\d+[[:alpha:]]?`, `(?s).(x*)?`, "12z")
 	f.Fuzz(func(t *testing.T, a, b, text string) {
-		if strings.ContainsFunc(text, func(r rune) bool { return !strings.ContainsRune(headerAlphabet, r) }) {
+		if strings.ContainsFunc(text, func(r rune) bool { return !strings.ContainsRune(automaton.Value, r) }) {
 			return
 		}
 		var compiled []*regexp.Regexp
@@ -262,7 +263,7 @@ func FuzzExpressions(f *testing.F) {
 				t.Errorf("%q and %q differ for %q", expression, same, text)
 			}
 		}
-		witnesses, complete := new(conversion).witnesses([]string{a, b}, "", headerAlphabet)
+		witnesses, complete := new(conversion).witnesses([]string{a, b}, "", automaton.Value)
 		standsFor := func(w string) bool {
 			return compiled[0].MatchString(w) == compiled[0].MatchString(text) &&
 				compiled[1].MatchString(w) == compiled[1].MatchString(text)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/ingress/automaton"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -128,7 +129,7 @@ func (a *analysis) valuesDiffer(first, second *traffic.Match) bool {
 				if x.Name != y.Name || !x.Regex && !y.Regex {
 					return x.Name == y.Name && x.Value != y.Value
 				}
-				_, exists := a.find(valueAlphabet, []string{pattern(x), pattern(y)}, nil)
+				_, exists := a.Find(automaton.Value, []string{pattern(x), pattern(y)}, nil)
 				return !exists
 			})
 		})
@@ -150,7 +151,7 @@ func (a *analysis) loosePattern(m *traffic.Match) string {
 	exact := ingress.PathPattern(m)
 	if a.loose[exact] == "" {
 		a.loose[exact] = ingress.LoosePathPattern(m, a.gateway.Edge.Preserve.Slashes())
-		a.budget -= len(a.loose[exact])
+		a.Budget -= len(a.loose[exact])
 	}
 	return a.loose[exact]
 }
@@ -174,7 +175,7 @@ func (a *analysis) commonPath(taker, claimed *traffic.Match, shields []*ingress.
 	}
 	var shielded []string
 	for _, shield := range shields {
-		a.budget -= comparisonCost
+		a.Budget -= comparisonCost
 		switch stem := a.stems[shield]; {
 		case len(shielded) == maxShields || !impliedBy(&shield.Match, taker, claimed):
 		case isLiteral(taker) && !strings.HasPrefix(stem, ingress.Stem(taker.Path)) && !strings.HasPrefix(taker.Path, stem):
@@ -184,9 +185,9 @@ func (a *analysis) commonPath(taker, claimed *traffic.Match, shields []*ingress.
 			shielded = append(shielded, ingress.PathPattern(&shield.Match))
 		}
 	}
-	if path != "" && !slices.ContainsFunc(shielded, func(pattern string) bool { return a.matches(pattern, path) }) {
+	if path != "" && !slices.ContainsFunc(shielded, func(pattern string) bool { return a.Matches(pattern, path) }) {
 		return path, true
 	}
 	unseen := append(shielded, unseenPaths(a.gateway.Edge.Preserve))
-	return a.find(pathAlphabet, []string{ingress.PathPattern(taker), a.loosePattern(claimed)}, unseen)
+	return a.Find(automaton.Path, []string{ingress.PathPattern(taker), a.loosePattern(claimed)}, unseen)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/internal/ingress/automaton"
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
@@ -177,7 +178,7 @@ type rulePair struct {
 // analysis finds the overlaps of one Gateway.
 type analysis struct {
 	source *Source
-	searcher
+	automaton.Searcher
 	*overlaps
 	// claims are listed by their host names.
 	claims map[string][]claim
@@ -192,7 +193,7 @@ type analysis struct {
 func newAnalysis(s *Source, g *ingress.Gateway) *analysis {
 	return &analysis{
 		source:   s,
-		searcher: searcher{automata: map[string]*automaton{}, budget: overlapBudget},
+		Searcher: automaton.Searcher{Budget: overlapBudget},
 		overlaps: &overlaps{gateway: g, byTaker: map[traffic.Origin][]overlap{}},
 		counts:   map[traffic.Origin]int{},
 		loose:    map[string]string{},
@@ -213,7 +214,7 @@ func (a *analysis) run() {
 			}
 		}
 	}
-	a.incomplete = a.budget < 0
+	a.incomplete = a.Budget < 0
 }
 
 // collectClaims includes the routes that get no traffic, because their requests go to other routes. It leaves out the
@@ -278,12 +279,12 @@ func (a *analysis) widerClaims(name string) (all []claim) {
 	for wide := range wider(name) {
 		all = append(all, a.claims[wide]...)
 	}
-	a.budget -= len(all)
+	a.Budget -= len(all)
 	return all
 }
 
 func (a *analysis) examineHost(port uint16, host *ingress.Host, claims []claim) {
-	if a.budget < 0 {
+	if a.Budget < 0 {
 		return
 	}
 	rewriting := slices.DeleteFunc(slices.Clone(host.Rules), func(rule *ingress.Rule) bool { return rewriteOf(rule) == nil })
@@ -342,7 +343,7 @@ func (a *analysis) examine(index *ruleIndex, c claim, q inquiry) {
 	for _, taker := range index.related(stemOf(&q.match), q.before) {
 		lost := a.lostGuard(c, taker)
 		switch {
-		case a.budget < 0:
+		case a.Budget < 0:
 			return
 		case lost == nil:
 			shields = append(shields, taker)
@@ -360,7 +361,7 @@ func (a *analysis) examine(index *ruleIndex, c claim, q inquiry) {
 // examineRewrite compares the paths that a backend gets from two rules.
 func (a *analysis) examineRewrite(taker *ingress.Rule, c claim) {
 	lost := a.lostGuard(c, taker)
-	if lost == nil || a.budget < 0 || !sharesBackend(taker, c.rule) || a.isKnown(taker, c.rule) {
+	if lost == nil || a.Budget < 0 || !sharesBackend(taker, c.rule) || a.isKnown(taker, c.rule) {
 		return
 	}
 	sent, claimed := asSent(taker), asSent(c.rule)
@@ -376,7 +377,7 @@ func (a *analysis) examineRewrite(taker *ingress.Rule, c claim) {
 // lostGuard returns a policy of a claim that a rule should have and does not, or nil. A rule need not have it if it
 // forwards nothing, if it leads to the policy's own server, or if a policy in the same namespace says that it is exempt.
 func (a *analysis) lostGuard(c claim, taker *ingress.Rule) *edgepolicy.Resolved {
-	a.budget -= comparisonCost
+	a.Budget -= comparisonCost
 	if taker.Failure != "" || len(taker.Backends) == 0 {
 		return nil
 	}
@@ -402,7 +403,7 @@ func pairOf(taker, guarded *ingress.Rule) rulePair {
 
 // isKnown reports whether an overlap of two rules would tell nothing new.
 func (a *analysis) isKnown(taker, guarded *ingress.Rule) bool {
-	a.budget -= 4 * comparisonCost
+	a.Budget -= 4 * comparisonCost
 	return a.found.has(pairOf(taker, guarded)) || min(a.counts[taker.Origin], a.counts[guarded.Origin]) >= maxOverlapsOfRoute
 }
 

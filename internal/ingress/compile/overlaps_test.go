@@ -2,12 +2,9 @@ package compile
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
-
-	"pgregory.net/rapid"
 
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -139,38 +136,10 @@ func TestManyProtectedRoutesAreComparedOrReported(t *testing.T) {
 	w = build(40, "type: RegularExpression, value: '/[a-z]+/%d/.*'")
 	source := w.Cluster()
 	a := newAnalysis(source, w.gateway())
-	a.budget = 10_000
+	a.Budget = 10_000
 	a.run()
 	source.overlaps = map[traffic.Name]*overlaps{nameOf("gw"): a.overlaps}
 	if found := unprotected(w.Reports(Gateway)); !slices.Equal(found, []string{tooManyOverlaps}) {
 		t.Errorf("expected the Gateway to report that the analysis is incomplete, found %q", found)
 	}
-}
-
-// The reference tries every short text.
-func TestTheSearchAgreesWithTryingAllTexts(t *testing.T) {
-	const alphabet = "ab/"
-	texts := []string{""}
-	for i := 0; len(texts[i]) < 4; i++ {
-		for _, c := range alphabet {
-			texts = append(texts, texts[i]+string(c))
-		}
-	}
-	terms := rapid.SampledFrom(strings.Fields(`a b / . .* [^/]+ a? (a|b/)* (/|$) ^ \b \B [Aa] (ab){1,2} |`))
-	patterns := rapid.Map(rapid.SliceOfN(terms, 1, 4), func(parts []string) string { return strings.Join(parts, "") })
-	rapid.Check(t, func(t *rapid.T) {
-		three := rapid.SliceOfN(patterns, 3, 3).Draw(t, "patterns")
-		var compiled []*regexp.Regexp
-		for _, pattern := range three {
-			compiled = append(compiled, regexp.MustCompile("^(?:"+pattern+")$"))
-		}
-		fits := func(text string) bool {
-			return compiled[0].MatchString(text) && compiled[1].MatchString(text) && !compiled[2].MatchString(text)
-		}
-		s := &searcher{automata: map[string]*automaton{}, budget: overlapBudget}
-		example, exists := s.find(alphabet, three[:2], three[2:])
-		if exists && !fits(example) || !exists && slices.ContainsFunc(texts, fits) {
-			t.Fatalf("found %q, %v", example, exists)
-		}
-	})
 }
