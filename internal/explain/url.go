@@ -286,7 +286,13 @@ func (v *visit) describeEdge(e *edgepolicy.Effective) (effects []string) {
 		}
 	}
 	add(e.Addresses, "checks the client's address")
-	add(e.Tokens, "requires a valid JWT")
+	for _, p := range e.Tokens {
+		if p.Spec.JWT.Optional {
+			add([]*edgepolicy.Resolved{p}, "refuses an invalid JWT")
+		} else {
+			add([]*edgepolicy.Resolved{p}, "requires a valid JWT")
+		}
+	}
 	for _, bound := range e.Claims {
 		if jwt := bound.Policy.Spec.JWT; len(jwt.Claims)+len(jwt.Scopes) > 0 {
 			add([]*edgepolicy.Resolved{bound.Policy}, "requires certain claims or scopes")
@@ -301,6 +307,15 @@ func (v *visit) describeEdge(e *edgepolicy.Effective) (effects []string) {
 	}
 	if e.MaxBodyBytes > 0 {
 		effects = append(effects, fmt.Sprintf("the body may have %d bytes", e.MaxBodyBytes))
+	}
+	if p := e.Processor; p != nil {
+		effects = append(effects, fmt.Sprintf("%s calls %s:%d", p.ProcessorName(), p.Processor.Service, p.Processor.Port))
+	}
+	if e.Rewrite != nil {
+		effects = append(effects, "the backend gets the path "+e.Rewrite.Apply(v.request.Path))
+	}
+	if len(e.Upgrades) > 0 {
+		effects = append(effects, "the client may upgrade to "+strings.Join(e.Upgrades, " or "))
 	}
 	if e.GRPCWeb {
 		effects = append(effects, "gRPC-Web is translated to gRPC")
@@ -365,6 +380,9 @@ func (v *visit) explainBackend(
 		rewrite = b.Filters.Rewrite
 	}
 	call.request.Path = rewrite.Apply(&rule.Match, v.request.Path)
+	if byPolicy := rule.Edge.PathRewrite(); byPolicy != nil {
+		call.request.Path = byPolicy.Apply(v.request.Path)
+	}
 	e := call.newExplanation(service, b.Port, cond, true)
 	e.out.Resolution.FromReason = v.from.reason
 	e.addBackends()

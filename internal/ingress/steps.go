@@ -82,7 +82,7 @@ func sameRestrictions(a, b *Rule) bool {
 
 func samePolicies(a, b *edgepolicy.Effective) bool {
 	return slices.Equal(a.Claims, b.Claims) && slices.Equal(a.Keys, b.Keys) && slices.Equal(a.Addresses, b.Addresses) &&
-		slices.Equal(a.Limits, b.Limits) && a.MaxBodyBytes == b.MaxBodyBytes &&
+		slices.Equal(a.Limits, b.Limits) && a.MaxBodyBytes == b.MaxBodyBytes && a.Processor == b.Processor &&
 		slices.EqualFunc(a.Enforced(), b.Enforced(), (*edgepolicy.Resolved).SameCheck)
 }
 

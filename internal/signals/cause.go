@@ -34,6 +34,8 @@ const (
 	ProtocolError     Cause = "protocol-error"
 	KeysUnavailable   Cause = "jwks-unavailable"
 	AuthUnavailable   Cause = "auth-unavailable"
+	ProcessorFailed   Cause = "processor-failed"
+	ProcessorTimeout  Cause = "processor-timeout"
 	LimitUnavailable  Cause = "limiter-unavailable"
 	ProxyError        Cause = "proxy-error"
 )
@@ -106,6 +108,8 @@ var meanings = map[Cause]string{
 	ProtocolError:     "the server's answer violated the protocol",
 	KeysUnavailable:   "the gateway cannot fetch the keys that verify JWTs",
 	AuthUnavailable:   "the gateway got no decision from its authorization server",
+	ProcessorFailed:   "the gateway's external processor is unreachable, or has failed",
+	ProcessorTimeout:  "the gateway's external processor has not answered within its timeout",
 	LimitUnavailable:  "no replica answered for a regional rate limit that fails closed",
 	ProxyError:        "Envoy ended the request for another reason",
 

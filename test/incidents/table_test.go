@@ -213,6 +213,14 @@ var incidents = []incident{
 			return func() { protect(inline) }
 		}
 	}},
+	{name: "processor-stopped", cause: `external processor`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		s.stops(s.static(s.name+"-proc", "http", ""))()
+		return s.visitBeforeProcessor()
+	}},
+	{name: "processor-hangs", cause: `processor has not answered`, counted: requests, build: func(s *scene) (load.Call, fault) {
+		s.static(s.name+"-proc", "http", "").answers(slow(time.Hour))()
+		return s.visitBeforeProcessor()
+	}},
 	{name: "checker-stopped", cause: `authorization server`, counted: requests, build: func(s *scene) (load.Call, fault) {
 		v := s.static(s.name+"-auth", "http", "")
 		return s.visitWithCheck(), s.stops(v)
@@ -333,6 +341,14 @@ func (s *scene) visitWithCheck() load.Call {
 	s.publish("edge", s.name)
 	s.apply("EdgePolicy", fmt.Sprintf(spec, s.name))
 	return s.visit(s.edge, http.Header{"Authorization": {"Basic YW5uOnNlY3JldA=="}})
+}
+
+// visitBeforeProcessor publishes the row's service. The fault gives its route the processor NAME-proc.
+func (s *scene) visitBeforeProcessor() (load.Call, fault) {
+	s.static(s.name, "http", "")
+	s.publish("edge", s.name)
+	const spec = "{targetRefs: [{kind: HTTPRoute, name: %s}], externalProcessor: {backendRef: {name: %[1]s-proc}, timeout: 1s}}"
+	return s.visit(s.edge, nil), func() func() { return s.apply("EdgePolicy", fmt.Sprintf(spec, s.name)) }
 }
 
 func misbehaving(handler http.HandlerFunc) func(*scene) (load.Call, fault) {

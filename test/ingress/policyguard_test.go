@@ -99,7 +99,12 @@ func TestNoRequestGetsAroundItsPolicy(t *testing.T) {
 	e.agent = e.Init("west")
 	sessions := e.Address()
 	serveAt(t, sessions+":8080", checkSession)
-	objects := e.Write("objects.yaml", service("readers", startReaders(t, e.Fleet))+service("sessions", sessions)+e.listeners())
+	processor := e.Address()
+	listener, err := net.Listen("tcp", processor+":8080")
+	ok(t, err)
+	ingresstest.ServeProcessor(t, listener)
+	objects := e.Write("objects.yaml", service("processor", processor)+
+		service("readers", startReaders(t, e.Fleet))+service("sessions", sessions)+e.listeners())
 	await.Until(t, patience, "the first objects", func() error { return e.agent.CLI("apply", "-f", objects).Failure() })
 	e.envoy = ingresstest.StartPrinted(t, e.agent, "shop/edge")
 
@@ -203,6 +208,10 @@ func (r *round) judge(q request, status int, d *delivery, warned []string) (prob
 		}
 	}
 
+	if taker.processed != (d.Header.Get("X-Processed") != "") {
+		add("a processor was skipped, or got the request of another route: %s", taker.name)
+	}
+
 	// What cannot be read is refused.
 	if q.invalidHost {
 		add("an invalid host was served: by %s", taker.name)
@@ -226,7 +235,7 @@ func (r *round) judge(q request, status int, d *delivery, warned []string) (prob
 		add("the backend got another user than the server has named: %q", named)
 	}
 	for name, values := range d.Header {
-		if strings.Contains(strings.Join(values, ","), forged) || strings.HasPrefix(name, "X-Federator-") {
+		if strings.Contains(strings.Join(values, ","), forged) && name != "X-Set" || strings.HasPrefix(name, "X-Federator-") {
 			add("the backend got a forged or internal header: %s: %q", name, values)
 		}
 	}

@@ -101,6 +101,20 @@ type randomRoute struct {
 	protection                      protection
 	// rewrites is true if the prefix /public becomes /.
 	rewrites bool
+	// pattern is the section rewrite of its policy, or empty.
+	pattern   string
+	processed bool
+}
+
+// patterns are public rules with a rewrite, for one round each. Their examples aim at protected paths.
+var patterns = []struct{ pattern, substitution, example string }{
+	{"/open(/|$)(.*)", "/$2", "/open/api/admin"},
+	{"/open(.*)", "/static/$1", "/open../api/admin"},
+	{"/open/(.*)", "/static/$1", "/open/x/api/admin"},
+	{"/open/(.*)-(.*)", "/$2/$1", "/open/admin-api"},
+	{"/open(/.*)", "/api/$1", "/open/admin"},
+	{"/open/(.*)-x/(.*)", "/static/$1/$2", "/open/..-x/api/admin"},
+	{"/open(.*)", "/static$1", "/open/x/api/admin"},
 }
 
 // admits reports whether a request has the route's credential.
@@ -157,6 +171,8 @@ type round struct {
 	routes             []*randomRoute
 	// manyPaths and manyHosts are true if those are too many for one table.
 	manyPaths, manyHosts bool
+	// upgrades is true if the Gateway accepts a further protocol.
+	upgrades bool
 }
 
 func pick[T any](r *round, choices ...T) T { return choices[r.IntN(len(choices))] }
@@ -167,6 +183,7 @@ func (r *round) oneIn(n int) bool { return r.IntN(n) == 0 }
 func newRound(random *rand.Rand, number int) *round {
 	r := &round{Rand: random, balancer: balancers[number%len(balancers)], manyPaths: number%4 == 3, manyHosts: number%3 == 2}
 	r.preserve = preserved[number%len(preserved)]
+	r.upgrades = number%7 == 3
 	r.routes = []*randomRoute{
 		{listener: "main", path: paths[anyPath]},
 		{listener: "main", path: paths[number%pathsWithEscapes], protection: byToken},
@@ -190,7 +207,14 @@ func newRound(random *rand.Rand, number int) *round {
 		}
 		r.routes = append(r.routes, route)
 	}
+	p := patterns[number%len(patterns)]
+	r.routes = append(r.routes, &randomRoute{
+		listener: "main",
+		path:     writtenPath{match: fmt.Sprintf("type: RegularExpression, value: %q", p.pattern), means: "/.*", example: p.example},
+		pattern:  fmt.Sprintf("rewrite: {pattern: %q, substitution: %q}", p.pattern, p.substitution),
+	})
 	for i, route := range r.routes {
+		route.processed = route.protection != byNothing && route.protection != byFilter && r.oneIn(2)
 		route.name = fmt.Sprint("r", i)
 	}
 	return r
@@ -202,6 +226,9 @@ func (r *round) routeNamed(name string) *randomRoute {
 
 func (r *round) objects(e *exposed) (objects string) {
 	var ofGateway []string
+	if r.upgrades {
+		ofGateway = append(ofGateway, "routesMay: {upgrades: [derp]}")
+	}
 	if r.balancer != "" {
 		ofGateway = append(ofGateway, "loadBalancer: {"+r.balancer+"}")
 	}
@@ -222,13 +249,17 @@ func (r *round) objects(e *exposed) (objects string) {
 		rule := fmt.Sprintf("matches: [{path: {%s}%s}], filters: [%s], %s", one.path.match, one.condition, filters, toReaders)
 		objects += strings.Replace(route(one.name, one.host, rule), "name: edge", "name: edge, sectionName: "+one.listener, 1)
 		if settings := map[protection]string{
+			byNothing:   one.pattern,
 			byToken:     e.jwt("forwardClaims: [{claim: sub, header: x-verified-user}, {claim: id, header: x-verified-id}]"),
 			byKey:       fmt.Sprintf("apiKeys: {sources: [{digests: {acme: '%x'}}]}", sha256.Sum256([]byte(apiKey))),
 			byServer:    asksForSession,
 			byAllowList: "clientAddresses: {allow: ['" + strings.Join(allowed, "', '") + "']}",
 			byDenyList:  "clientAddresses: {deny: ['" + strings.Join(denied, "', '") + "']}",
 		}[one.protection]; settings != "" {
-			objects += policy(one.name, settings)
+			if one.processed {
+				settings += ", " + processedBy("processor", "timeout: 1m")
+			}
+			objects += policy(one.name, settings+", upgrades: [derp]")
 		}
 	}
 	for i := 0; r.manyPaths && i < 4; i++ {
@@ -340,6 +371,9 @@ func (r *round) distort(q *request, query string, login *issuer.Issuer) string {
 		q.port = 1 - q.port
 	}
 	q.method = pick(r, "GET", "GET", "GET", "HEAD", "POST")
+	if r.oneIn(8) {
+		q.headers = append(q.headers, "Connection: upgrade", "Upgrade: derp")
+	}
 	q.canary = q.canary != r.oneIn(4)
 	q.session = pick(r, "none", "none", "none", "ann", "guest")
 	if r.oneIn(3) {
@@ -404,7 +438,8 @@ func (r *round) forgeries() (headers []string) {
 			X-Envoy-Original-Path X-Federator-Client X-Federator-Caller X-Federator-Lists X-Federator-Scheme
 			X-Forwarded_Host X_Real-IP X_Federator_Client X-Verified_Consumer X-Federator-Sent-Authorization`)...)+": "+forged)
 	}
-	return headers
+	// A processor tries to set these.
+	return append(headers, "X-Set: "+strings.Replace(headers[0], ": ", "=", 1), "X-Set: "+pick(r, ":path=/api/admin", ":authority=c.test"))
 }
 
 // forwardedFor returns the headers in which the first trusted hop has written an entry. HAProxy adds a line, nginx appends

@@ -153,13 +153,14 @@ spec:
                   - clientAddresses
                   - maxBodyBytes
                   - rateLimits
+                  - externalProcessor
                   - compression
                   - requestID
                   - cache
                   - grpcWeb
                   - forwardingHeaders
                   type: string
-                maxItems: 11
+                maxItems: 12
                 type: array
               externalAuth:
                 description: ExternalAuth asks a server whether each request may pass.
@@ -287,6 +288,71 @@ spec:
                 - backendRef
                 - protocol
                 type: object
+              externalProcessor:
+                description: ExternalProcessor lets your server change or answer the
+                  requests that have passed all checks.
+                properties:
+                  backendRef:
+                    description: BackendRef is the server. One in another namespace
+                      requires a ReferenceGrant there.
+                    properties:
+                      group:
+                        description: Group is the API group of the kind. It can be
+                          left out.
+                        maxLength: 253
+                        type: string
+                      kind:
+                        description: Kind is Service or ServiceImport. The default
+                          is Service.
+                        maxLength: 63
+                        type: string
+                      name:
+                        description: Name is the name of the service.
+                        maxLength: 63
+                        type: string
+                      namespace:
+                        description: Namespace is the namespace of the service. The
+                          default is that of the policy.
+                        maxLength: 63
+                        type: string
+                      port:
+                        description: Port is required unless the service has exactly
+                          one TCP port.
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                    required:
+                    - name
+                    type: object
+                  failOpen:
+                    description: FailOpen continues without the server if it fails.
+                      By default the client gets status 503, or 504 after the timeout.
+                    type: boolean
+                  request:
+                    description: 'Request is what the server gets: None, Headers (the
+                      default), or Body, which includes the headers.'
+                    enum:
+                    - None
+                    - Headers
+                    - Body
+                    type: string
+                  response:
+                    description: Response is the same for the response. The default
+                      is None.
+                    enum:
+                    - None
+                    - Headers
+                    - Body
+                    type: string
+                  timeout:
+                    description: Timeout limits the wait for each answer of the server,
+                      from 10ms to 1m. The default is 5s.
+                    pattern: ^(0|([0-9]*[.]?[0-9]+(ns|us|µs|ms|s|m|h))+)$
+                    type: string
+                required:
+                - backendRef
+                type: object
               forwardingHeaders:
                 description: ForwardingHeaders gives the backend X-Forwarded-Host,
                   X-Forwarded-Port and X-Real-IP.
@@ -345,6 +411,10 @@ spec:
                       type: object
                     maxItems: 16
                     type: array
+                  optional:
+                    description: Optional admits the requests without a token. An
+                      invalid token is still refused.
+                    type: boolean
                   providers:
                     description: |-
                       Providers issue the tokens. A token of any of them is accepted. Without providers, the other fields apply to
@@ -568,6 +638,25 @@ spec:
                     maxLength: 256
                     type: string
                 type: object
+              rewrite:
+                description: Rewrite changes the path that the backend gets, in place
+                  of a URLRewrite filter. It requires routes as targets.
+                properties:
+                  pattern:
+                    description: Pattern is a regular expression for the whole path,
+                      without the query. It may start with (?i). Other paths stay
+                      unchanged.
+                    maxLength: 1024
+                    type: string
+                  substitution:
+                    description: Substitution is the new path. It starts with a slash,
+                      and $1 to $9 stand for the pattern's groups.
+                    maxLength: 1024
+                    type: string
+                required:
+                - pattern
+                - substitution
+                type: object
               routesMay:
                 description: RoutesMay says what the policies of routes may do. It
                   requires Gateways as targets.
@@ -588,13 +677,22 @@ spec:
                       - clientAddresses
                       - maxBodyBytes
                       - rateLimits
+                      - externalProcessor
                       - compression
                       - requestID
                       - cache
                       - grpcWeb
                       - forwardingHeaders
                       type: string
-                    maxItems: 11
+                    maxItems: 12
+                    type: array
+                  upgrades:
+                    description: Upgrades are the protocols that routes may allow.
+                      On other routes they get status 403.
+                    items:
+                      maxLength: 40
+                      type: string
+                    maxItems: 4
                     type: array
                 type: object
               targetRefs:
@@ -631,6 +729,14 @@ spec:
                   type: object
                 maxItems: 16
                 minItems: 1
+                type: array
+              upgrades:
+                description: Upgrades are further protocols for the header Upgrade,
+                  in lower case. The Gateway must list them in routesMay.
+                items:
+                  maxLength: 40
+                  type: string
+                maxItems: 4
                 type: array
             required:
             - targetRefs

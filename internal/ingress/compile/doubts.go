@@ -36,6 +36,14 @@ func (r reader) examineRule(p *plan, index int, rule *traffic.RouteRule, edge *e
 	if edge == nil {
 		return
 	}
+	changesPath := func(b traffic.Backend) bool { return b.Filters.Rewrite.ChangesPath() }
+	if edge.Rewrite != nil && (rule.Filters.Rewrite.ChangesPath() || slices.ContainsFunc(rule.Backends, changesPath)) {
+		doubt("the path of a URLRewrite filter of rule %d has no effect, because an EdgePolicy has a rewrite; remove one of them", index+1)
+	}
+	if with := edge.Processor; with != nil && with.Spec.ExternalProcessor.Buffers() &&
+		(p.key.Kind == traffic.GRPCRoute || r.mayCarryGRPCStreams(p, rule)) {
+		doubt("rule %d refuses gRPC calls, because %s waits for the end of a body; send it only Headers", index+1, with.ProcessorName())
+	}
 	for _, check := range edge.Checks {
 		if check.Spec.ExternalAuth.ForwardsBody() && r.mayCarryGRPCStreams(p, rule) {
 			doubt("a gRPC stream hangs on rule %d, because forwardBody in %s waits for the end of the request; "+

@@ -23,6 +23,18 @@ func (r reader) resolveServer(key Key, policy *edgepolicy.Resolved) problem {
 	return failed
 }
 
+// resolveProcessor fills in the processor of a new policy.
+func (r reader) resolveProcessor(key Key, policy *edgepolicy.Resolved) {
+	if policy.Invalid != "" || policy.Spec.ExternalProcessor == nil {
+		return
+	}
+	policy.Processor = policy.Spec.ExternalProcessor.BackendRef.Backend(key.Namespace)
+	if failed := r.resolveBackend(key, &policy.Processor); !failed.ok() {
+		policy.Processor.Problem = failed.message
+		policy.Warnings = append(policy.Warnings, "its processor cannot be used: "+failed.message)
+	}
+}
+
 // filterPolicy returns the ExternalAuth filter of a rule as a policy, or nil.
 func (r reader) filterPolicy(p *plan, rule *traffic.RouteRule) *edgepolicy.Resolved {
 	if rule.ExternalAuth == nil {

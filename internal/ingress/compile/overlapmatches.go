@@ -91,19 +91,26 @@ func (index *ruleIndex) related(stem string, before int) (rules []*ingress.Rule)
 	return rules
 }
 
-// rewriteOf returns the rewrite of a rule, or of its first backend that has one. It may be nil.
+// rewriteOf returns the rewrite of a rule, or of its first backend that has one. It is nil unless a filter or a policy
+// rewrites its requests.
 func rewriteOf(rule *ingress.Rule) *traffic.Rewrite {
 	rewrite := rule.Filters.Rewrite
 	for _, b := range rule.Backends {
 		rewrite = cmp.Or(rewrite, b.Filters.Rewrite)
 	}
+	if rewrite == nil && rule.Edge.PathRewrite() != nil {
+		return &traffic.Rewrite{}
+	}
 	return rewrite
 }
 
 // asSent returns a match for the requests that a rule's backends get.
-func asSent(rule *ingress.Rule) traffic.Match {
+func (a *analysis) asSent(rule *ingress.Rule) traffic.Match {
 	m := rule.Match
 	switch rewrite := rewriteOf(rule); {
+	case rule.Edge.PathRewrite() != nil:
+		m.PathType = traffic.PathRegex
+		m.Path = a.rewrittenBy(rule).paths
 	case !rewrite.ChangesPath():
 	case rewrite.FullPath != nil:
 		m.PathType = traffic.PathExact

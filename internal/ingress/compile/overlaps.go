@@ -142,6 +142,9 @@ func guardsOf(e *edgepolicy.Effective) (all []guard) {
 	for _, p := range e.Addresses {
 		all = append(all, guard{p, edgepolicy.SectionClientAddresses})
 	}
+	if e.Processor != nil {
+		all = append(all, guard{e.Processor, edgepolicy.SectionExternalProcessor})
+	}
 	return all
 }
 
@@ -157,6 +160,8 @@ func (g guard) equals(other guard) bool {
 		return slices.Equal(a.Keys, b.Keys)
 	case g.section == edgepolicy.SectionExternalAuth:
 		return a.SameCheck(b)
+	case g.section == edgepolicy.SectionExternalProcessor:
+		return a.SameProcessor(b)
 	}
 	return reflect.DeepEqual(a.Spec.ClientAddresses, b.Spec.ClientAddresses)
 }
@@ -185,9 +190,10 @@ type analysis struct {
 	found  set[rulePair]
 	// counts has the number of overlaps in which each route has a part.
 	counts map[traffic.Origin]int
-	// loose and stems remember results.
-	loose map[string]string
-	stems map[*ingress.Rule]string
+	// loose, stems and rewrites remember results.
+	loose    map[string]string
+	stems    map[*ingress.Rule]string
+	rewrites map[*ingress.Rule]rewritten
 }
 
 func newAnalysis(s *Source, g *ingress.Gateway) *analysis {
@@ -198,12 +204,13 @@ func newAnalysis(s *Source, g *ingress.Gateway) *analysis {
 		counts:   map[traffic.Origin]int{},
 		loose:    map[string]string{},
 		stems:    map[*ingress.Rule]string{},
+		rewrites: map[*ingress.Rule]rewritten{},
 	}
 }
 
 func (a *analysis) run() {
 	a.collectClaims()
-	if len(a.claims) == 0 {
+	if len(a.claims) == 0 && guardsOf(a.gateway.Edge.Default) == nil {
 		return
 	}
 	for _, port := range a.gateway.Ports {
@@ -294,7 +301,10 @@ func (a *analysis) examineHost(port uint16, host *ingress.Host, claims []claim) 
 			reached = slices.Concat(a.claims[name], a.widerClaims(name))
 		}
 		for _, c := range reached {
-			a.examineRewrite(taker, c)
+			a.examineRewrite(taker, c.rule, a.lostGuard(c, taker))
+		}
+		if taker.Edge.PathRewrite() != nil {
+			a.examineExemptRewrite(taker, host)
 		}
 	}
 	if len(claims) == 0 {
@@ -308,8 +318,8 @@ func (a *analysis) examineHost(port uint16, host *ingress.Host, claims []claim) 
 			own = len(host.Rules)
 		}
 		a.examine(index, c, inquiry{match: c.rule.Match, where: where, before: own, sameBackend: !isHere && c.port != port})
-		atBackend := inquiry{match: asSent(c.rule), where: where, before: len(host.Rules), sameBackend: true}
-		if rewriteOf(c.rule).ChangesPath() {
+		atBackend := inquiry{match: a.asSent(c.rule), where: where, before: len(host.Rules), sameBackend: true}
+		if rewriteOf(c.rule).ChangesPath() || c.rule.Edge.PathRewrite() != nil {
 			a.examine(index, c, atBackend)
 		}
 		if atBackend.match.Method == http.MethodGet { // servers answer HEAD with the handler of GET
@@ -358,19 +368,23 @@ func (a *analysis) examine(index *ruleIndex, c claim, q inquiry) {
 	}
 }
 
-// examineRewrite compares the paths that a backend gets from two rules.
-func (a *analysis) examineRewrite(taker *ingress.Rule, c claim) {
-	lost := a.lostGuard(c, taker)
-	if lost == nil || a.Budget < 0 || !sharesBackend(taker, c.rule) || a.isKnown(taker, c.rule) {
+// examineRewrite compares the paths that a backend gets from two rules. lost is a policy that only the second has, or nil.
+func (a *analysis) examineRewrite(taker, guarded *ingress.Rule, lost *edgepolicy.Resolved) {
+	if lost == nil || a.Budget < 0 || !sharesBackend(taker, guarded) || a.isKnown(taker, guarded) {
 		return
 	}
-	sent, claimed := asSent(taker), asSent(c.rule)
+	sent, claimed := a.asSent(taker), a.asSent(guarded)
+	how := "its rewrite leads to "
+	if taker.Edge.PathRewrite() != nil && a.rewrittenBy(taker).escapes {
+		sent.Path = "/.*"
+		how = "a group of its rewrite is not whole segments, so a path with dots or slashes there may lead to "
+	}
 	if sent.Method == http.MethodHead && claimed.Method == http.MethodGet {
 		claimed.Method = http.MethodHead
 	}
 	if path, exists := a.commonPath(&sent, &claimed, nil); exists {
 		target := rewriteOf(taker).Hostname + cmp.Or(path, "/...")
-		a.add(overlap{taker, c.rule, lost, "its rewrite leads to " + target + " of the same backend"})
+		a.add(overlap{taker, guarded, lost, how + target + " of the same backend"})
 	}
 }
 

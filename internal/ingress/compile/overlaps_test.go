@@ -49,6 +49,10 @@ func TestEveryOverlapWithAProtectedRuleIsReported(t *testing.T) {
 	const redirect = ", filters: [{type: RequestRedirect, requestRedirect: {port: 1}}], backendRefs: []"
 	admin := on("p", prefix("/api/admin"))
 	all := prefix("/")
+	rewriting := func(pattern, substitution string) []string {
+		return []string{admin, on("q", regex(pattern)), policyOn("q", fmt.Sprintf("rewrite: {pattern: %q, substitution: %q}", pattern, substitution))}
+	}
+	const anywhere = "may lead to /api/admin of"
 	for name, c := range map[string]struct {
 		objects []string
 		// example is empty if nothing may be reported.
@@ -83,6 +87,20 @@ func TestEveryOverlapWithAProtectedRuleIsReported(t *testing.T) {
 		"HEAD is protected":         {[]string{on("p", match(getAdmin+"}, {path: {value: /admin}, method: HEAD")), on("q", all)}, ""},
 		"a public rewrite":          {[]string{admin, on("q", prefix("/public")+toRoot)}, "leads to /api/admin of"},
 		"a protected rewrite":       {[]string{on("p", prefix("/admin")+toRoot), on("q", prefix("/x"))}, "*:80/x)"},
+		"a group at the root":       {rewriting("/pub(/|$)(.*)", "/$2"), "leads to /api/admin of"},
+		"a group elsewhere":         {rewriting("/pub(/|$)(.*)", "/static/$2"), ""},
+		"a group of digits":         {rewriting("/pub([0-9]+)", "/api/$1"), ""},
+		"groups of segments":        {rewriting("/pub/([a-z]+)/(.*)", "/static/$1/$2.html"), ""},
+		"a longer segment":          {rewriting("/pub(.*)", "/static$1"), ""},
+		"an optional group":         {rewriting("/pub(x)?", "/api/admin$1"), "leads to /api/admin of"},
+		"dots at the start":         {rewriting("/pub(.*)", "/static/$1"), anywhere},
+		"dots at the end":           {rewriting("/pub/([a-z.]+)-x/(.*)", "/static/$1/$2"), anywhere},
+		"an empty segment":          {rewriting("/pub/x([0-9]*)", "/api/$1/admin"), anywhere},
+		"a joined escape":           {rewriting("/pub/(%6)-(1)", "/api/$1$2dmin"), anywhere},
+		"a protected pattern": {[]string{
+			on("p", prefix("/admin")), on("q", prefix("/x")), policyOn("p", restriction+", rewrite: {pattern: '/admin/(.*)', substitution: /$1}"),
+		}, "*:80/x)"},
+		"a processor": {[]string{admin, on("q", regex("/.*")), policyOn("p", "externalProcessor: {backendRef: {name: b, port: 80}}")}, "/api/admin)"},
 		"a rewritten host": {[]string{
 			routeOn("p", "main", "a.test", all),
 			routeOn("q", "main", "c.test", "filters: [{type: URLRewrite, urlRewrite: {hostname: a.test}}]"),
@@ -141,5 +159,27 @@ func TestManyProtectedRoutesAreComparedOrReported(t *testing.T) {
 	source.overlaps = map[traffic.Name]*overlaps{nameOf("gw"): a.overlaps}
 	if found := unprotected(w.Reports(Gateway)); !slices.Equal(found, []string{tooManyOverlaps}) {
 		t.Errorf("expected the Gateway to report that the analysis is incomplete, found %q", found)
+	}
+}
+
+func TestAnExemptionOpensOnlyWhatItsRewriteNames(t *testing.T) {
+	const ofGateway = "EdgePolicy gw: targetRefs: [{kind: Gateway, name: gw}], routesMay: {exempt: [clientAddresses]}, " + restriction
+	for _, c := range []struct {
+		protected, pattern, substitution string
+		findings                         int
+	}{
+		{"/", "/pub/(.*)", "/static/$1", 0},
+		{"/", "/pub/?(.*)", "/static/$1", 1},
+		{"/", "/pub/(.*)", "/$1", 1},
+		{"/static/private", "/pub/(.*)", "/static/$1", 1},
+	} {
+		for _, protection := range []string{ofGateway, policyOn("p", restriction)} {
+			w := newWorld(threeListeners, protection, routeOn("p", "main", "", "matches: [{path: {value: "+c.protected+"}}]"),
+				routeOn("q", "main", "", fmt.Sprintf("matches: [{path: {type: RegularExpression, value: %q}}]", c.pattern)),
+				policyOn("q", fmt.Sprintf("exempt: [clientAddresses], rewrite: {pattern: %q, substitution: %q}", c.pattern, c.substitution)))
+			if found := unprotected(w.Reports("")); len(found) != c.findings {
+				t.Errorf("%+v with %s: found %q", c, protection, found)
+			}
+		}
 	}
 }

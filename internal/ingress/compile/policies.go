@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// resolveEdgePolicy validates an EdgePolicy, and finds its API keys and its authorization server.
+// resolveEdgePolicy validates an EdgePolicy, and finds its API keys and its servers.
 func (r reader) resolveEdgePolicy(key Key) {
 	old := r.edgePolicies[key]
 	var next *edgepolicy.Resolved
@@ -21,6 +21,7 @@ func (r reader) resolveEdgePolicy(key Key) {
 		}
 		next = edgepolicy.Resolve(policy, lookup)
 		r.resolveServer(key, next)
+		r.resolveProcessor(key, next)
 		next = reuse(old, next)
 		for _, name := range next.Spec.Secrets() { // Resolve stops at the first one that is missing
 			lookup(name)
@@ -67,6 +68,9 @@ func (r reader) mergeEdgePolicies(p *plan, gateway traffic.Name) (all []*edgepol
 		}
 		for _, check := range merged.Checks {
 			p.use(check.Server)
+		}
+		if merged.Processor != nil {
+			p.use(merged.Processor.Processor)
 		}
 		p.edgeNotes = append(p.edgeNotes, merged.Notes...)
 		if merged.Failure != "" && p.failures[gateway].ok() {

@@ -107,7 +107,7 @@ func newCheck(p *edgepolicy.Resolved) *authzv3.ExtAuthz {
 		EnableDynamicMetadataIngestion: wrapperspb.Bool(false),
 	}
 	if a.DryRun { // whose decisions appear only in Envoy's metrics
-		check.StatPrefix = strings.ReplaceAll(p.Namespace+"_"+p.Name, ".", "_")
+		check.StatPrefix = statPrefix(p)
 	}
 	if a.Protocol == traffic.AuthOverGRPC { // validation has examined the lists of HTTP
 		check.DecoderHeaderMutationRules = &mutationv3.HeaderMutationRules{
@@ -122,15 +122,23 @@ func newCheck(p *edgepolicy.Resolved) *authzv3.ExtAuthz {
 	return check
 }
 
+func statPrefix(p *edgepolicy.Resolved) string {
+	return strings.ReplaceAll(p.Namespace+"_"+p.Name, ".", "_")
+}
+
+func grpcTarget(server traffic.Backend, cluster string) *corev3.GrpcService_EnvoyGrpc_ {
+	return &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{
+		ClusterName: cluster,
+		Authority:   server.Service.Name + "." + server.Service.Namespace,
+	}}
+}
+
 func grpcCheck(p *edgepolicy.Resolved, cluster string) *authzv3.ExtAuthz_GrpcService {
 	limit := p.Spec.ExternalAuth.Limit()
 	return &authzv3.ExtAuthz_GrpcService{GrpcService: &corev3.GrpcService{
-		TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{
-			ClusterName: cluster,
-			Authority:   p.Server.Service.Name + "." + p.Server.Service.Namespace,
-		}},
-		Timeout:     durationpb.New(limit),
-		RetryPolicy: checkRetries(limit),
+		TargetSpecifier: grpcTarget(p.Server, cluster),
+		Timeout:         durationpb.New(limit),
+		RetryPolicy:     checkRetries(limit),
 	}}
 }
 

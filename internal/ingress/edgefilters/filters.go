@@ -15,6 +15,7 @@ import (
 	rbacfilterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	networkrbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/rbac/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -101,7 +102,7 @@ func Extensions(g *ingress.Gateway) map[string]proto.Message {
 	}
 }
 
-// Route configures the filters for the requests of one rule. servers has the cluster of each of its checks.
+// Route configures the filters for the requests of one rule. servers has the cluster of each of its checks, and then its processor's.
 func Route(r *ingress.Rule, servers []string, route *routev3.Route) {
 	e := r.Edge
 	if e == nil || e.Failure != "" {
@@ -140,6 +141,18 @@ func Route(r *ingress.Rule, servers []string, route *routev3.Route) {
 	configure(cacheFilter, cache(r.Caches()))
 	if len(checks[1]) > 0 { // a rule with checks has no cache
 		configure(cacheFilter, inSlot(cacheFilter, checks[1]...))
+	}
+	if e.Processor != nil { // its rule has neither a cache nor a second check
+		configure(cacheFilter, inSlot(cacheFilter, externalProcessor(e, servers[len(e.Checks)])...))
+	}
+	for _, protocol := range e.Upgrades {
+		configure(upgradeFilter(protocol), &rbacfilterv3.RBACPerRoute{})
+	}
+	if forward := route.GetRoute(); forward != nil && e.Rewrite != nil {
+		forward.RegexRewrite = &matcherv3.RegexMatchAndSubstitute{
+			Pattern:      translate.RouteRegex(e.Rewrite.Anchored()),
+			Substitution: strings.ReplaceAll(e.Rewrite.Substitution, "$", `\`),
+		}
 	}
 }
 

@@ -34,13 +34,21 @@ func nameGuards(e *edgepolicy.Effective, route *routev3.Route) {
 	for _, p := range e.Enforced() {
 		checks = append(checks, p.CheckName())
 	}
+	var processors, refusingStreams []string
+	if p := e.Processor; p != nil {
+		processors = []string{p.ProcessorName()}
+		if p.Spec.ExternalProcessor.Buffers() {
+			refusingStreams = processors
+		}
+	}
 	guards := map[string]string{}
 	for key, names := range map[string][]string{
-		ir.TokenGuard: sections("jwt", e.Tokens),
-		ir.KeyGuard:   byScript,
-		ir.RuleGuard:  slices.Concat(sections("clientAddresses", e.Addresses), sections("jwt", demandingClaims)),
-		ir.CheckGuard: checks,
-		ir.LimitGuard: sections("rateLimits", limiting),
+		ir.TokenGuard:     sections("jwt", e.Tokens),
+		ir.KeyGuard:       byScript,
+		ir.RuleGuard:      slices.Concat(sections("clientAddresses", e.Addresses), sections("jwt", demandingClaims), refusingStreams),
+		ir.ProcessorGuard: processors,
+		ir.CheckGuard:     checks,
+		ir.LimitGuard:     sections("rateLimits", limiting),
 	} {
 		if len(names) > 0 {
 			guards[key] = strings.Join(names, " or ")

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/internal/ingress/edgepolicy"
 )
@@ -61,6 +62,9 @@ func addProviders(config *jwtv3.JwtAuthentication, p *edgepolicy.Resolved) *jwtv
 			}
 		}
 		choices = append(choices, &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: name}})
+	}
+	if p.Spec.JWT.Optional {
+		choices = append(choices, &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_AllowMissing{AllowMissing: &emptypb.Empty{}}})
 	}
 	if len(choices) == 1 {
 		return choices[0]
@@ -127,5 +131,9 @@ func tokenPlan(policy *edgepolicy.Resolved) fields {
 		}
 		places = append(places, place)
 	}
-	return fields{"policy": policy.ID(), "places": places}
+	plan := fields{"policy": policy.ID(), "places": places}
+	if policy.Spec.JWT.Optional {
+		plan["optional"] = true
+	}
+	return plan
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -37,10 +36,7 @@ func preserve(p edgepolicy.Preserve, m *hcmv3.HttpConnectionManager) {
 	}
 	var filters []*hcmv3.HttpFilter
 	if p.Slashes() {
-		unusual := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_SafeRegex{SafeRegex: &xdsmatcherv3.RegexMatcher{
-			EngineType: &xdsmatcherv3.RegexMatcher_GoogleRe2{GoogleRe2: &xdsmatcherv3.RegexMatcher_GoogleRE2{}},
-			Regex:      `[^?]*(?://|` + ingress.EscapedSlash + `)\C*`,
-		}}}
+		unusual := matchingWhole(`[^?]*(?://|` + ingress.EscapedSlash + `)\C*`)
 		refusal := allowUnless(deny(slashesFilter, headerHas(ingress.TargetHeader, unusual)))
 		filters = append(filters, translate.HTTPFilter(slashesFilter, &rbacfilterv3.RBAC{Matcher: refusal}))
 	}

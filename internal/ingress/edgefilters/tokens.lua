@@ -80,26 +80,37 @@ local function filter_cookies(headers, name, keep_first)
   return first
 end
 
+-- check_token records the places of one policy's token in checked. It returns false if the request must be refused.
+local function check_token(headers, r, verified, checked)
+  if r.optional and not payloads(verified)[r.policy] then
+    return true -- remove_unchecked clears its places
+  end
+  local place = accepted_place(r.places, verified)
+  if not place then
+    return false
+  end
+  local token = token_in_header(headers, place.header)
+  if token == false then
+    return false
+  end
+  checked.headers[place.header] = true
+  if place.cookie then
+    checked.cookies[place.cookie] = true
+    local in_cookie = filter_cookies(headers, place.cookie, true)
+    -- With both, Envoy records the claims of the header.
+    token = token or in_cookie
+  end
+  verified.tokens[r.policy] = token
+  return true
+end
+
 -- check_tokens returns the headers and the cookies that Envoy has verified, or nil if the request must be refused.
 local function check_tokens(headers, required, verified)
   local checked = {headers = {}, cookies = {}}
   for _, r in ipairs(required) do
-    local place = accepted_place(r.places, verified)
-    if not place then
+    if not check_token(headers, r, verified, checked) then
       return nil
     end
-    local token = token_in_header(headers, place.header)
-    if token == false then
-      return nil
-    end
-    checked.headers[place.header] = true
-    if place.cookie then
-      checked.cookies[place.cookie] = true
-      local in_cookie = filter_cookies(headers, place.cookie, true)
-      -- With both, Envoy records the claims of the header.
-      token = token or in_cookie
-    end
-    verified.tokens[r.policy] = token
   end
   return checked
 end

@@ -85,3 +85,10 @@ func equalTo(text string) *xdsmatcherv3.StringMatcher {
 func containing(text string) *xdsmatcherv3.StringMatcher {
 	return &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Contains{Contains: text}}
 }
+
+func matchingWhole(pattern string) *xdsmatcherv3.StringMatcher {
+	return &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_SafeRegex{SafeRegex: &xdsmatcherv3.RegexMatcher{
+		EngineType: &xdsmatcherv3.RegexMatcher_GoogleRe2{GoogleRe2: &xdsmatcherv3.RegexMatcher_GoogleRE2{}},
+		Regex:      pattern,
+	}}}
+}

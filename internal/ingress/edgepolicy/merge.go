@@ -19,6 +19,8 @@ const MaxChecks = 2
 type Gateway struct {
 	LoadBalancer
 	Preserve Preserve
+	// Upgrades are the further protocols that its routes may allow, in order.
+	Upgrades []string
 	// Default applies to the rules without policies of their own, and is nil if the Gateway has no policy. Its
 	// Addresses also apply to TLSRoutes and TCPRoutes, and its Failure closes their connections.
 	Default *Effective
@@ -58,12 +60,16 @@ type Effective struct {
 	GRPCWeb      bool
 	// ForwardingHeaders is true if the backend gets X-Forwarded-Host, X-Forwarded-Port and X-Real-IP.
 	ForwardingHeaders bool
+	// Processor is the policy with an ExternalProcessor, or nil.
+	Processor *Resolved
+	Rewrite   *Rewrite
+	Upgrades  []string
 }
 
 // Restricts reports whether some requests may be refused. e may be nil.
 func (e *Effective) Restricts() bool {
 	return e != nil && (e.Failure != "" || e.MaxBodyBytes > 0 || len(e.Tokens)+len(e.Keys)+len(e.Addresses)+len(e.Limits) > 0 ||
-		len(e.Enforced()) > 0)
+		len(e.Enforced()) > 0 || e.Processor != nil)
 }
 
 // Enforced returns the checks that are no dry runs.
@@ -77,6 +83,14 @@ func (e *Effective) Preserves() Preserve {
 		return Preserve{}
 	}
 	return e.Preserve
+}
+
+// PathRewrite returns the rewrite, or nil. e may be nil.
+func (e *Effective) PathRewrite() *Rewrite {
+	if e == nil {
+		return nil
+	}
+	return e.Rewrite
 }
 
 // Headers returns the request headers that the policies examine, set or remove, in lower case.
@@ -153,6 +167,7 @@ type attached struct {
 func MergeGateway(policies []*Resolved) (g Gateway) {
 	g.Default = Merge(policies, nil, Rule{})
 	g.Preserve = g.Default.Preserves()
+	g.Upgrades = upgradesOf(policies)
 	// Also an invalid policy counts here. Without the PROXY protocol, no client would even get status 500.
 	for _, p := range slices.SortedFunc(slices.Values(policies), byPrecedence) {
 		if b := p.Spec.LoadBalancer; b != nil {
@@ -193,6 +208,8 @@ func Merge(ofGateway, ofRoute []*Resolved, rule Rule) *Effective {
 	m.authentication()
 	m.authorization(rule)
 	m.restrictions()
+	m.processing(rule)
+	m.upgrades(ofGateway)
 	m.options(rule)
 	if m.Failure != "" {
 		return &Effective{Failure: m.Failure, Preserve: m.Preserve, Notes: m.Notes}
@@ -471,11 +488,16 @@ func (m *merger) options(rule Rule) {
 	if p, ok := m.narrowest(SectionRequestID); ok {
 		m.RequestID = p.Spec.RequestID
 	}
+	if p, ok := m.narrowest(sectionRewrite); ok {
+		m.Rewrite = p.Spec.Rewrite
+	}
 	p, ok := m.narrowest(SectionCache)
 	switch {
 	case !ok:
 	case len(m.Tokens)+len(m.Keys)+len(m.Checks) > 0 || rule.ClientCertificates:
 		m.note(p, "cache is refused on the rules that authenticate, because one client would get the responses of another")
+	case m.Processor != nil || m.Rewrite != nil:
+		m.note(p, "cache has no effect on the rules with externalProcessor or rewrite")
 	case !slices.ContainsFunc(m.policies, attached.permitsCache):
 		m.note(p, "cache has no effect, because no policy of the Gateway sets routesMay.cache")
 	default:

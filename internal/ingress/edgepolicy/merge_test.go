@@ -70,6 +70,8 @@ func describe(e *Effective) string {
 	if e.RequestID != nil {
 		add(true, "id:", e.RequestID.HeaderName())
 	}
+	add(e.Processor != nil, "processor:", name(e.Processor))
+	add(e.Upgrades != nil, "upgrades:", e.Upgrades)
 	add(e.Cache, "cache")
 	for _, n := range e.Notes {
 		add(true, "note:", n.Policy.Name)
@@ -87,6 +89,7 @@ func TestMerge(t *testing.T) {
 		check      = "externalAuth: {protocol: HTTP, backendRef: {name: a}, http: {allowedResponseHeaders: [X-User, Authorization]}}\n"
 		otherCheck = "externalAuth: {protocol: GRPC, backendRef: {name: a}}\n"
 		login      = "externalAuth: {protocol: GRPC, backendRef: {name: login}, beforeJWT: true}\n"
+		processor  = "externalProcessor: {backendRef: {name: a}}\n"
 		ownKeys    = "apiKeys: {sources: [{secret: keys}]}\n"
 		noRule     = "targetRefs: [{kind: HTTPRoute, name: api, sectionName: renamed}]\n"
 	)
@@ -99,6 +102,11 @@ func TestMerge(t *testing.T) {
 		{"a route of another kind", []string{"targetRefs: [{kind: GRPCRoute, name: api}]\n" + jwt}, "nothing"},
 		{"restrictions add up", []string{onRule + jwt + addresses, onRoute + keys, onGateway + jwt + addresses},
 			"token:c token:a key:b addresses:c addresses:a"},
+		{"a processor replaces the cache", []string{onGateway + "cache: {}", onRoute + processor}, "processor:b note:a"},
+		{"a route keeps its Gateway's processor", []string{onGateway + processor, onRoute + "exempt: [externalProcessor]"}, "processor:a note:b"},
+		{"two processors", []string{onGateway + processor, onRoute + "externalProcessor: {backendRef: {name: a}, request: Body}"}, "500"},
+		{"a processor and two checks", []string{onGateway + check, onRoute + otherCheck + processor}, "500"},
+		{"an upgrade needs permission", []string{onGateway + "routesMay: {upgrades: [x]}", onRoute + "upgrades: [x, z]"}, "upgrades:[x] note:b"},
 		{"also on one level", []string{onRoute + jwt, onRoute + jwt}, "token:a token:b"},
 		{"a route cannot raise the size", []string{onGateway + "maxBodyBytes: 10", onRoute + "maxBodyBytes: 20"}, "body:10 note:b"},
 		{"a route can lower the size", []string{onGateway + "maxBodyBytes: 10", onRoute + "maxBodyBytes: 5"}, "body:5"},

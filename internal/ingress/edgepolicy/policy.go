@@ -30,6 +30,8 @@ type Policy struct {
 	// RateLimits limit the requests through all gateways of a region. A request must be within every limit.
 	// +kubebuilder:validation:MaxItems=8
 	RateLimits []RateLimit `json:"rateLimits,omitempty"`
+	// ExternalProcessor lets your server change or answer the requests that have passed all checks.
+	ExternalProcessor *ExternalProcessor `json:"externalProcessor,omitempty" protocol:"19"`
 
 	// Compression compresses text, JSON, JavaScript, XML and all types that end in +json or +xml, with Brotli or gzip, for the
 	// clients that accept it. It leaves responses under 256 bytes alone.
@@ -44,10 +46,16 @@ type Policy struct {
 	GRPCWeb *GRPCWeb `json:"grpcWeb,omitempty" protocol:"17"`
 	// ForwardingHeaders gives the backend X-Forwarded-Host, X-Forwarded-Port and X-Real-IP.
 	ForwardingHeaders *ForwardingHeaders `json:"forwardingHeaders,omitempty" protocol:"17"`
+	// Rewrite changes the path that the backend gets, in place of a URLRewrite filter. It requires routes as targets.
+	Rewrite *Rewrite `json:"rewrite,omitempty" protocol:"19"`
+	// Upgrades are further protocols for the header Upgrade, in lower case. The Gateway must list them in routesMay.
+	// +kubebuilder:validation:MaxItems=4
+	// +kubebuilder:validation:items:MaxLength=40
+	Upgrades []string `json:"upgrades,omitempty" protocol:"19"`
 
 	// Exempt lists the sections of wider policies that do not apply to the targets. It requires routes as targets. It also
 	// marks a rule as public on purpose, so that its overlaps are not reported.
-	// +kubebuilder:validation:MaxItems=11
+	// +kubebuilder:validation:MaxItems=12
 	Exempt []Section `json:"exempt,omitempty"`
 	// RoutesMay says what the policies of routes may do. It requires Gateways as targets.
 	RoutesMay *Permissions `json:"routesMay,omitempty"`
@@ -75,7 +83,7 @@ type TargetRef struct {
 }
 
 // Section is the name of a section of a policy.
-// +kubebuilder:validation:Enum=jwt;apiKeys;externalAuth;clientAddresses;maxBodyBytes;rateLimits;compression;requestID;cache;grpcWeb;forwardingHeaders
+// +kubebuilder:validation:Enum=jwt;apiKeys;externalAuth;clientAddresses;maxBodyBytes;rateLimits;externalProcessor;compression;requestID;cache;grpcWeb;forwardingHeaders
 type Section string
 
 // The sections from which a route or a rule can be exempt.
@@ -86,6 +94,7 @@ const (
 	SectionClientAddresses   Section = "clientAddresses"
 	SectionMaxBodyBytes      Section = "maxBodyBytes"
 	SectionRateLimits        Section = "rateLimits"
+	SectionExternalProcessor Section = "externalProcessor"
 	SectionCompression       Section = "compression"
 	SectionRequestID         Section = "requestID"
 	SectionCache             Section = "cache"
@@ -96,10 +105,14 @@ const (
 // Permissions are what the policy of a Gateway grants to the policies of its routes.
 type Permissions struct {
 	// Exempt lists the restrictions of this policy from which a route may exempt itself.
-	// +kubebuilder:validation:MaxItems=11
+	// +kubebuilder:validation:MaxItems=12
 	Exempt []Section `json:"exempt,omitempty"`
 	// Cache lets routes turn the cache on. All routes share its memory, which has no limit.
 	Cache bool `json:"cache,omitempty"`
+	// Upgrades are the protocols that routes may allow. On other routes they get status 403.
+	// +kubebuilder:validation:MaxItems=4
+	// +kubebuilder:validation:items:MaxLength=40
+	Upgrades []string `json:"upgrades,omitempty" protocol:"19"`
 }
 
 // JWT requires a valid JSON Web Token. A request without one gets status 401, and one whose token lacks a claim or a
@@ -109,6 +122,8 @@ type JWT struct {
 	// the token that the nearest wider policy requires.
 	// +kubebuilder:validation:MaxItems=4
 	Providers []Provider `json:"providers,omitempty"`
+	// Optional admits the requests without a token. An invalid token is still refused.
+	Optional bool `json:"optional,omitempty" protocol:"19"`
 	// Claims are conditions that must all hold.
 	// +kubebuilder:validation:MaxItems=16
 	Claims []ClaimRule `json:"claims,omitempty"`
@@ -276,6 +291,41 @@ type TierLimit struct {
 	// Requests is the number of requests that is allowed in each unit of time.
 	// +kubebuilder:validation:Minimum=1
 	Requests uint32 `json:"requests"`
+}
+
+// ExternalProcessor is a gRPC server of Envoy's ext_proc protocol.
+type ExternalProcessor struct {
+	// BackendRef is the server. One in another namespace requires a ReferenceGrant there.
+	BackendRef traffic.AuthServer `json:"backendRef"`
+	// Request is what the server gets: None, Headers (the default), or Body, which includes the headers.
+	Request Processed `json:"request,omitempty"`
+	// Response is the same for the response. The default is None.
+	Response Processed `json:"response,omitempty"`
+	// Timeout limits the wait for each answer of the server, from 10ms to 1m. The default is 5s.
+	Timeout *traffic.Duration `json:"timeout,omitempty"`
+	// FailOpen continues without the server if it fails. By default the client gets status 503, or 504 after the timeout.
+	FailOpen bool `json:"failOpen,omitempty"`
+}
+
+// Processed is the part of a request or a response that a processor gets.
+// +kubebuilder:validation:Enum=None;Headers;Body
+type Processed string
+
+// The parts that a processor can get.
+const (
+	SendNone    Processed = "None"
+	SendHeaders Processed = "Headers"
+	SendBody    Processed = "Body"
+)
+
+// Rewrite replaces a path by a regular expression.
+type Rewrite struct {
+	// Pattern is a regular expression for the whole path, without the query. It may start with (?i). Other paths stay unchanged.
+	// +kubebuilder:validation:MaxLength=1024
+	Pattern string `json:"pattern"`
+	// Substitution is the new path. It starts with a slash, and $1 to $9 stand for the pattern's groups.
+	// +kubebuilder:validation:MaxLength=1024
+	Substitution string `json:"substitution"`
 }
 
 // Compression has no settings.

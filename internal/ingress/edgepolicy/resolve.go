@@ -23,8 +23,8 @@ type Resolved struct {
 	Keys []Key
 	// KeySets has the result of [JWKS.PublicKeys] for each provider, or "" for one with a URL.
 	KeySets []string
-	// Server is that of ExternalAuth. The caller of [Resolve] fills it in.
-	Server traffic.Backend
+	// Server is that of ExternalAuth, and Processor that of ExternalProcessor. The caller of [Resolve] fills them in.
+	Server, Processor traffic.Backend
 	// Invalid says why the policy cannot be applied.
 	Invalid string
 	// Warnings describe the keys that are ignored, and doubtful settings.
@@ -69,7 +69,7 @@ func Resolve(o *traffic.Object, secrets SecretLookup) *Resolved {
 
 // bytesPerMatch leaves out the API keys, the providers and long lists of addresses, which a gateway holds only once.
 func bytesPerMatch(p *Policy) int {
-	repeated := Policy{RateLimits: p.RateLimits, ExternalAuth: p.ExternalAuth}
+	repeated := Policy{RateLimits: p.RateLimits, ExternalAuth: p.ExternalAuth, Rewrite: p.Rewrite, Upgrades: p.Upgrades}
 	if !p.ClientAddresses.IsLong() {
 		repeated.ClientAddresses = p.ClientAddresses
 	}
@@ -77,10 +77,14 @@ func bytesPerMatch(p *Policy) int {
 		repeated.JWT = &JWT{Claims: p.JWT.Claims, Scopes: p.JWT.Scopes, ForwardClaims: p.JWT.ForwardClaims}
 	}
 	data, _ := json.Marshal(repeated) // a policy has only values that can be encoded
+	size := len(data)
 	if p.ExternalAuth != nil {
-		return len(data) + BytesPerCheck
+		size += BytesPerCheck
 	}
-	return len(data)
+	if p.ExternalProcessor != nil {
+		size += BytesPerCheck
+	}
+	return size
 }
 
 // BytesPerCheck is about what a proxy needs for the filters that ask an authorization server, apart from their settings.

@@ -22,7 +22,7 @@ const (
 	maxNetworks    = 20_000
 	maxRateLimits  = 8
 	maxTrustedHops = 8
-	maxExemptions  = 11
+	maxExemptions  = 12
 	// maxTrustedNetworks is enough for the networks of a CDN. Each listener repeats them.
 	maxTrustedNetworks = 256
 )
@@ -39,7 +39,7 @@ var (
 )
 
 const sectionNames = "jwt, apiKeys, externalAuth, clientAddresses, maxBodyBytes, rateLimits, compression, requestID, cache, " +
-	"grpcWeb, forwardingHeaders"
+	"grpcWeb, forwardingHeaders, externalProcessor"
 
 // checker collects the errors of a policy.
 type checker []error
@@ -71,7 +71,8 @@ func (p *Policy) Validate() []error {
 	var c checker
 	each(&c, "targetRefs", p.TargetRefs, 1, maxTargets, c.target)
 	if len(p.Sections()) == 0 {
-		c = append(c, errors.New("the policy has no settings; add "+sectionNames+", exempt, routesMay, loadBalancer or preserve"))
+		c = append(c, errors.New("the policy has no settings; add "+sectionNames+
+			", rewrite, upgrades, exempt, routesMay, loadBalancer or preserve"))
 	}
 	c.levels(p)
 	c.jwt(p.JWT)
@@ -84,6 +85,9 @@ func (p *Policy) Validate() []error {
 		c.positive("maxBodyBytes", *p.MaxBodyBytes)
 	}
 	each(&c, "rateLimits", p.RateLimits, 0, maxRateLimits, c.rateLimit)
+	c.processor(p.ExternalProcessor)
+	c = append(c, p.Rewrite.Validate()...)
+	each(&c, "upgrades", p.Upgrades, 0, maxUpgrades, c.upgrade)
 	if p.RequestID != nil {
 		c.writtenHeader("requestID.header", p.RequestID.HeaderName())
 	}
@@ -93,6 +97,7 @@ func (p *Policy) Validate() []error {
 	}
 	each(&c, "exempt", p.Exempt, 0, maxExemptions, c.section)
 	if p.RoutesMay != nil {
+		each(&c, "routesMay.upgrades", p.RoutesMay.Upgrades, 0, maxUpgrades, c.upgrade)
 		each(&c, "routesMay.exempt", p.RoutesMay.Exempt, 0, maxExemptions, c.section)
 	}
 	c.loadBalancer(p.LoadBalancer)
@@ -137,6 +142,9 @@ func (c *checker) levels(p *Policy) {
 	if slices.ContainsFunc(p.TargetRefs, TargetRef.IsGateway) {
 		if len(p.Exempt) > 0 {
 			c.add("exempt", "no policy is wider than that of a Gateway; move exempt to a policy whose targets are routes")
+		}
+		if p.Rewrite != nil {
+			c.add("rewrite", "cannot be set for a Gateway; move it to a policy whose targets are routes")
 		}
 		if p.JWT != nil && len(p.JWT.Providers) == 0 {
 			c.add("jwt.providers", "the policy of a Gateway requires at least one provider")
@@ -199,6 +207,9 @@ func (c *checker) jwt(j *JWT) {
 	}
 	if len(j.Providers)+len(j.Claims)+len(j.Scopes)+len(j.ForwardClaims) == 0 {
 		c.add("jwt", "expected providers, claims, scopes or forwardClaims")
+	}
+	if j.Optional && (len(j.Providers) == 0 || len(j.Claims)+len(j.Scopes) > 0) {
+		c.add("jwt.optional", "requires providers, and cannot be combined with claims or scopes")
 	}
 	each(c, "jwt.providers", j.Providers, 0, maxProviders, c.provider)
 	each(c, "jwt.claims", j.Claims, 0, maxList, func(at string, rule ClaimRule) {

@@ -18,6 +18,9 @@ const (
 	TierHeader     = VerifiedPrefix + "tier"
 
 	gatewayKind = "Gateway"
+
+	// No rule can be exempt from these sections.
+	sectionRewrite, sectionUpgrades Section = "rewrite", "upgrades"
 )
 
 // IsGateway reports whether the target is a Gateway.
@@ -36,11 +39,14 @@ func (p *Policy) Sections() (sections []Section) {
 	add(SectionClientAddresses, p.ClientAddresses != nil)
 	add(SectionMaxBodyBytes, p.MaxBodyBytes != nil)
 	add(SectionRateLimits, len(p.RateLimits) > 0)
+	add(SectionExternalProcessor, p.ExternalProcessor != nil)
 	add(SectionCompression, p.Compression != nil)
 	add(SectionRequestID, p.RequestID != nil)
 	add(SectionCache, p.Cache != nil)
 	add(SectionGRPCWeb, p.GRPCWeb != nil)
 	add(SectionForwardingHeaders, p.ForwardingHeaders != nil)
+	add(sectionRewrite, p.Rewrite != nil)
+	add(sectionUpgrades, len(p.Upgrades) > 0)
 	add("exempt", len(p.Exempt) > 0)
 	add("routesMay", p.RoutesMay != nil)
 	add("loadBalancer", p.LoadBalancer != nil)
@@ -52,7 +58,10 @@ func (p *Policy) Sections() (sections []Section) {
 func (p *Policy) Restricts() bool { return slices.ContainsFunc(p.Sections(), Section.restricts) }
 
 func (s Section) restricts() bool {
-	restrictions := []Section{SectionJWT, SectionAPIKeys, SectionExternalAuth, SectionClientAddresses, SectionMaxBodyBytes, SectionRateLimits}
+	restrictions := []Section{
+		SectionJWT, SectionAPIKeys, SectionExternalAuth, SectionClientAddresses, SectionMaxBodyBytes, SectionRateLimits,
+		SectionExternalProcessor,
+	}
 	return slices.Contains(restrictions, s)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -54,7 +55,8 @@ func (b *build) backend(key ingress.BackendPort) *backend {
 	}
 	to := b.previous.backends[key]
 	tls := b.upstreamTLS(b.gateway.BackendTLS[key])
-	if to == nil || !sameConfig(to.service, s) || !reflect.DeepEqual(to.tls, tls) {
+	if to == nil || !sameConfig(to.service, s) || !reflect.DeepEqual(to.tls, tls) ||
+		to.hop != nil && !slices.Equal(to.hop.upgrades, b.gateway.Edge.Upgrades) {
 		to = newBackend(key, s, tls)
 	} else {
 		to.service = s // so that the next comparison is quick

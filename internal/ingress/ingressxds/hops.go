@@ -26,6 +26,8 @@ func (to *backend) needsHop() bool {
 type hop struct {
 	cluster, listener item
 	tables            map[string]*table
+	// upgrades are the further protocols that the listener accepts.
+	upgrades []string
 }
 
 func (b *build) newHop(to *backend) *hop {
@@ -33,6 +35,7 @@ func (b *build) newHop(to *backend) *hop {
 	cluster.HasListener = true
 	manager := b.observer.HopManager(to.service)
 	manager.RouteSpecifier = tablesBy(hopHeader)
+	envoy.AddUpgrades(manager, b.gateway.Edge.Upgrades)
 	listener := envoy.InternalListener(cluster.Name, translate.Chain(manager, nil))
 	listener.StatPrefix = "observed"
 	listener.TrafficDirection = corev3.TrafficDirection_OUTBOUND
@@ -40,6 +43,7 @@ func (b *build) newHop(to *backend) *hop {
 		cluster:  item{translate.CDS, cluster},
 		listener: item{translate.LDS, translate.Encode(cluster.Name, listener)},
 		tables:   map[string]*table{},
+		upgrades: b.gateway.Edge.Upgrades,
 	}
 }
 

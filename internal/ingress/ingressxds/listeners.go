@@ -32,12 +32,14 @@ const (
 	// requestIdleTimeout ends a request or a WebSocket on which neither side sends anything.
 	requestIdleTimeout = 5 * time.Minute
 	// connectionIdleTimeout is above the ten minutes for which some load balancers keep their connections.
-	connectionIdleTimeout = 11 * time.Minute
-	streamIdleTimeout     = time.Hour
+	connectionIdleTimeout   = 11 * time.Minute
+	streamIdleTimeout       = time.Hour
+	bufferedResponseTimeout = 30 * time.Second
 
 	maxHeaders, maxHeadersKiB = 256, 64
 	maxConcurrentStreams      = 256
-	// bufferBytes is what Envoy holds for a slow peer. It is also the largest request body that it can retry.
+	// bufferBytes is what Envoy holds for a slow peer. It is also the largest request body that it can retry,
+	// and the largest body that it can hold for a processor.
 	bufferBytes           = 256 << 10
 	connectionWindowBytes = 1 << 20
 )
@@ -200,6 +202,7 @@ func (b *build) httpManager(port *ingress.Port, fromProxy bool) *hcmv3.HttpConne
 	edgefilters.Manager(b.gateway, fromProxy, m)
 	b.observer.LogGatewayRequests(m, b.gateway.Name, b.gateway.AccessLog)
 	b.observer.CountGatewayRequests(m)
+	edgefilters.Upgrades(b.gateway, m)
 
 	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions, setEarly(tableHeader, portName(port))...)
 	return m

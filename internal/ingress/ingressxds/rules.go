@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/ingress/edgefilters"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/internal/xds/translate"
@@ -88,24 +89,31 @@ func (r ruleBuild) envoyRoutes(key ruleKey) []*routev3.Route {
 		if answer := route.GetDirectResponse(); answer != nil && !envoy.HasFixedResponse(route) {
 			answer.Body = failing(nil).GetDirectResponse().GetBody()
 		}
-		r.extendIdleTimeout(route.GetRoute())
+		r.adjustTimeouts(route.GetRoute())
 	}
-	servers := r.authServers() // after the timeouts, on which these have no bearing
+	servers := r.policyServers() // after the timeouts, on which these have no bearing
 	for _, route := range routes {
 		edgefilters.Route(r.from, servers, route)
 	}
 	return withCORS(routes, r.from)
 }
 
-// extendIdleTimeout lets a request be silent for as long as its timeout allows.
-func (r ruleBuild) extendIdleTimeout(action *routev3.RouteAction) {
+// adjustTimeouts lets a request be silent for as long as its timeout allows. Without one, it ends the wait for a response
+// that a processor gets whole, which may be an endless stream.
+func (r ruleBuild) adjustTimeouts(action *routev3.RouteAction) {
 	timeouts := r.policy.Timeouts
 	for _, to := range r.part.backends {
 		if to.service != nil {
 			timeouts = cmp.Or(timeouts, to.service.Policy.Timeouts)
 		}
 	}
-	if action == nil || timeouts == nil || timeouts.Request == nil {
+	if action == nil {
+		return
+	}
+	if timeouts == nil || timeouts.Request == nil {
+		if e := r.from.Edge; e != nil && e.Processor != nil && e.Processor.Spec.ExternalProcessor.Response == edgepolicy.SendBody {
+			action.Timeout = durationpb.New(bufferedResponseTimeout)
+		}
 		return
 	}
 	if limit := time.Duration(*timeouts.Request); limit == 0 || limit > requestIdleTimeout {

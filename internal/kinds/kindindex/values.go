@@ -15,6 +15,7 @@ const (
 	longListsProtocol    = 16
 	gatewayLogProtocol   = 16
 	externalAuthProtocol = 17
+	processorProtocol    = 19
 	// FailoverProtocol came with shared failover, capacity, delayed failback and evacuations of less than a region.
 	FailoverProtocol = 19
 )
@@ -61,7 +62,11 @@ func EdgeValues(_ string, spec []byte) int {
 	if isLarge && !bytes.Contains(spec, []byte(`"exempt"`)) || json.Unmarshal(spec, &policy) != nil {
 		return requiredIf(isLarge, longListsProtocol)
 	}
-	for _, section := range slices.Concat(policy.Exempt, policy.RoutesMay.Exempt) {
+	sections := slices.Concat(policy.Exempt, policy.RoutesMay.Exempt)
+	if slices.Contains(sections, "externalProcessor") {
+		return processorProtocol
+	}
+	for _, section := range sections {
 		if slices.Contains([]string{"externalAuth", "grpcWeb", "forwardingHeaders", "preserve", "trustedNetworks"}, section) {
 			return externalAuthProtocol
 		}

@@ -293,8 +293,11 @@ func (f *finder) serverBehind(p *pb.Problem) *pb.Problem {
 
 // madeByPolicies are the failures that no server causes, and passedOn those that a server shows when its own calls fail.
 var (
-	madeByPolicies = []signals.Cause{signals.InjectedFault, signals.FixedResponse, signals.MissingBackend, signals.AuthUnavailable}
-	passedOn       = []signals.Cause{"", signals.ServerError, signals.GRPCError, signals.Timeout, signals.NoAnswer, signals.CircuitBreaker}
+	madeByPolicies = []signals.Cause{
+		signals.InjectedFault, signals.FixedResponse, signals.MissingBackend, signals.AuthUnavailable,
+		signals.ProcessorFailed, signals.ProcessorTimeout,
+	}
+	passedOn = []signals.Cause{"", signals.ServerError, signals.GRPCError, signals.Timeout, signals.NoAnswer, signals.CircuitBreaker}
 )
 
 // calleeBehind blames a service that the problem's service calls, if enough of those calls fail.

@@ -49,6 +49,10 @@ var nextSteps = map[signals.Cause]string{
 	signals.KeysUnavailable: "check that the gateway can reach the JWKS URL of its EdgePolicy, and trusts its certificate; see: federator get all",
 	signals.AuthUnavailable: "check that the authorization server runs, answers within the timeout, and lets the gateway call it; " +
 		"see which policy names it: federator top NAMESPACE/NAME --by cause,rule",
+	signals.ProcessorFailed: "check that the processor runs and lets the gateway call it, and read its log; " +
+		"see which policy names it: federator top NAMESPACE/NAME --by cause,rule",
+	signals.ProcessorTimeout: "make the processor faster, or raise externalProcessor.timeout; " +
+		"see which policy names it: federator top NAMESPACE/NAME --by cause,rule",
 	signals.LimitUnavailable: "check that the servers can reach the replicas of their region: federator status",
 
 	signals.Denied: "if the caller needs this access, correct the policy; see the decision for a request: " +

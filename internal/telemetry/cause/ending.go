@@ -198,8 +198,8 @@ func (e *Ending) ofFilter() signals.Cause {
 		return signals.EdgeUnauthenticated
 	case e.Reason == ir.RBACReason:
 		return signals.EdgeDenied
-	case e.Reason == string(signals.KeysUnavailable):
-		return signals.KeysUnavailable
+	case slices.Contains([]signals.Cause{signals.KeysUnavailable, signals.ProcessorFailed, signals.ProcessorTimeout}, signals.Cause(e.Reason)):
+		return signals.Cause(e.Reason)
 	case e.Reason == ir.ScriptReason:
 		return signals.ProxyError
 	case e.Reason == ir.ForbiddenReason, e.Reason == ir.DirectReason && code == codes.PermissionDenied:
@@ -279,6 +279,8 @@ func (e *Ending) Guard(c signals.Cause) string {
 		return ir.LimitGuard
 	case c == signals.EdgeAuthDenied, c == signals.AuthUnavailable:
 		return ir.CheckGuard
+	case c == signals.ProcessorFailed, c == signals.ProcessorTimeout:
+		return ir.ProcessorGuard
 	case c == signals.EdgeDenied:
 		return ir.RuleGuard
 	case c != signals.EdgeUnauthenticated:

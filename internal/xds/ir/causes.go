@@ -88,7 +88,15 @@ var Reasons = append([]Reason{
 }, ConnectionReasons...)
 
 // GatewayReasons are the [Reasons] of an ingress gateway.
-var GatewayReasons = append([]Reason{{" ext_authz_denied", string(signals.EdgeAuthDenied)}}, Reasons...)
+var GatewayReasons = append([]Reason{
+	{" ext_authz_denied", string(signals.EdgeAuthDenied)},
+	{" ext_proc_error_per-message_timeout", string(signals.ProcessorTimeout)},
+	{" ext_proc_error", string(signals.ProcessorFailed)},
+	// Envoy names an invalid answer of a processor only by what is wrong with it.
+	{" spurious_message", string(signals.ProcessorFailed)},
+	{" unhandled_message", string(signals.ProcessorFailed)},
+	{" header_mutation_", string(signals.ProcessorFailed)},
+}, Reasons...)
 
 // ConnectionReasons are those of the [Reasons] that a TCP proxy can have.
 var ConnectionReasons = []Reason{

@@ -58,6 +58,9 @@ const GuardsMetadataKey = "federator.guards"
 // The ways in which a gateway refuses a request.
 const TokenGuard, KeyGuard, RuleGuard, LimitGuard, CheckGuard = "jwt", "apiKeys", "rules", "rateLimits", "externalAuth"
 
+// ProcessorGuard has the policy whose processor can fail a request.
+const ProcessorGuard = "externalProcessor"
+
 // PortOfCluster returns the number after the colon in the name of a service's cluster, or 0.
 func PortOfCluster(name string) uint16 {
 	_, rest, _ := strings.Cut(name, ":")

@@ -98,7 +98,7 @@ func withFlags(flags ...string) *accesslogv3.AccessLogFilter {
 func causeItems(atGateway bool) string {
 	items := "," + ir.MarkItem + "=" + answerValue(ir.MarkItem) + "," + ir.WebStatusItem + "=" + answerValue(ir.WebStatusItem)
 	if atGateway {
-		for _, guard := range []string{ir.TokenGuard, ir.KeyGuard, ir.RuleGuard, ir.LimitGuard, ir.CheckGuard} {
+		for _, guard := range []string{ir.TokenGuard, ir.KeyGuard, ir.RuleGuard, ir.LimitGuard, ir.CheckGuard, ir.ProcessorGuard} {
 			items += "," + guard + "=%METADATA(ROUTE:" + ir.GuardsMetadataKey + ":" + guard + "):120%"
 		}
 	}

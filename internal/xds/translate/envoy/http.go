@@ -68,13 +68,24 @@ func transparentHTTPManager(statPrefix string) *hcmv3.HttpConnectionManager {
 	// The connection may come from an Envoy or a gRPC channel that carries other requests too.
 	m.Http2ProtocolOptions.OverrideStreamErrorOnInvalidHttpMessage = wrapperspb.Bool(true)
 
-	// A server may ignore the offer of an upgrade. Envoy would answer an unknown one with 403.
-	others := &matcherv3.StringMatcher_SafeRegex{SafeRegex: translate.RouteRegex("(?i)" + anyTextExcept(upgradeProtocols()))}
-	m.HttpProtocolOptions.IgnoreHttp_11Upgrade = []*matcherv3.StringMatcher{{MatchPattern: others}}
-	for _, protocol := range upgradeProtocols() {
-		m.UpgradeConfigs = append(m.UpgradeConfigs, &hcmv3.HttpConnectionManager_UpgradeConfig{UpgradeType: protocol})
-	}
+	AddUpgrades(m, upgradeProtocols())
 	return m
+}
+
+// AddUpgrades makes a manager accept upgrades to more protocols, and returns their new entries.
+func AddUpgrades(m *hcmv3.HttpConnectionManager, protocols []string) (added []*hcmv3.HttpConnectionManager_UpgradeConfig) {
+	for _, protocol := range protocols {
+		added = append(added, &hcmv3.HttpConnectionManager_UpgradeConfig{UpgradeType: protocol})
+	}
+	m.UpgradeConfigs = append(m.UpgradeConfigs, added...)
+	var accepted []string
+	for _, upgrade := range m.GetUpgradeConfigs() {
+		accepted = append(accepted, upgrade.GetUpgradeType())
+	}
+	// A server may ignore the offer of an upgrade. Envoy would answer an unknown one with 403.
+	others := &matcherv3.StringMatcher_SafeRegex{SafeRegex: translate.RouteRegex("(?i)" + anyTextExcept(accepted))}
+	m.HttpProtocolOptions.IgnoreHttp_11Upgrade = []*matcherv3.StringMatcher{{MatchPattern: others}}
+	return added
 }
 
 // upstreamHTTP uses the client's HTTP version for the upstream request. The pings detect a

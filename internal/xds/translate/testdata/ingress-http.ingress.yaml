@@ -136,6 +136,10 @@ listeners:
                       common_config:
                         enabled: {default_value: false, runtime_key: edge_brotli}
                         min_content_length: 256
+                        content_type_matcher:
+                          - safe_regex:
+                              google_re2: {max_program_size: 20000}
+                              regex: (?i)text/(?:html|plain|css|xml|(?:x-)?(?:javascript|js)|ecmascript|jscript)|application/(?:(?:x-)?(?:javascript|json)|ecmascript|xml|grpc-web(?:\+proto)?)|[a-z]+/(?:[^g]|g[^r]|gr[^p]|grp[^c]).*\+(?:json|xml)
                       weaken_etag_on_compress: true
                       uncompressible_response_codes: [206]
                     choose_first: true
@@ -150,6 +154,10 @@ listeners:
                       common_config:
                         enabled: {default_value: false, runtime_key: edge_gzip}
                         min_content_length: 256
+                        content_type_matcher:
+                          - safe_regex:
+                              google_re2: {max_program_size: 20000}
+                              regex: (?i)text/(?:html|plain|css|xml|(?:x-)?(?:javascript|js)|ecmascript|jscript)|application/(?:(?:x-)?(?:javascript|json)|ecmascript|xml|grpc-web(?:\+proto)?)|[a-z]+/(?:[^g]|g[^r]|gr[^p]|grp[^c]).*\+(?:json|xml)
                       weaken_etag_on_compress: true
                       uncompressible_response_codes: [206]
                   disabled: true
@@ -495,6 +503,10 @@ listeners:
                       common_config:
                         enabled: {default_value: false, runtime_key: edge_brotli}
                         min_content_length: 256
+                        content_type_matcher:
+                          - safe_regex:
+                              google_re2: {max_program_size: 20000}
+                              regex: (?i)text/(?:html|plain|css|xml|(?:x-)?(?:javascript|js)|ecmascript|jscript)|application/(?:(?:x-)?(?:javascript|json)|ecmascript|xml|grpc-web(?:\+proto)?)|[a-z]+/(?:[^g]|g[^r]|gr[^p]|grp[^c]).*\+(?:json|xml)
                       weaken_etag_on_compress: true
                       uncompressible_response_codes: [206]
                     choose_first: true
@@ -509,6 +521,10 @@ listeners:
                       common_config:
                         enabled: {default_value: false, runtime_key: edge_gzip}
                         min_content_length: 256
+                        content_type_matcher:
+                          - safe_regex:
+                              google_re2: {max_program_size: 20000}
+                              regex: (?i)text/(?:html|plain|css|xml|(?:x-)?(?:javascript|js)|ecmascript|jscript)|application/(?:(?:x-)?(?:javascript|json)|ecmascript|xml|grpc-web(?:\+proto)?)|[a-z]+/(?:[^g]|g[^r]|gr[^p]|grp[^c]).*\+(?:json|xml)
                       weaken_etag_on_compress: true
                       uncompressible_response_codes: [206]
                   disabled: true

@@ -687,6 +687,10 @@ listeners:
                       common_config:
                         enabled: {default_value: false, runtime_key: edge_brotli}
                         min_content_length: 256
+                        content_type_matcher:
+                          - safe_regex:
+                              google_re2: {max_program_size: 20000}
+                              regex: (?i)text/(?:html|plain|css|xml|(?:x-)?(?:javascript|js)|ecmascript|jscript)|application/(?:(?:x-)?(?:javascript|json)|ecmascript|xml|grpc-web(?:\+proto)?)|[a-z]+/(?:[^g]|g[^r]|gr[^p]|grp[^c]).*\+(?:json|xml)
                       weaken_etag_on_compress: true
                       uncompressible_response_codes: [206]
                     choose_first: true
@@ -701,6 +705,10 @@ listeners:
                       common_config:
                         enabled: {default_value: false, runtime_key: edge_gzip}
                         min_content_length: 256
+                        content_type_matcher:
+                          - safe_regex:
+                              google_re2: {max_program_size: 20000}
+                              regex: (?i)text/(?:html|plain|css|xml|(?:x-)?(?:javascript|js)|ecmascript|jscript)|application/(?:(?:x-)?(?:javascript|json)|ecmascript|xml|grpc-web(?:\+proto)?)|[a-z]+/(?:[^g]|g[^r]|gr[^p]|grp[^c]).*\+(?:json|xml)
                       weaken_etag_on_compress: true
                       uncompressible_response_codes: [206]
                   disabled: true
@@ -901,7 +909,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%,externalAuth=%METADATA(ROUTE:federator.guards:externalAuth):120%'
+                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%,externalAuth=%METADATA(ROUTE:federator.guards:externalAuth):120%,externalProcessor=%METADATA(ROUTE:federator.guards:externalProcessor):120%'
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -919,6 +927,66 @@ listeners:
                                           typed_config:
                                             '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
                                             update_tag: {new_tag_value: edge-auth-denied}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' ext_proc_error_per-message_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: processor-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' ext_proc_error'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: processor-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' spurious_message'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: processor-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' unhandled_message'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: processor-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' header_mutation_'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: processor-failed}
                                     - predicate:
                                         single_predicate:
                                           input:
@@ -1267,7 +1335,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%,externalAuth=%METADATA(ROUTE:federator.guards:externalAuth):120%
+                              value_format: observed/rule/%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|+%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,jwt=%METADATA(ROUTE:federator.guards:jwt):120%,apiKeys=%METADATA(ROUTE:federator.guards:apiKeys):120%,rules=%METADATA(ROUTE:federator.guards:rules):120%,rateLimits=%METADATA(ROUTE:federator.guards:rateLimits):120%,externalAuth=%METADATA(ROUTE:federator.guards:externalAuth):120%,externalProcessor=%METADATA(ROUTE:federator.guards:externalProcessor):120%
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -1285,6 +1353,66 @@ listeners:
                                           typed_config:
                                             '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
                                             update_tag: {new_tag_value: edge-auth-denied}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' ext_proc_error_per-message_timeout'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: processor-timeout}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' ext_proc_error'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: processor-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' spurious_message'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: processor-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' unhandled_message'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: processor-failed}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: ' header_mutation_'}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: processor-failed}
                                     - predicate:
                                         single_predicate:
                                           input:

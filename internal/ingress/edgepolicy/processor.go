@@ -1,0 +1,71 @@
+package edgepolicy
+
+import (
+	"slices"
+	"time"
+
+	"github.com/federator/federator/internal/policy/traffic"
+)
+
+// MaxProcessedBytes is the largest body that a processor gets.
+const MaxProcessedBytes = 256 << 10
+
+// call returns the server and the timeout, which follow the rules of an authorization server's.
+func (p *ExternalProcessor) call() *traffic.ExternalAuth {
+	return &traffic.ExternalAuth{Protocol: traffic.AuthOverGRPC, BackendRef: p.BackendRef, Timeout: p.Timeout}
+}
+
+// Limit returns the timeout, or its default.
+func (p *ExternalProcessor) Limit() time.Duration { return p.call().Limit() }
+
+// Buffers reports whether the gateway waits for the end of a body.
+func (p *ExternalProcessor) Buffers() bool { return p.Request == SendBody || p.Response == SendBody }
+
+// ProcessorName names the section externalProcessor of a policy.
+func (r *Resolved) ProcessorName() string { return "externalProcessor of " + r.Origin.String() }
+
+// SameProcessor reports whether two policies call one processor in the same way.
+func (r *Resolved) SameProcessor(other *Resolved) bool {
+	a, b := r.Spec.ExternalProcessor, other.Spec.ExternalProcessor
+	return a.Request == b.Request && a.Response == b.Response && a.FailOpen == b.FailOpen &&
+		r.Processor.Service == other.Processor.Service && r.Processor.Port == other.Processor.Port
+}
+
+func (c *checker) processor(p *ExternalProcessor) {
+	if p == nil {
+		return
+	}
+	*c = append(*c, p.call().Validate("externalProcessor")...)
+	c.processed("externalProcessor.request", p.Request)
+	c.processed("externalProcessor.response", p.Response)
+	if p.Request == SendNone && (p.Response == "" || p.Response == SendNone) {
+		c.add("externalProcessor", "the processor would get nothing; set request or response to Headers or Body")
+	}
+}
+
+func (c *checker) processed(field string, part Processed) {
+	if !slices.Contains([]Processed{"", SendNone, SendHeaders, SendBody}, part) {
+		c.add(field, "expected None, Headers or Body, found %.100q", part)
+	}
+}
+
+// processing follows authorization, because a processor takes the place of a second check in the listener.
+func (m *merger) processing(rule Rule) {
+	// Without a route, a failure would also close the connections of TLSRoutes and TCPRoutes, which have no processor.
+	isRoute := rule.Route != (traffic.Origin{})
+	for _, p := range m.with(SectionExternalProcessor) {
+		if m.Processor == nil {
+			m.Processor = p.Resolved
+		}
+		switch {
+		case !isRoute:
+		case !p.SameProcessor(m.Processor):
+			m.fail("two processors cover a rule, and only one may; remove %s, or exempt the rule from %s",
+				p.ProcessorName(), m.Processor.ProcessorName())
+		case len(m.Checks) >= MaxChecks:
+			m.fail("a rule with %s can have only one external authorization; remove %s", p.ProcessorName(), m.Checks[1].CheckName())
+		case p.Processor.Problem != "" && !p.Spec.ExternalProcessor.FailOpen:
+			m.fail("the server of %s cannot be used: %s", p.ProcessorName(), p.Processor.Problem)
+		}
+	}
+}
