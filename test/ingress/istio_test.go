@@ -92,3 +92,41 @@ func TestAConvertedGatewayAnswersAsIstioDoes(t *testing.T) {
 	plain.expect(t, "web", "http://example.com/", office, cookie)
 	plain.expect(t, "418", "http://example.com/plain", office, cookie)
 }
+
+// istioByPlace protects a host by addresses, and a part of a rewritten rule by a token.
+const istioByPlace = `
+{apiVersion: networking.istio.io/v1, kind: Gateway, metadata: {name: public},
+  spec: {selector: {istio: edge}, servers: [{port: {number: 8080, protocol: HTTP}, hosts: ["*"]}]}}
+---
+{apiVersion: networking.istio.io/v1, kind: VirtualService, metadata: {name: web}, spec: {hosts: ["*"], gateways: [public], http: [
+  {match: [{uri: {prefix: /old}}], rewrite: {uri: /new}, route: [{destination: {host: web, port: {number: 80}}}]}]}}
+---
+{apiVersion: security.istio.io/v1, kind: RequestAuthentication, metadata: {name: token},
+  spec: {selector: {matchLabels: {istio: edge}}, jwtRules: [{issuer: login, jwks: %q}]}}
+---
+{apiVersion: security.istio.io/v1, kind: AuthorizationPolicy, metadata: {name: places}, spec: {selector: {matchLabels: {istio: edge}},
+  action: DENY, rules: [
+    {from: [{source: {notIpBlocks: [192.0.2.0/24]}}], to: [{operation: {hosts: [admin.test]}}]},
+    {from: [{source: {notRequestPrincipals: ["*"]}}], to: [{operation: {paths: [/old/api/*], notPaths: ["*/health"]}}]}]}}
+`
+
+func TestConvertedPoliciesCoverOnlyTheirHostsAndPaths(t *testing.T) {
+	t.Parallel()
+	login := issuer.New("login")
+	result, err := istio.Convert([]istio.File{{Name: "site", Data: fmt.Appendf(nil, istioByPlace, login.JWKS())}}, istio.Options{Namespace: "shop"})
+	ok(t, err)
+	replica := ingresstest.NewReplica(t)
+	replica.Export(ingresstest.HTTPSet("shop/web", "west", newBackend(t, "web", nil).address))
+	replica.Apply(string(result.YAML()))
+	c := newClient(t, replica.StartEnvoy("shop/edge").At(8080), nil)
+	c.await(t, "web", "http://www.test/old")
+	equal(t, "a rewritten path", c.must(t, "http://www.test/older").received.Target, "/newer")
+	for url, want := range map[string]string{
+		"admin.test/old": "403", "ADMIN.test:8080/old": "403", "www.test/old/api/x": "401", "www.test/old/%61pi/x": "401",
+		"www.test/old/api;a/x": "400", "www.test/old/api/health": "web", "www.test/old/api/x/health": "web",
+	} {
+		c.expect(t, want, "http://"+url)
+	}
+	c.expect(t, "web", "http://www.test/old/api/x", "Authorization: Bearer "+login.Token(issuer.Claims{"sub": "ann"}))
+	c.expect(t, "401", "http://www.test/old", "Authorization: Bearer "+issuer.New("login").Token(nil))
+}

@@ -54,20 +54,27 @@ var (
 	}
 )
 
+// readSecurity comes before the routes of gateways, which carry some of the policies.
+func (c *conversion) readSecurity() {
+	c.authorizations = c.readAuthorizations()
+	c.authentications = c.readRequestAuthentications()
+	for _, g := range c.ingresses {
+		g.edge = c.newEdge(g)
+	}
+}
+
 func (c *conversion) convertSecurity() {
 	peers := c.readPeerAuthentications()
-	policies := c.readAuthorizations()
-	issuers := c.readRequestAuthentications()
 	for _, p := range peers {
 		c.separate(p.scope)
 	}
-	inMesh := slices.Concat(policies, c.denyUnauthenticated(issuers))
+	inMesh := slices.Concat(c.authorizations, c.denyUnauthenticated(c.authentications))
 	for _, p := range inMesh {
 		c.separate(p.scope)
 	}
 	c.convertAccess(inMesh, c.convertMTLS(peers))
 	for _, g := range c.ingresses {
-		c.convertEdge(g, policies, issuers)
+		g.edge.convertGateway()
 	}
 }
 

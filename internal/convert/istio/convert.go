@@ -63,6 +63,8 @@ type conversion struct {
 	destinationRules map[string]*destinationRule // by host
 	virtualServices  []*virtualService           // the oldest first
 	ingresses        []*gatewayPods
+	authorizations   []*authorization
+	authentications  []*requestAuthentication
 	// installed are the Services of the gateways of IstioOperators, each with one workload.
 	installed   []*service
 	hasOperator bool
@@ -109,7 +111,7 @@ func Convert(files []File, o Options) (*Result, error) {
 	}
 	for _, step := range []func(){
 		c.readMeshConfig, c.readCluster, c.readOperators, c.readGateways, c.readPublications,
-		c.readDestinationRules, c.readVirtualServices,
+		c.readDestinationRules, c.readVirtualServices, c.readSecurity,
 		c.convertMeshRoutes, c.convertGateways, c.convertServiceEntries, c.reportUnusedRules, c.writeServicePolicies,
 		c.convertSecurity, c.convertTelemetry, c.writeGrants, c.reportMarks, c.reportLeftovers,
 	} {

@@ -13,10 +13,16 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// edge converts the policies of one gateway. An EdgePolicy has no alternatives, and applies to a whole Gateway.
+// edge converts the policies of one gateway, or of one of its rules. An EdgePolicy has no alternatives.
 type edge struct {
 	*conversion
 	gateway *gatewayPods
+	// whole is the conversion for the Gateway, if this one is for a rule.
+	whole   *edge
+	issuers []*requestAuthentication
+	// policies are enforced here, and routed by the rules of the Gateway.
+	policies []*authorization
+	routed   []routedTerm
 	// from is the first object that restricts the gateway.
 	from   *source
 	policy edgepolicy.Policy
@@ -30,72 +36,130 @@ type edge struct {
 
 func everyClient() []string { return []string{"0.0.0.0/0", "::/0"} }
 
-func (c *conversion) convertEdge(g *gatewayPods, policies []*authorization, issuers []*requestAuthentication) {
-	e := edge{conversion: c, gateway: g}
+// newEdge finds the policies of a gateway.
+func (c *conversion) newEdge(g *gatewayPods) *edge {
+	e := &edge{conversion: c, gateway: g}
 	if g.servers != nil || g.isAPIGateway {
 		e.findClients()
 		e.restrictSources()
 	}
-	var authentication *source
-	for _, r := range issuers {
+	for _, r := range c.authentications {
 		if e.isGovernedBy(r.scope) {
-			authentication = cmp.Or(authentication, r.source)
-			e.jwt.Providers = append(e.jwt.Providers, r.jwt.Providers...)
-			for _, claim := range r.jwt.ForwardClaims {
-				e.jwt.ForwardClaims = appendNew(e.jwt.ForwardClaims, claim)
-			}
+			e.issuers = append(e.issuers, r)
 		}
 	}
-	var allowing []*authorization
-	for _, p := range policies {
+	for _, p := range c.authorizations {
 		switch {
 		case !e.isGovernedBy(p.scope):
 		case p.dryRun:
 			c.note(p.source.root, "left out for the Gateway %s, because an EdgePolicy has no dry run", g.name)
-		case p.denies:
-			e.deny(p)
 		default:
-			allowing = append(allowing, p)
+			e.policies = append(e.policies, p)
 		}
 	}
 	// If the gateway's namespace is a guess, the policies of another may be void in Istio, and must not add alternatives.
-	isOwn := func(p *authorization) bool { return p.reaches(g.name.Namespace) }
-	if slices.ContainsFunc(allowing, isOwn) {
-		allowing = slices.DeleteFunc(allowing, func(p *authorization) bool {
-			if !isOwn(p) {
+	if slices.ContainsFunc(e.policies, func(p *authorization) bool { return !p.denies && p.reaches(g.name.Namespace) }) {
+		e.policies = slices.DeleteFunc(e.policies, func(p *authorization) bool {
+			isForeign := !p.denies && !p.reaches(g.name.Namespace)
+			if isForeign {
 				c.warn(p.source.root, "left out for the Gateway %s, which is in another namespace; add its Deployment to the input", g.name)
 			}
-			return !isOwn(p)
+			return isForeign
 		})
+	}
+	e.moveToRules()
+	return e
+}
+
+// convertGateway writes the policies that target the Gateway itself.
+func (e *edge) convertGateway() {
+	for _, r := range e.authentications {
+		e.refuseIfUnsure(r.scope)
+	}
+	for _, p := range e.authorizations {
+		e.refuseIfUnsure(p.scope)
+	}
+	e.restrict()
+	if e.routed == nil {
+		e.withTokens()
+	}
+	name := e.gateway.name
+	target := []edgepolicy.TargetRef{{Kind: string(traffic.Gateway), Name: name.Name}}
+	if specs := e.specs(); !e.writeSpecs(e.from, name, specs, target) {
+		e.writeSpecs(e.from, name, e.refuseInvalid(), target)
+	}
+}
+
+// restrict converts the policies.
+func (e *edge) restrict() {
+	for _, r := range e.issuers {
+		e.jwt.Providers = append(e.jwt.Providers, r.jwt.Providers...)
+		for _, claim := range r.jwt.ForwardClaims {
+			e.jwt.ForwardClaims = appendNew(e.jwt.ForwardClaims, claim)
+		}
+	}
+	var allowing []*authorization
+	for _, p := range e.policies {
+		if p.denies {
+			e.deny(p)
+		} else {
+			allowing = append(allowing, p)
+		}
 	}
 	if allowing != nil {
 		e.allow(allowing)
 	}
-	if authentication != nil && !e.needsToken {
-		c.warn(authentication.root, "the Gateway %s refuses requests without a token, which Istio admits; "+
-			"for public routes, set routesMay.exempt and exempt", g.name)
+}
+
+// withTokens adds the section jwt to what [edge.restrict] has found, and returns e.
+func (e *edge) withTokens() *edge {
+	switch {
+	case e.issuers == nil && !e.needsToken || e.isClosedRule():
+		return e
+	case e.needsToken:
+	case e.whole != nil && !slices.ContainsFunc(e.issuers, func(r *requestAuthentication) bool { return r.isPartial }):
+		e.jwt.Optional = true
+	default:
+		e.warn(e.issuers[0].source.root, "%s refuses requests without a token, which Istio admits; "+
+			"if no backend trusts an unverified one, set jwt.optional", e.subject())
 	}
-	if authentication != nil || e.needsToken {
-		e.requireToken()
-	}
+	e.requireToken()
 	if e.policy.JWT != nil && e.policy.ExternalAuth != nil {
 		e.policy.ExternalAuth.BeforeJWT = true // as in Istio, where the server may supply the token
 	}
-	e.writePolicies()
+	return e
+}
+
+func (e *edge) isClosedRule() bool {
+	return e.whole != nil && !slices.ContainsFunc(everyClient(), func(network string) bool { return !slices.Contains(e.denied, network) })
+}
+
+// subject names what e restricts.
+func (e *edge) subject() string {
+	if e.whole != nil {
+		return "a rule of the Gateway " + e.gateway.name.String()
+	}
+	return "the Gateway " + e.gateway.name.String()
+}
+
+// refuseIfUnsure closes a gateway whose pods may have the labels that a policy selects, if no other pods have them.
+func (e *edge) refuseIfUnsure(sc scope) {
+	g := e.gateway
+	if !e.spend(1) || sc.governsGateway(g) {
+		return
+	}
+	_, possible := sc.selector.and(g.labels)
+	mayHaveOtherLabels := !g.isKnown || g.pods[0].source.kind == operatorKind
+	if g.source != nil && !g.isEgress && mayHaveOtherLabels && possible && sc.selector != nil && sc.reaches(g.name.Namespace) &&
+		len(e.governed(sc)) == 0 {
+		e.refuseAll(sc.source.root, "this policy may select its pods; add the gateway's Deployment to the input")
+	}
 }
 
 // isGovernedBy also reports a policy whose gateway is not converted.
 func (e *edge) isGovernedBy(sc scope) bool {
 	switch g := e.gateway; {
-	case !e.spend(1):
-		return false
-	case !sc.governsGateway(g):
-		_, possible := sc.selector.and(g.labels)
-		mayHaveOtherLabels := !g.isKnown || g.pods[0].source.kind == operatorKind
-		if g.source != nil && !g.isEgress && mayHaveOtherLabels && possible && sc.selector != nil && sc.reaches(g.name.Namespace) &&
-			len(e.governed(sc)) == 0 {
-			e.refuseAll(sc.source.root, "this policy may select its pods; add the gateway's Deployment to the input")
-		}
+	case !e.spend(1) || !sc.governsGateway(g):
 		return false
 	case g.source == nil || g.isEgress:
 		if !sc.isWide() {
@@ -112,7 +176,7 @@ func (e *edge) isGovernedBy(sc scope) bool {
 
 func (e *edge) refuseAll(n *node, reason string) {
 	e.from = cmp.Or(e.from, n.source)
-	e.warn(n, "the Gateway %s refuses every request, because %s", e.gateway.name, reason)
+	e.warn(n, "%s refuses every request, because %s", e.subject(), reason)
 	e.denied = append(e.denied, everyClient()...)
 }
 
@@ -134,7 +198,7 @@ func (e *edge) withoutPeers(t term) (rest []constraint, matches bool) {
 	return rest, true
 }
 
-const edgeAdvice = "an EdgePolicy checks only addresses and tokens; to cover some hosts or paths, attach one to their routes or rules"
+const edgeAdvice = "an EdgePolicy checks only addresses and tokens; attach one to the rules that need it, or ask a server with externalAuth"
 
 func (e *edge) deny(p *authorization) {
 	for _, t := range p.terms {
@@ -154,8 +218,8 @@ func (e *edge) deny(p *authorization) {
 		case i < 0:
 			e.refuseAll(t.node, edgeAdvice)
 		case len(constraints) > 1:
-			e.warn(constraints[i].node, "this condition holds for the whole Gateway %s, and the rule's others are left out: %s",
-				e.gateway.name, edgeAdvice)
+			e.warn(constraints[i].node, "this condition alone decides for %s, and the others beside it are left out: %s",
+				e.subject(), edgeAdvice)
 		}
 	}
 }
@@ -203,14 +267,13 @@ func (e *edge) allow(policies []*authorization) {
 		}
 	}
 	if terms == nil {
-		e.note(policies[0].source.root, "the Gateway %s refuses every request, as in Istio, because no rule allows its clients",
-			e.gateway.name)
+		e.note(policies[0].source.root, "%s refuses every request, as in Istio, because no rule allows its clients", e.subject())
 		e.denied = append(e.denied, everyClient()...)
 		return
 	}
 	var union []string
 	chosen := false
-	for _, t := range terms {
+	for _, t := range e.widest(terms) {
 		networks, isAddress := e.networksOf(t.constraints[0])
 		switch {
 		case isAddress && len(t.constraints) == 1 && !t.constraints[0].negated && !chosen:
@@ -218,7 +281,7 @@ func (e *edge) allow(policies []*authorization) {
 		case union == nil && !chosen && e.require(t):
 			chosen = true
 		default:
-			e.warn(t.node, "left out for the Gateway %s, which has no alternatives: %s", e.gateway.name, edgeAdvice)
+			e.warn(t.node, "left out for %s, which has no alternatives: %s", e.subject(), edgeAdvice)
 		}
 	}
 	if union != nil {
@@ -226,6 +289,40 @@ func (e *edge) allow(policies []*authorization) {
 	} else if !chosen {
 		e.refuseAll(policies[0].source.root, "none of the rules that allow can be converted")
 	}
+}
+
+// widest removes the alternatives whose requests another one allows too, and joins those that list values of one claim.
+func (e *edge) widest(terms []term) (kept []term) {
+	for _, t := range terms {
+		if i := slices.IndexFunc(kept, t.hasSameClaim); i >= 0 {
+			joined := kept[i].constraints[0]
+			joined.values = sortedSet(slices.Concat(joined.values, t.constraints[0].values))
+			if _, converts := claimRules(joined, e.jwt.Providers); converts && e.spend(10*len(joined.values)) {
+				t.constraints = []constraint{joined}
+				kept[i] = t
+			}
+		}
+		if e.spend(10*len(kept)) && !slices.ContainsFunc(kept, t.implies) {
+			kept = append(slices.DeleteFunc(kept, func(other term) bool { return other.implies(t) }), t)
+		}
+	}
+	return kept
+}
+
+func (t term) hasSameClaim(other term) bool {
+	a, b := t.constraints[0], other.constraints[0]
+	return len(t.constraints) == 1 && len(other.constraints) == 1 && a.key == b.key && !a.negated && !b.negated && claimKey.MatchString(a.key)
+}
+
+// implies reports whether a term has every constraint of another. A claim implies a token.
+func (t term) implies(other term) bool {
+	return !slices.ContainsFunc(other.constraints, func(wanted constraint) bool {
+		isAnyToken := wanted.key == "requestPrincipals" && !wanted.negated && slices.Contains(wanted.values, anything)
+		return !slices.ContainsFunc(t.constraints, func(con constraint) bool {
+			return con.negated == wanted.negated && (con.key == wanted.key && slices.Equal(con.values, wanted.values) ||
+				isAnyToken && (con.key == wanted.key || claimKey.MatchString(con.key)))
+		})
+	})
 }
 
 // require refuses the requests that do not meet all constraints of a term, or returns false and changes nothing.
@@ -243,7 +340,7 @@ func (e *edge) require(t term) bool {
 
 // networksOf returns false unless a constraint is on the address that clientAddresses checks.
 func (e *edge) networksOf(con constraint) (networks []string, ok bool) {
-	if con.key == "ipBlocks" && e.policy.LoadBalancer != nil {
+	if con.key == "ipBlocks" && cmp.Or(e.whole, e).policy.LoadBalancer != nil {
 		e.warn(con.node, "not converted, because behind a proxy the Gateway %s checks only the address that the proxy names; "+
 			"use remoteIpBlocks, or a firewall", e.gateway.name)
 		return nil, false
@@ -268,7 +365,7 @@ func parseNetwork(text string) (string, error) {
 }
 
 func (e *edge) hasStreams() bool {
-	return slices.ContainsFunc(e.gateway.servers, func(s *server) bool {
+	return e.whole == nil && slices.ContainsFunc(e.gateway.servers, func(s *server) bool {
 		return s.protocol == gateway.TCPProtocolType || s.protocol == gateway.TLSProtocolType
 	})
 }
@@ -289,25 +386,47 @@ func validateEdge(p edgepolicy.Policy) []error {
 	return p.Validate()
 }
 
-func (e *edge) writePolicies() {
-	write := func(p edgepolicy.Policy) bool {
-		p.TargetRefs = []edgepolicy.TargetRef{{Kind: string(traffic.Gateway), Name: e.gateway.name.Name}}
-		return e.write(e.from, "EdgePolicy", e.newName("EdgePolicy", e.gateway.name.Namespace, e.gateway.name.Name), p)
+// specs returns the edge policies, without their targets.
+func (e *edge) specs() (all []edgepolicy.Policy) {
+	switch {
+	case e.isClosedRule():
+		return closed()
+	case len(e.allowed) >= edgepolicy.MaxPolicies-1:
+		return e.refuseInvalid()
 	}
-	isValid := len(e.allowed) < edgepolicy.MaxPolicies-1
 	for _, networks := range e.allowed {
-		isValid = isValid && write(edgepolicy.Policy{ClientAddresses: &edgepolicy.ClientAddresses{Allow: sortedSet(networks)}})
+		all = append(all, edgepolicy.Policy{ClientAddresses: &edgepolicy.ClientAddresses{Allow: sortedSet(networks)}})
 	}
 	if e.denied != nil {
 		e.policy.ClientAddresses = &edgepolicy.ClientAddresses{Deny: sortedSet(e.denied)}
 	}
 	if len(e.policy.Sections()) > 0 {
-		isValid = isValid && write(e.policy)
+		all = append(all, e.policy)
 	}
-	if !isValid {
-		e.refuseAll(e.from.root, "its policies are too many or invalid; write them yourself")
-		write(edgepolicy.Policy{ClientAddresses: &edgepolicy.ClientAddresses{Deny: everyClient()}})
+	return all
+}
+
+func closed() []edgepolicy.Policy {
+	return []edgepolicy.Policy{{ClientAddresses: &edgepolicy.ClientAddresses{Deny: everyClient()}}}
+}
+
+func (e *edge) refuseInvalid() []edgepolicy.Policy {
+	e.refuseAll(e.from.root, "its policies are too many or invalid; write them yourself")
+	return closed()
+}
+
+// writeSpecs returns false at the first policy that is invalid.
+func (c *conversion) writeSpecs(from *source, name traffic.Name, specs []edgepolicy.Policy, targets []edgepolicy.TargetRef) bool {
+	for _, p := range specs {
+		p.TargetRefs = targets
+		if !c.write(from, "EdgePolicy", c.newName("EdgePolicy", name.Namespace, name.Name), p) {
+			return false
+		}
+		if p.ExternalAuth != nil {
+			c.permit(from, edgepolicy.Kind, name.Namespace, []traffic.Backend{p.ExternalAuth.BackendRef.Backend(name.Namespace)})
+		}
 	}
+	return true
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
@@ -322,8 +441,6 @@ func (e *edge) askServer(p *authorization, t term, constraints []constraint) {
 		e.refuseAll(t.node, "it can ask only one server, and only for HTTP; move the other listeners to another Gateway")
 	default:
 		e.policy.ExternalAuth = auth
-		server := traffic.Name{Namespace: auth.BackendRef.Namespace, Name: auth.BackendRef.Name}
-		e.permit(p.source, edgepolicy.Kind, e.gateway.name.Namespace, []traffic.Backend{{Service: server}})
 		if len(constraints) > 0 {
 			e.warn(t.node, "the server is asked about every request; for public routes, set routesMay.exempt and exempt")
 		}

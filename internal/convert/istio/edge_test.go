@@ -22,6 +22,9 @@ func TestAGatewayNeverAdmitsMoreThanInIstio(t *testing.T) {
 	source := func(action, fields string) string {
 		return fmt.Sprintf(policy, "action: "+action+", rules: [{from: [{source: {"+fields+"}}]}]")
 	}
+	role := func(name string) string {
+		return "{when: [{key: 'request.auth.claims[role]', values: [" + name + "]}]}"
+	}
 	tokens := fmt.Sprintf(issuer, "")
 	for _, c := range []struct{ name, input, want string }{
 		{"a mesh-wide policy that allows nothing", fmt.Sprintf(policy, ""), "closed"},
@@ -41,6 +44,8 @@ func TestAGatewayNeverAdmitsMoreThanInIstio(t *testing.T) {
 		{"a subject", tokens + source("ALLOW", "requestPrincipals: [i/ann]"), "token [{iss [i]} {sub [ann]}]"},
 		{"a subject by its prefix", tokens + source("ALLOW", "requestPrincipals: [i/a*]"), "closed token []"},
 		{"a denied subject", tokens + source("DENY", "requestPrincipals: [i/ann]"), "closed token []"},
+		{"either of two roles", tokens + fmt.Sprintf(policy, "rules: ["+role("a")+", "+role("b")+"]"), "token [{role [a b]}]"},
+		{"a role or any token", tokens + fmt.Sprintf(policy, "rules: ["+role("a")+", {from: [{source: {requestPrincipals: ['*']}}]}]"), "token []"},
 		{"an issuer alone", tokens, "token []"},
 		{"a header that clients could forge", fmt.Sprintf(issuer, ", outputPayloadToHeader: x-claims"), "closed"},
 		{"an unknown server", fmt.Sprintf(policy, "action: CUSTOM, provider: {name: opa}, rules: [{}]"), "closed"},

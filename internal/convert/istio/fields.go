@@ -62,8 +62,8 @@ var allKinds = []Kind{
 		converted("http", "route", "`backendRefs`, and a ReferenceGrant for another namespace. Only a Service can be a backend."),
 		converted("http", "headers", "The filters `RequestHeaderModifier` and `ResponseHeaderModifier`, with literal values."),
 		converted("http", "rewrite redirect", "The filters `URLRewrite` and `RequestRedirect`. "+
-			"They replace a prefix only by whole segments."),
-		missing("http.rewrite", "uriRegexRewrite", "match a prefix, and replace it with `uri`"),
+			"Only a gateway's rewrite can replace a part of a segment."),
+		converted("http.rewrite", "uriRegexRewrite", "An EdgePolicy's `rewrite`, only at a gateway, and if it matches from the start of the path."),
 		converted("http", "directResponse", "A TrafficPolicy's `fixedResponse`."),
 		missing("http.directResponse.body", "bytes", "a body must be text"),
 		converted("http", "mirror mirrors mirrorPercentage mirrorPercent", "The filter `RequestMirror`."),
@@ -162,13 +162,13 @@ var allKinds = []Kind{
 			"Behind a proxy, `ipBlocks` is not converted."),
 		converted("rules.from.source", "requestPrincipals notRequestPrincipals", "`jwt`, only at a gateway."),
 		converted("rules.to.operation", "ports notPorts", "`ports`, with the numbers of the Service in place of the pod's."),
-		converted("rules.to.operation", "methods paths", "The same names, only for sidecars. `*` must stand for whole segments."),
+		converted("rules.to.operation", "methods paths", "The same names. For sidecars, `*` must stand for whole segments."),
 		converted("rules.to.operation", "notMethods notPaths", "In a policy that allows, a `deny` rule."),
-		missing("rules.to.operation", "hosts notHosts", "attach an EdgePolicy to the routes of these hosts"),
+		converted("rules.to.operation", "hosts notHosts", "Only at a gateway."),
 		converted("rules", "when", "The keys that equal one of these fields, and at a gateway `request.auth.*`."),
 	}},
 	{"RequestAuthentication", []Row{
-		converted("", "selector targetRef targetRefs", "An EdgePolicy's `jwt`, which also refuses requests without a token. "+
+		converted("", "selector targetRef targetRefs", "An EdgePolicy's `jwt`. "+
 			"Selected pods refuse all requests."),
 		converted("jwtRules", "issuer audiences jwksUri jwks", "`providers`. The URL must be `https`, and there is no discovery."),
 		converted("jwtRules", "fromHeaders fromCookies", "One `header` and one `cookie`."),

@@ -35,6 +35,8 @@ type gatewayPods struct {
 	servers  []*server
 	// clientCAs has the ConfigMap that verifies the clients of each port.
 	clientCAs map[uint16]string
+	// edge converts its policies.
+	edge *edge
 }
 
 type server struct {

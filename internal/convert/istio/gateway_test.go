@@ -12,6 +12,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/ingress/compile"
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -89,6 +90,9 @@ func compiled(result *Result) *compile.Store {
 		switch spec := o.Spec.(type) {
 		case gateway.GatewaySpec:
 			cluster.Set(&gateway.Gateway{ObjectMeta: meta, Spec: spec})
+		case edgepolicy.Policy:
+			origin := traffic.Origin{Kind: edgepolicy.Kind, Cluster: "west", Namespace: meta.Namespace, Name: meta.Name}
+			cluster.SetPolicy(&traffic.Object{Origin: origin, Spec: &spec})
 		case gateway.HTTPRouteSpec:
 			cluster.Set(&gateway.HTTPRoute{ObjectMeta: meta, Spec: spec})
 		}

@@ -49,9 +49,12 @@ func (c *conversion) convertGateways() {
 			case gateway.HTTPProtocolType, gateway.HTTPSProtocolType:
 				routes = c.addHTTPRoutes(routes, g, l, hosts, hostsAt(l, listeners, hosts))
 			default:
-				c.writeStreamRoutes(g, l, listeners, hosts)
+				if g.edge.admitsStreams(l) {
+					c.writeStreamRoutes(g, l, listeners, hosts)
+				}
 			}
 		}
+		g.edge.markExceptions(routes)
 		for _, r := range routes {
 			c.writeGatewayRoute(g, r)
 		}
@@ -141,12 +144,15 @@ func (c *conversion) addHTTPRoutes(
 		tables[host] = c.withoutRemovedHeaders(gatewayTable(hosts[host], at.listening))
 	}
 	names = slices.DeleteFunc(names, func(host string) bool { return tables[host] == nil })
+	names = g.edge.splitHosts(l, names, hosts, tables)
 	for _, host := range names {
 		hasWider := slices.ContainsFunc(names, func(other string) bool { return other != host && covers(other, host) })
 		if !c.spend(len(names) + 10*len(routes)) {
 			break
 		}
-		s := c.solve(tables[host], hasWider)
+		h := newVirtualHost(g, l, host, names)
+		s := c.solve(g.edge.splitTable(h, tables[host]), hasWider)
+		at.guards = g.edge.guardsOf(h, s)
 		for _, b := range hosts[host] {
 			rules := c.rulesOf(s, b.virtualService, at)
 			i := slices.IndexFunc(routes, func(r *gatewayRoute) bool {
@@ -240,7 +246,10 @@ func (c *conversion) writeGatewayRoute(g *gatewayPods, r *gatewayRoute) {
 		}
 		for some := range slices.Chunk(parents, maxParents) {
 			name := r.owner.source.name
-			c.writeRoute(r.owner.source.root.source, name.Namespace, name.Name, traffic.Route{Gateways: some, Hostnames: group}, r.rules)
+			route := traffic.Route{Gateways: some, Hostnames: group}
+			if !c.writeRoute(r.owner.source.root.source, name.Namespace, name.Name, route, r.rules) && g.edge.routed != nil {
+				g.edge.refuseAll(r.owner.source.root, "the requests of this object would get around their policies; correct it")
+			}
 		}
 	}
 }

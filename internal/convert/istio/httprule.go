@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
@@ -34,18 +35,24 @@ type httpRule struct {
 	// the whole path.
 	newHost, newPath  string
 	replacesWholePath bool
-	headers           headerChanges
-	cors              *traffic.CORS
-	timeout           *traffic.Duration
-	tryTimeout        *traffic.Duration
-	retry             *traffic.Retry
-	fault             *traffic.Fault
+	// pattern changes the path in place of newPath.
+	pattern    *edgepolicy.Rewrite
+	headers    headerChanges
+	cors       *traffic.CORS
+	timeout    *traffic.Duration
+	tryTimeout *traffic.Duration
+	retry      *traffic.Retry
+	fault      *traffic.Fault
 	// fails is true if the requests would reach the wrong resource.
 	fails bool
 
 	// isConsidered is true once the rule is in a table, and isUsed once it is in a route.
 	isConsidered, isUsed bool
+	// original is the rule of which this one is a copy, or nil.
+	original *httpRule
 }
+
+func (r *httpRule) asWritten() *httpRule { return cmp.Or(r.original, r) }
 
 type headerChanges struct {
 	request, response *traffic.HeaderChanges
@@ -72,11 +79,13 @@ func (c *conversion) readHTTPRule(vs *virtualService, n *node) *httpRule {
 		r.destinations = c.readDestinations(n.get("route"), true)
 		r.timeout = n.get("timeout").duration()
 		r.retry, r.tryTimeout = c.readRetries(n.get("retries"))
-		c.readRewrite(r, n.get("rewrite"))
 		c.readMirrors(r)
 	}
 	c.readFault(r, n.get("fault"))
 	c.readMatches(r)
+	if r.redirect == nil && n.get("directResponse") == nil {
+		c.readRewrite(r, n.get("rewrite"))
+	}
 	return r
 }
 
@@ -124,6 +133,7 @@ func (r *httpRule) readRedirect(n *node) {
 func (c *conversion) readRewrite(r *httpRule, n *node) {
 	r.newPath = n.get("uri").text()
 	r.newHost = c.readAuthority(n.get("authority"))
+	r.pattern = c.readPattern(r, n.get("uriRegexRewrite"))
 	if n.firstUnread() != nil {
 		c.warn(n, "the rule answers 500, because its requests would reach other paths than in Istio; write its rewrite yourself")
 		r.fails = true

@@ -12,15 +12,19 @@ import (
 type requestAuthentication struct {
 	scope
 	jwt edgepolicy.JWT
+	// isPartial is true if Istio verifies tokens, or sets headers, that jwt does not.
+	isPartial bool
 }
 
 func (c *conversion) readRequestAuthentications() (all []*requestAuthentication) {
 	for _, s := range c.objectsOf("RequestAuthentication") {
 		r := &requestAuthentication{scope: c.readScope(s, true)}
 		rules := s.spec().get("jwtRules").items()
+		remarks := len(c.remarks)
 		for _, n := range rules {
 			c.readJWTRule(&r.jwt, n)
 		}
+		r.isPartial = len(c.remarks) > remarks || s.hasMistake()
 		if len(rules) > 0 || s.hasMistake() {
 			all = append(all, r)
 		}

@@ -34,6 +34,8 @@ type solution struct {
 	entries []entry
 	// candidates are in federator's order.
 	candidates []*candidate
+	// mayLeak is true if a request may match no candidate, and reach the routes of a wider host name.
+	mayLeak bool
 }
 
 // solve converts a table, and warns of what differs. closed is true if a request without a match would reach the routes
@@ -69,8 +71,10 @@ func (c *conversion) solve(entries []entry, closed bool) *solution {
 			"test the important ones")
 	}
 	for _, cand := range s.candidates {
-		s.entries[cand.entry].rule.isUsed = true
+		s.entries[cand.entry].rule.asWritten().isUsed = true
 	}
+	s.mayLeak = closed && (!p.complete || slices.ContainsFunc(differences, func(d difference) bool { return d.chosen == nil }) ||
+		len(s.candidates) >= traffic.MaxRules)
 	c.warnOfDifferences(s, differences)
 	return s
 }

@@ -310,7 +310,7 @@ func (c *conversion) warnOfDifferences(s *solution, differences []difference) {
 		}
 		warned[d.entry] = true
 		e := s.entries[d.entry]
-		e.rule.isUsed = true
+		e.rule.asWritten().isUsed = true
 		here := "gets status 404"
 		if d.chosen != nil {
 			here = describe(d.chosen.entry, d.path, d.pathHere())

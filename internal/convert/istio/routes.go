@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/federator/federator/internal/ingress/edgepolicy"
 	"github.com/federator/federator/internal/policy/gatewayapi"
 	"github.com/federator/federator/internal/policy/traffic"
 )
@@ -16,6 +17,10 @@ type routeRule struct {
 	settings traffic.Settings
 	// fault gets a policy of its own, because any change of its policy concerns its expiry.
 	fault *traffic.Fault
+	// These become edge policies.
+	guards  []edgepolicy.Policy
+	exempt  []edgepolicy.Section
+	pattern *edgepolicy.Rewrite
 }
 
 // place is where converted rules are used.
@@ -25,6 +30,8 @@ type place struct {
 	parent traffic.Name
 	// gateway is nil inside the mesh.
 	gateway *gatewayPods
+	// guards has the edge policies of each match.
+	guards map[*candidate][]edgepolicy.Policy
 }
 
 // rulesOf returns the rules that a table has for one VirtualService.
@@ -37,7 +44,9 @@ func (c *conversion) rulesOf(s *solution, vs *virtualService, at place) (rules [
 			continue
 		}
 		last := len(rules) - 1
-		if previous != nil && s.entries[previous.entry].rule == written && reflect.DeepEqual(previous.newPath, cand.newPath) &&
+		if previous != nil && s.entries[previous.entry].rule.asWritten() == written.asWritten() &&
+			reflect.DeepEqual(previous.newPath, cand.newPath) && s.entries[previous.entry].rule.pattern == written.pattern &&
+			reflect.DeepEqual(at.guards[previous], at.guards[cand]) &&
 			cand.newPath.Prefix == nil && len(rules[last].Matches) < maxMatches {
 			rules[last].Matches = append(rules[last].Matches, cand.Match)
 		} else {
@@ -59,6 +68,7 @@ func (c *conversion) rulesOf(s *solution, vs *virtualService, at place) (rules [
 // convertRule returns a rule with one match. If it is invalid, it keeps the match and fails the requests.
 func (c *conversion) convertRule(written *httpRule, cand *candidate, at place) routeRule {
 	failing := routeRule{RouteRule: traffic.RouteRule{Name: asLabel(written.name), Matches: []traffic.Match{cand.Match}}}
+	failing.guards = at.guards[cand]
 	r := failing
 	r.fault = written.fault
 	r.Filters.ResponseHeaders = written.headers.response
@@ -77,7 +87,11 @@ func (c *conversion) convertRule(written *httpRule, cand *candidate, at place) r
 		r.Filters.ResponseHeaders = nil
 	case written.redirect != nil:
 		r.Filters.Redirect = redirectAt(written, target, at)
+	case written.pattern != nil && at.isMesh():
+		c.warn(written.node, "the rule answers 500 inside the mesh, because only a gateway rewrites by an expression; replace a prefix instead")
+		return failing
 	default:
+		r.pattern = written.pattern
 		target.Hostname = cmp.Or(target.Hostname, written.headers.host)
 		if target != (traffic.Rewrite{}) {
 			r.Filters.Rewrite = &target
@@ -195,8 +209,9 @@ func (c *conversion) resolve(d destination, at place) (t target, ok bool) {
 	return t, true
 }
 
-// writeRoute writes as many HTTPRoutes as the rules need, and their policies.
-func (c *conversion) writeRoute(from *source, namespace, wanted string, route traffic.Route, rules []routeRule) {
+// writeRoute writes as many HTTPRoutes as the rules need, and their policies. It returns false if a route or an edge policy is missing.
+func (c *conversion) writeRoute(from *source, namespace, wanted string, route traffic.Route, rules []routeRule) bool {
+	complete := true
 	for len(rules) > 0 {
 		var count, matches int
 		for count < min(len(rules), traffic.MaxRouteRules) && matches+len(rules[count].Matches) < traffic.MaxRouteMatches {
@@ -211,9 +226,13 @@ func (c *conversion) writeRoute(from *source, namespace, wanted string, route tr
 		if c.write(from, "HTTPRoute", name, gatewayapi.HTTPRouteSpec(namespace, &route)) {
 			c.writeRulePolicies(from, name, rules[:count])
 			c.permit(from, traffic.HTTPRoute, namespace, route.BackendsOn(0))
+			complete = c.writeEdgePolicies(from, name, rules[:count]) && complete
+		} else {
+			complete = false
 		}
 		rules = rules[count:]
 	}
+	return complete
 }
 
 // grant lets the routes of a namespace use a Service of another.

@@ -240,6 +240,7 @@ func (c *conversion) delegated(root, leaf *httpRule) *httpRule {
 	}
 	if leaf.node.get("rewrite") == nil && leaf.redirect == nil {
 		merged.newPath = root.newPath
+		merged.pattern = root.pattern
 		merged.newHost = root.newHost
 		merged.fails = merged.fails || root.fails
 	}
