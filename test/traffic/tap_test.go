@@ -4,9 +4,11 @@ package traffic
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -94,4 +96,32 @@ spec: {targetRefs: [{kind: HTTPRoute, name: public}], clientAddresses: {allow: [
 	s.awaitTap("west", []string{"$NS/shop", "--failed"},
 		`client +$NS/edge-gateway +- +- +403 .*GET /private  \(denied: clientAddresses of edgepolicy/$NS/office\)$`,
 		`client +$NS/web +west +`+endpoint+` +200 .*POST /test.Echo/Call  \(gRPC NotFound\)$`)
+}
+
+func TestTapTellsAnUnfinishedUploadFromAHungServer(t *testing.T) {
+	s := newScenario(t)
+	server := s.server("v1")
+	s.export("west", "shop", server)
+	calling := s.envoy("west", "web")
+	calling.http("shop").reaches(request{}, "v1")
+	server.setBehavior(func(echo) behavior { return behavior{delay: 10 * time.Second} })
+	var callers sync.WaitGroup
+	t.Cleanup(callers.Wait)
+	for path, declaredLength := range map[string]int{"/whole": 1, "/partial": 100} {
+		callers.Go(func() {
+			for t.Context().Err() == nil {
+				conn, err := net.Dial("tcp", calling.address)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\nx", path, s.host("shop"), declaredLength)
+				time.Sleep(1200 * time.Millisecond) // the caller's deadline
+				_ = conn.Close()
+			}
+		})
+	}
+	s.awaitTap("west", []string{"$NS/shop", "--failed"},
+		`POST /whole  \(no-answer; Envoy: downstream_remote_disconnect\)$`,
+		`POST /partial  \(no-answer; Envoy: the caller had not finished sending its request\)$`)
 }

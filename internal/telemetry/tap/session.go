@@ -232,6 +232,10 @@ func (s *session) offer(identity string, e *entry) {
 	if !ending.AtGateway && cause.WrongProtocol(s.view, signals.Cause(r.GetCause()), e[ir.TapCluster], e.details().protocol) != "" {
 		r.Cause = string(signals.WrongProtocol)
 	}
+	// The cause stays with the server, because a server that stops reading also stalls a large upload.
+	if r.GetCause() == string(signals.NoAnswer) && strings.Contains(ending.Flags, ir.UploadItem+"=-") {
+		r.Failure = "the caller had not finished sending its request"
+	}
 	if r.DeniedBy != "" {
 		r.Failure = ""
 	}

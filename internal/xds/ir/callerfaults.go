@@ -26,6 +26,9 @@ const NobodySpokeField = "mute"
 // Items among the flags. ClusterItem is in the series of requests that may have failed, and DeadlineItem in a tap.
 const ClusterItem, DeadlineItem = "cluster", "deadline"
 
+// UploadItem is among the flags in a tap. Its value is "-" if Envoy has not received the end of the request.
+const UploadItem = "upload"
+
 // DeadlineHeader has the time that a gRPC call has left.
 const DeadlineHeader = "grpc-timeout"
 

@@ -30,7 +30,8 @@ func (a Observer) tapCalls(m *hcmv3.HttpConnectionManager, target string) {
 	var details, upstream string
 	if a.CallerFaults {
 		const flags = "%RESPONSE_FLAGS%"
-		details = strings.Replace(requestDetails(), flags, flags+","+ir.DeadlineItem+"=%REQ("+ir.DeadlineHeader+"):10%", 1)
+		const items = "," + ir.UploadItem + "=%REQUEST_DURATION%," + ir.DeadlineItem + "=%REQ(" + ir.DeadlineHeader + "):10%"
+		details = strings.Replace(requestDetails(), flags, flags+items, 1)
 		upstream = "%UPSTREAM_HOST%"
 	}
 	m.AccessLog = append(m.AccessLog, tapLog(key, [ir.TapLines]string{
