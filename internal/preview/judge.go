@@ -249,8 +249,8 @@ func (j *judge) addUnknowns(s subject, covered time.Duration, dropped bool) {
 	}
 	add("calls that are rarer than once in %s, or that reach these servers only after a failover", window)
 	if covered < window-time.Minute {
-		add("replica %s in region %s has the calls of only the last %s, because it started then",
-			j.self.Name, j.self.Region, covered.Round(time.Second))
+		// Whole minutes, so that replicas which started together share one line.
+		add("a replica in region %s has the calls of less than %d min, because it has just started", j.self.Region, covered/time.Minute+1)
 	}
 	if dropped {
 		add("region %s has dropped reports of calls at a limit; see federator top", j.self.Region)

@@ -163,7 +163,7 @@ func TestPlaintextCallersAndHealthChecksAreObstacles(t *testing.T) {
 		"the call is in plaintext, and namespacepolicy/shop/a requires mTLS",
 		"the http health check of shop/rpc in cluster west-1 would fail",
 		"the callers without xDS of shop/rpc in region west",
-		"replica west-0 in region west has the calls of only the last",
+		"a replica in region west has the calls of less than",
 	} {
 		if !strings.Contains(found, want) {
 			t.Errorf("expected %q, found:\n%s", want, found)

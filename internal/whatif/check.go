@@ -66,7 +66,7 @@ func weakness(s *catalog.Service, c *catalog.Conditions) string {
 			return "it has no usable endpoint outside " + place.String()
 		}
 		if fills := Overloads(without(s, place), c); len(fills) > 0 {
-			return "without " + place.String() + ", " + DescribeOverload(fills)
+			return "if " + place.String() + " is lost, " + DescribeOverload(fills)
 		}
 	}
 	return ""

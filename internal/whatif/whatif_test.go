@@ -292,7 +292,7 @@ func TestEachVersionHasItsOwnCapacity(t *testing.T) {
 	w := newWorld(s)
 	w.Conditions.Policies["shop/checkout"].Capacity.UnreportedDemand = map[string]uint32{"us": 600}
 
-	if got, want := weakness(s, w.Conditions), "without us, eu would get 300 requests a second, and can serve 100 (300 %)"; got != want {
+	if got, want := weakness(s, w.Conditions), "if us is lost, eu would get 300 requests a second, and can serve 100 (300 %)"; got != want {
 		t.Errorf("expected %q, found %q", want, got)
 	}
 	want := sizes{"checkout us": 3, "checkout eu": 3, "checkout-v2 us": 3, "checkout-v2 eu": 3}

@@ -112,7 +112,7 @@ func (b *tab) checkWhatIf(dir string, run func(...string)) {
 	b.visit("/what-if", "Yes: you can lose any one region or zone")
 	b.lacks(".gauge.bad")
 	run("apply", "-f", filepath.Join(dir, "peak.yaml"))
-	b.sees("No: you cannot lose eu-central", "is overloaded in asia-east and us-west", "Endpoints to add")
+	b.sees("No: you cannot lose eu-central", "is overloaded in asia-east and us-west", "Endpoints needed")
 	b.has(".loss.edge-bad:first-child .gauge.bad")
 	b.inspect(view{"what-if-peak", "/what-if", "#needs"}, 3)
 	b.click(".loss.edge-bad .choices button:last-child")

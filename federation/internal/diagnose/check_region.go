@@ -199,6 +199,9 @@ func (v *View) deadReplica(m *MemberView) feature.Problem {
 	if m.Role == "voter" || m.Role == "leader" {
 		p.Found += ", and it is a voter"
 	}
+	if voters, alive := v.votes(); alive < quorum(voters) {
+		p.Action += "; that requires the quorum, so restore it first"
+	}
 	if v.Pods != (Pods{}) && m.Cluster == v.Self.Cluster {
 		p.Action = "find out why its pod is not running: " + v.Pods.kubectl("describe pod "+m.Replica.Name) + "; a pod that was scaled down or lost its disk is removed from the region automatically"
 	}

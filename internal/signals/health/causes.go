@@ -63,7 +63,7 @@ var (
 
 // FindCauses sets the CausedBy of the problems, and moves each cause before its effects. Call it before the examination is shared.
 //
-// Each problem gets at most one direct cause, from the first rule that has one: a paused replica, a lost region, the service's own
+// Each problem gets at most one direct cause, from the first rule that has one: a paused or dead replica, a lost region, the service's own
 // servers, and then a service that it calls. CausedBy names the end of that chain.
 func (e *Examination) FindCauses(c Circumstances) {
 	f := finder{Examination: e, Circumstances: c, causes: map[problemID]*pb.Problem{}, about: map[Destination][]*pb.Problem{}}
@@ -79,7 +79,7 @@ func (e *Examination) FindCauses(c Circumstances) {
 	for _, p := range all {
 		f.index(p)
 	}
-	for _, rule := range []func(*pb.Problem) *pb.Problem{f.pauseBehind, f.regionBehind, f.serverBehind, f.calleeBehind} {
+	for _, rule := range []func(*pb.Problem) *pb.Problem{f.pauseBehind, f.deadReplicaBehind, f.regionBehind, f.serverBehind, f.calleeBehind} {
 		for _, p := range all {
 			if f.causes[idOf(p)] != nil {
 				continue
@@ -97,7 +97,7 @@ func isSummary(p *pb.Problem) bool { return strings.HasSuffix(p.GetSubject(), Mo
 type finder struct {
 	*Examination
 	Circumstances
-	paused, lostRegions []*pb.Problem
+	paused, deadReplicas, lostRegions []*pb.Problem
 	// about has the warnings and errors of each destination, the most urgent first.
 	about  map[Destination][]*pb.Problem
 	causes map[problemID]*pb.Problem
@@ -107,6 +107,8 @@ func (f *finder) index(p *pb.Problem) {
 	switch {
 	case p.GetCode() == pausedCode:
 		f.paused = append(f.paused, p)
+	case p.GetCode() == "replica-dead":
+		f.deadReplicas = append(f.deadReplicas, p)
 	case slices.Contains(lostRegionCodes, p.GetCode()):
 		f.lostRegions = append(f.lostRegions, p)
 	case p.GetSeverity() != feature.Info:
@@ -114,6 +116,16 @@ func (f *finder) index(p *pb.Problem) {
 			f.about[to] = append(f.about[to], p)
 		}
 	}
+}
+
+// deadReplicaBehind explains why a replica could not be checked.
+func (f *finder) deadReplicaBehind(p *pb.Problem) *pb.Problem {
+	for _, dead := range f.deadReplicas {
+		if p.GetCode() == "replica-unchecked" && p.GetSubject() == dead.GetSubject() {
+			return dead
+		}
+	}
+	return nil
 }
 
 func destinationsOf(p *pb.Problem) (all []Destination) {

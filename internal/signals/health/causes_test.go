@@ -96,6 +96,11 @@ func TestFindCauses(t *testing.T) {
 			o.fails("a", "b", signals.ServerError, 30)
 			o.ofService("warning", "endpoint-failing", "b")
 		}, [][]string{{"b (endpoint-failing)", "a (requests-failing)", "b (requests-failing)"}}},
+		"a dead replica cannot be checked": {func(o *outage) {
+			o.add("warning", "replica-dead", "replica west-1")
+			o.add("warning", "replica-unchecked", "replica west-1")
+			o.add("warning", "replica-unchecked", "replica west-2")
+		}, [][]string{{"replica west-1 (replica-dead)", "replica west-1 (replica-unchecked)"}, {"replica west-2 (replica-unchecked)"}}},
 		"a callee has vanished": {func(o *outage) {
 			o.fails("user", "a", signals.ServerError, 30)
 			o.callees[inShop("a")] = []Destination{{Name: inShop("b")}}

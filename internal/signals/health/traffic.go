@@ -120,7 +120,7 @@ func CheckTraffic(reported map[Destination]Traffic) (out []feature.Problem) {
 				if m.failsTotally(t.recent()) {
 					votes := t.recent().Votes
 					p.Severity = feature.Error
-					p.Found += fmt.Sprintf("; nearly all calls fail for %d of its %d callers", votes.Failing, votes.Callers)
+					p.Found += fmt.Sprintf("; nearly all of the latest calls fail for %d of its %d current callers", votes.Failing, votes.Callers)
 				}
 				found = append(found, withPossibleDenial(p, t.Expected.Servers, outcomes))
 			}

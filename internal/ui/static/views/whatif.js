@@ -106,12 +106,12 @@ function legend() {
   const sample = (before, after, full) => h('span.gauge.sample.idle', {class: full > 0 && 'mark', '--before': before, '--after': after, '--full': full});
   return h('ul.legend.gauges',
     h('li', sample(1, 1, 0), 'Load now'), h('li', sample(0, 1, 0), 'Added by the loss'), h('li', sample(0, 0, 0.5), 'Capacity'),
-    h('li', 'Each bar is the service that would be fullest there.'));
+    h('li', 'A region takes a share of all moved traffic. Its bar is the service that would be fullest there.'));
 }
 
 function needs(all) {
   const lacking = all.filter(need => need.needed > need.available);
-  return lacking.length > 0 && card({title: 'Endpoints to add', hint: 'With these, each service has the capacity for any one loss', id: 'needs'},
+  return lacking.length > 0 && card({title: 'Endpoints needed', hint: 'With these, each service has the capacity for any one loss', id: 'needs'},
     table(['Service', 'Cluster', 'Region', '#Available', '#Needed'], lacking.slice(0, SHOWN_NEEDS).map(need =>
       [serviceLink(need.service), need.cluster, need.region, count(need.available), h('strong', count(need.needed))])),
     firstOf(SHOWN_NEEDS, lacking.length));
