@@ -16,8 +16,7 @@ type peer struct {
 	tcp   bool
 }
 
-// worker answers queries one at a time. It holds all the memory that an
-// answer needs.
+// worker answers queries one at a time. It holds all the memory that an answer needs.
 type worker struct {
 	s     *Server
 	stats *stats
@@ -37,9 +36,9 @@ type worker struct {
 	tcp        bool
 	flags      uint16
 	rcode      int
-	ede        int
-	scope      int
-	an, ns, ar int
+	ede        int // the extended DNS error (RFC 8914), or edeNone
+	scope      int // the scope length for the client subnet option (RFC 7871)
+	an, ns, ar int // the numbers of records in the answer, authority and additional sections
 }
 
 // answer appends the response to a packet to out, or nothing if the packet is not a query.
@@ -65,10 +64,10 @@ func (w *worker) respond(p peer, out []byte) []byte {
 	return w.out
 }
 
-// begin starts the reply: the header, filled in by finish, and the question as
-// it was asked.
+// begin starts the response with an empty header, which finish fills in, and the question as it was asked.
 func (w *worker) begin(p peer, out []byte) {
-	w.base, w.tcp = len(out), p.tcp
+	w.base = len(out)
+	w.tcp = p.tcp
 	w.flags, w.rcode, w.ede, w.scope = 0, rcodeOK, edeNone, 0
 	w.an, w.ns, w.ar = 0, 0, 0
 	size := maxMessage
@@ -80,7 +79,6 @@ func (w *worker) begin(p peer, out []byte) {
 	w.out = append(w.out, w.q.question...)
 }
 
-// resolve answers a well-formed query.
 func (w *worker) resolve(p peer) {
 	q, s := &w.q, w.s
 	below := q.labels - s.zoneLabels
@@ -108,10 +106,11 @@ func (w *worker) resolve(p peer) {
 // resolveNode answers a query about a name of the zone.
 func (w *worker) resolveNode(snapshot *snapshot, p peer, d node) {
 	var ecs netip.Prefix
-	shares := w.s.shares.Load()
-	resolver := shares.resolvers.has(p.from)
-	if shares.trusted.has(p.from) {
-		ecs, resolver = w.q.ecs.prefix, true
+	sets := w.s.resolverSets.Load()
+	resolver := sets.resolvers.has(p.from)
+	if sets.trusted.has(p.from) {
+		ecs = w.q.ecs.prefix
+		resolver = true
 	}
 	client := snapshot.clients.locate(ecs, p.from, resolver)
 	if !p.tcp && !resolver && client.shared && !w.admit(p) {
@@ -170,6 +169,7 @@ func (w *worker) service(snapshot *snapshot, d node, client clientInfo) {
 	if client.inside && w.answerWithVIP(d) {
 		return
 	}
+	// Use the table of the client's locality. A name that is pinned to another region uses that region's table instead.
 	key := d.pin
 	if key == 0 || snapshot.localities[client.at].Region == snapshot.localities[d.pin&^pinned].Region {
 		key = d.pin&pinned | tableKey(client.at)
@@ -226,10 +226,8 @@ func (w *worker) staleness(snapshot *snapshot, t *table) int {
 // random one. A truncated answer keeps the records that fit, because some clients do not retry over
 // TCP (musl before 1.2.4).
 func (w *worker) headless(t *table) {
-	f, first := t.all.family(w.q.qtype), t.first[0]
-	if w.q.qtype == typeAAAA {
-		first = t.first[1]
-	}
+	f := t.all.family(w.q.qtype)
+	first := t.first[familyIndex(w.q.qtype)] // the number of records that get traffic
 	n := w.recordLimit(f.len())
 	if !w.fits(n * f.stride) {
 		n = max(0, w.limit-len(w.out)) / f.stride
@@ -267,12 +265,11 @@ func (w *worker) endpoint(d node, t *table) {
 			return false
 		}
 		ready = true
-		if a.IsValid() && familyOf(a) == w.q.qtype && w.an < maxAddresses && (w.an == 0 || d.service.service.Headless && !slices.Contains(answered, a)) {
-			if w.fits(strideA - 4 + a.BitLen()/8) {
-				answered = append(answered, a)
-				w.out = appendAddress(put16(w.out, ownerAtQ), a, w.s.ttl)
-				w.an++
-			}
+		isNew := w.an == 0 || d.service.service.Headless && !slices.Contains(answered, a)
+		if a.IsValid() && familyOf(a) == w.q.qtype && w.an < maxAddresses && isNew && w.fits(recordOverhead+a.BitLen()/8) {
+			answered = append(answered, a)
+			w.out = appendAddress(put16(w.out, pointerToQuestion), a, w.s.ttl)
+			w.an++
 		}
 		return false
 	})

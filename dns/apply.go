@@ -15,8 +15,8 @@ import (
 const (
 	// rampTick is how often ramps that are due are stepped, while there are any.
 	rampTick = 100 * time.Millisecond
-	// sweepTurns is the number of draw periods after which unused tables are dropped.
-	sweepTurns = 600
+	// sweepPeriods is the number of draw periods after which unused tables are dropped.
+	sweepPeriods = 600
 )
 
 // follow keeps the answers current until the context ends.
@@ -39,8 +39,8 @@ func (s *Server) follow(ctx context.Context, w *catalog.Watch) error {
 			s.stepRamps(s.clock())
 		case <-turn:
 			turn = wait.NextPoll(ctx, drawPeriod)
-			s.turn()
-			if s.second.Load()%sweepTurns == 0 {
+			s.nextDrawPeriod()
+			if s.second.Load()%sweepPeriods == 0 {
 				s.sweep()
 			}
 		}
@@ -69,7 +69,8 @@ func (s *Server) apply(ch catalog.Changes, now time.Time) {
 		s.load(now)
 		return
 	}
-	t, next := s.unchangedConditions(now), s.snapshot.Load()
+	t := s.unchangedConditions(now)
+	next := s.snapshot.Load()
 	var diff conditionsDiff
 	if ch.All || ch.Conditions {
 		t.after = s.catalog.Conditions()
@@ -79,7 +80,7 @@ func (s *Server) apply(ch catalog.Changes, now time.Time) {
 		next = s.newSnapshot(t.after)
 	}
 	if ch.All || diff.everyTable {
-		t.rebuildWith = nil
+		t.rebuildWith = nil // there may be too many to build at once
 	}
 	next.latest.Store(t.after)
 	changed := false
@@ -109,12 +110,14 @@ func (s *Server) load(now time.Time) {
 func (s *Server) updateAll(t *transition, diff *conditionsDiff) (changed bool) {
 	services := s.catalog.Services()
 	for _, svc := range services {
-		old, outdated := s.index.named(svc.Name), diff.policies[svc.Name] || diff.networks
-		if old == nil || old.service != svc || outdated || diff.defaultPolicy || diff.exclusions && follow.CanLoseRegion(svc) {
+		old := s.index.named(svc.Name)
+		outdated := diff.policies[svc.Name] || diff.networks
+		replaced := old == nil || old.service != svc
+		if replaced || outdated || diff.defaultPolicy || diff.exclusions && follow.CanLoseRegion(svc) {
 			changed = s.update(svc.Name, svc, t, outdated) || changed
 		}
 	}
-	if s.index.count.Load() == int64(len(services)) {
+	if s.index.count.Load() == int64(len(services)) { // no service was deleted
 		return changed
 	}
 	for p := range s.index.all {
@@ -174,7 +177,6 @@ func (s *Server) topologyFor(svc *catalog.Service, c *catalog.Conditions) *catal
 	return c.Topology
 }
 
-// stepRamps steps the ramps that are due.
 func (s *Server) stepRamps(now time.Time) {
 	t := s.unchangedConditions(now)
 	for name, due := range s.rampDue {

@@ -115,7 +115,7 @@ func TestHotPathDoesNotAllocate(t *testing.T) {
 		"checkout.shop.svc.us-west.region.clusterset.local.",
 	} {
 		m := new(mdns.Msg).SetQuestion(name, mdns.TypeA)
-		edns(1232, subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: 10, Cookie: "0011223344556677"})(m)
+		edns(1232, subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
 		p, _ := m.Pack()
 		from := peer{from: netip.MustParseAddr("192.0.2.1")}
 		if n := testing.AllocsPerRun(100, func() { out = w.answer(p, from, out[:0]) }); n > 0 {

@@ -12,7 +12,7 @@ import (
 func shareOfAnswers(t *testing.T, s *Server, name, client, prefix string) (share float64) {
 	const queries = 2000
 	for range queries {
-		s.turn()
+		s.nextDrawPeriod()
 		if got := addresses(t, s, name, client); len(got) > 0 && strings.HasPrefix(got[0], prefix) {
 			share += 1.0 / queries
 		}

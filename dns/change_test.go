@@ -40,7 +40,7 @@ func TestUnhealthyEndpointLeavesTheAnswersAtOnce(t *testing.T) {
 		{Service: shop, Endpoint: "10.1.0.1", Health: catalog.Unhealthy, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 1}}}}, epoch)
 	apply(0)
 	if got := fmt.Sprint(addresses(t, s, svc, "10.1.0.9")); strings.Contains(got, "10.1.0.1 ") || got == "[]" {
-		t.Errorf("answer %s", got)
+		t.Errorf("got %s, want an answer without the unhealthy 10.1.0.1", got)
 	}
 }
 
@@ -51,13 +51,14 @@ func TestEvacuatedRegionLeavesTheAnswersOfEveryService(t *testing.T) {
 	f.upsert("us-west", object(catalog.KindEvacuation, "us-west", fmt.Sprintf(`{"region":"us-west","started":%q,"duration":"10m"}`, epoch.Format(time.RFC3339))))
 	apply(0)
 	if got := addresses(t, s, svc, "10.1.0.9"); len(got) == 0 || strings.HasPrefix(got[0], "10.1.") {
-		t.Errorf("answer %v", got)
+		t.Errorf("got %v, want addresses outside us-west (10.1.0.0/16)", got)
 	}
 	if got := addresses(t, s, "db-0.us-west-1.db.shop.svc.clusterset.local.", "10.1.0.9"); len(got) != 1 {
-		t.Errorf("an endpoint's own name still leads to it: %v", got)
+		t.Errorf("an endpoint's own name must still resolve during an evacuation, got %v", got)
 	}
 }
 
+// The client 10.3.0.9 and the endpoint 10.3.0.1 are in asia-east, which goes out and recovers.
 func TestReturningCapacityRamps(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
@@ -65,29 +66,29 @@ func TestReturningCapacityRamps(t *testing.T) {
 	out := catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.Out}}
 	f.cat.SetReachability(out, epoch)
 	apply(0)
-	home := func() (n int) {
+	localAnswers := func() (n int) {
 		for range 400 {
-			s.turn()
+			s.nextDrawPeriod()
 			if got := addresses(t, s, svc, "10.3.0.9"); len(got) > 0 && got[0] == "10.3.0.1" {
 				n++
 			}
 		}
 		return n
 	}
-	if n := home(); n != 0 {
+	if n := localAnswers(); n != 0 {
 		t.Fatalf("%d of 400 answers lead to a region that is out", n)
 	}
 	f.cat.SetReachability(catalog.Reachability{}, epoch)
 	apply(time.Second)
-	if n := home(); n == 0 || n > 200 {
-		t.Errorf("at once %d of 400 answers lead home", n)
+	if n := localAnswers(); n == 0 || n > 200 {
+		t.Errorf("at the start of the ramp %d of 400 answers are local, want some but at most half", n)
 	}
 	if r := s.Ramp(shop); len(r) != 1 {
-		t.Errorf("expected one place to be let in slowly, found %v", r)
+		t.Errorf("expected one locality to ramp up, found %v", r)
 	}
 	s.stepRamps(epoch.Add(time.Minute))
-	if n := home(); n != 400 || len(s.rampDue) != 0 || len(s.Ramp(shop)) != 0 {
-		t.Errorf("after the ramp %d of 400 answers lead home, %d ramps left, %v", n, len(s.rampDue), s.Ramp(shop))
+	if n := localAnswers(); n != 400 || len(s.rampDue) != 0 || len(s.Ramp(shop)) != 0 {
+		t.Errorf("after the ramp %d of 400 answers are local, want all; %d ramps are left, want none: %v", n, len(s.rampDue), s.Ramp(shop))
 	}
 }
 
@@ -105,6 +106,7 @@ func TestAnswersFollowAddedAndRemovedServices(t *testing.T) {
 	apply(0)
 	Case{Qname: "one.new.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}}.run(t, s)
 	Case{Qname: "new.svc.clusterset.local.", Qtype: mdns.TypeA, Rcode: mdns.RcodeNameError, Ns: []string{soa}}.run(t, s)
+	// Once the other services have returned their tables, the budget must be full, or the deleted service has leaked one.
 	for p := range s.index.all {
 		p.retire(s.tables)
 	}
@@ -134,20 +136,20 @@ func TestRoundTripTimesMatterByTheirOrderOnly(t *testing.T) {
 	}
 }
 
-func weights(f *fixture, spec string) {
+func setCheckoutPolicy(f *fixture, spec string) {
 	f.upsert("us-west", object(catalog.KindPolicy, "shop/checkout", spec))
 }
 
 func TestKnownClientGetsOneLocalityByWeight(t *testing.T) {
 	f := newFixture(t)
-	weights(f, `{"weights":{"us-west":1,"eu-central":3}}`)
+	setCheckoutPolicy(f, `{"weights":{"us-west":1,"eu-central":3}}`)
 	s := f.server()
 	west := 0
 	const n = 4000
 	for i := range n {
 		got := addresses(t, s, svc, netip.AddrFrom4([4]byte{10, 2, 100 + byte(i>>8), byte(i)}).String())
 		for _, a := range got {
-			if a[:5] != got[0][:5] {
+			if a[:5] != got[0][:5] { // "10.N." identifies the region
 				t.Fatalf("one answer from two regions: %v", got)
 			}
 		}
@@ -162,11 +164,11 @@ func TestKnownClientGetsOneLocalityByWeight(t *testing.T) {
 
 func TestSharedResolverGetsAddressesApportionedByWeight(t *testing.T) {
 	f := newFixture(t)
-	weights(f, `{"weights":{"us-west":1,"eu-central":2}}`)
+	setCheckoutPolicy(f, `{"weights":{"us-west":1,"eu-central":2}}`)
 	s := f.server()
 	share, total := 0.0, 0
 	for range 3000 {
-		s.turn()
+		s.nextDrawPeriod()
 		got := addresses(t, s, svc, "10.2.9.1")
 		west := 0
 		for _, a := range got {
@@ -182,12 +184,13 @@ func TestSharedResolverGetsAddressesApportionedByWeight(t *testing.T) {
 	}
 }
 
+// A known client gets its A and AAAA records from the same region. 10.2.9.1 is a shared resolver, whose answers mix regions.
 func TestAddressFamiliesShareOneSubset(t *testing.T) {
 	f := newFixture(t)
-	weights(f, `{"weights":{"us-west/a":1,"eu-central/a":1}}`)
+	setCheckoutPolicy(f, `{"weights":{"us-west/a":1,"eu-central/a":1}}`)
 	s := f.server()
 	for range 200 {
-		s.turn()
+		s.nextDrawPeriod()
 		for _, client := range []string{"10.2.0.9", "10.2.9.1"} {
 			a := addresses(t, s, svc, client)
 			six := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeAAAA), client)
@@ -195,7 +198,7 @@ func TestAddressFamiliesShareOneSubset(t *testing.T) {
 				continue
 			}
 			v6 := six.Answer[0].(*mdns.AAAA).AAAA.String()
-			if client == "10.2.0.9" && a[0][3:4] != v6[3:4] {
+			if client == "10.2.0.9" && a[0][3:4] != v6[3:4] { // the region's digit N in 10.N.x.x and fd0N::x
 				t.Fatalf("%s got %v and %v", client, a, v6)
 			}
 		}
@@ -219,7 +222,7 @@ func TestFirstAddressIsChosenByWeight(t *testing.T) {
 	m := new(mdns.Msg).SetQuestion("one.new.svc.clusterset.local.", mdns.TypeA)
 	packet, _ := m.Pack()
 	for range n {
-		s.turn()
+		s.nextDrawPeriod()
 		r := unpack(t, w.answer(packet, peer{from: netip.MustParseAddr("10.1.0.9")}, nil))
 		if len(r.Answer) > maxAddresses || len(r.Answer) < 6 {
 			t.Fatalf("%d addresses", len(r.Answer))
@@ -227,7 +230,7 @@ func TestFirstAddressIsChosenByWeight(t *testing.T) {
 		first[r.Answer[0].(*mdns.A).A.String()]++
 	}
 	for _, e := range eps {
-		want := float64(e.Weight) / 50
+		want := float64(e.Weight) / 50 // ten endpoints have weight 1, and ten have weight 4
 		if got := float64(first[e.Address.String()]) / n; math.Abs(got-want) > 0.25*want+0.003 {
 			t.Errorf("%s came first in %.4f of the answers, want %.4f", e.Address, got, want)
 		}
@@ -239,16 +242,18 @@ func TestSweepDropsUnusedTables(t *testing.T) {
 	s := f.server()
 	ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "10.3.0.9")
 	before := s.tables.left.Load()
-	s.sweep()
-	s.sweep()
+	s.sweep() // clears the mark that the table was used
+	s.sweep() // drops it
 	if got := s.tables.left.Load(); got <= before {
-		t.Errorf("budget %d after the sweep, %d before", got, before)
+		t.Errorf("the budget is %d after the sweep, want more than %d", got, before)
 	}
 	if got := addresses(t, s, svc, "10.3.0.9"); len(got) != 1 {
 		t.Errorf("after the sweep: %v", got)
 	}
 }
 
+// A resolver reuses an answer for all clients within its scope. The locality can change only at the edges of the announced prefixes,
+// so the test probes the addresses on both sides of each edge.
 func TestECSScopeCoversOnlyOneLocality(t *testing.T) {
 	ids := &localities{}
 	prefixes := map[netip.Prefix]catalog.Locality{}
@@ -266,7 +271,7 @@ func TestECSScopeCoversOnlyOneLocality(t *testing.T) {
 	}
 	inside := catalog.ClientPrefix{Prefix: netip.MustParsePrefix("10.1.128.0/20")}
 	cond := &catalog.Conditions{Prefixes: prefixes, Networks: map[string][]catalog.ClientPrefix{"here": {inside}}}
-	c := newClients(ids.id(ownPlace), cond, &Config{Own: ownPlace, Cluster: "here"}, ids)
+	c := newClients(ids.id(ownLocality), cond, &Config{Own: ownLocality, Cluster: "here"}, ids)
 	if at, _ := c.table.Lookup(netip.MustParseAddr("10.1.128.1")); !at.inside {
 		t.Error("a client in the own cluster's network is not inside")
 	}
@@ -285,6 +290,7 @@ func TestECSScopeCoversOnlyOneLocality(t *testing.T) {
 	}
 }
 
+// After each health change and its ramp, a server that has followed all changes must answer like one that has just started.
 func TestServersWithEqualCatalogsGiveEqualAnswers(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
@@ -301,6 +307,6 @@ func TestServersWithEqualCatalogsGiveEqualAnswers(t *testing.T) {
 		s.stepRamps(epoch.Add(time.Duration(i)*time.Hour + 30*time.Minute))
 		m := new(mdns.Msg).SetQuestion("_http._tcp."+svc, mdns.TypeSRV)
 		m.SetEdns0(1232, false)
-		same(t, fmt.Sprint("after change ", i, ", answer"), ask(t, s, m, "10.1.0.9").Answer, formatRecords(ask(t, f.server(), m, "10.1.0.9").Answer))
+		checkRecords(t, fmt.Sprint("after change ", i, ", answer"), ask(t, s, m, "10.1.0.9").Answer, formatRecords(ask(t, f.server(), m, "10.1.0.9").Answer))
 	}
 }

@@ -4,33 +4,30 @@ import "bytes"
 
 // picks are the records chosen for one answer. They point into prepared record sets.
 type picks struct {
-	records [maxAddresses][]byte
-	n       int
-	names   [maxAddresses]counterIDs // the counters of the localities that the records belong to
-	places  int
+	records      [maxAddresses][]byte
+	n            int
+	counters     [maxAddresses]counterIDs // the counters of the localities that the records belong to
+	counterCount int
 }
 
 // randomness holds the random numbers of one answer. stable is the same for one client and service during
 // a [drawPeriod], so that the A and AAAA answers agree. fresh differs for every answer.
 type randomness struct{ stable, fresh uint64 }
 
-// choose picks the addresses of one family for a client. Both families choose
-// the same localities, unless one of those lacks a family.
-//
-// DNS cannot express weights, so the answers together must add up to the shares of the localities. A single client gets one
-// locality, chosen at random by share. A shared resolver gives its cached answer to all of its clients, so one locality
-// would attract their whole traffic for a TTL. Its answer therefore mixes the localities in proportion. The choice of
-// localities uses only d.stable, because a dual-stack client would otherwise get A and AAAA records of different localities.
-// d.fresh varies the order, because many clients use only the first address.
+// choose picks the addresses of one family for a client. DNS cannot express weights, so the answers together must add up to the
+// shares of the localities. A single client gets one locality, chosen at random by share. A shared resolver gives its cached answer
+// to all of its clients, so one locality would attract their whole traffic for a TTL. Its answer therefore mixes the localities in
+// proportion. The choice of localities uses only d.stable, so that a dual-stack client gets A and AAAA records of the same ones,
+// unless one lacks a family. d.fresh varies the order, because many clients use only the first address.
 func (p *picks) choose(o *outcome, qtype uint16, shared bool, d randomness) {
-	p.n, p.places = 0, 0
+	p.n, p.counterCount = 0, 0
 	if own := o.byFamily[familyIndex(qtype)]; own != nil {
 		o = own
 	}
 	switch {
 	case len(o.shares) == 0:
 	case len(o.shares) == 1:
-		p.takeFrom(o.shares[0].place, qtype, maxAddresses, d)
+		p.takeFrom(o.shares[0].records, qtype, maxAddresses, d)
 	case shared:
 		p.apportion(o, qtype, d)
 	default:
@@ -39,31 +36,31 @@ func (p *picks) choose(o *outcome, qtype uint16, shared bool, d randomness) {
 }
 
 // takeFrom adds up to n records of one locality, and records that locality for the tally.
-func (p *picks) takeFrom(at *place, qtype uint16, n int, d randomness) {
+func (p *picks) takeFrom(at *localityRecords, qtype uint16, n int, d randomness) {
 	before := p.n
 	p.take(at.family(qtype), n, d)
 	if p.n > before {
-		p.names[p.places] = at.counterIDs
-		p.places++
+		p.counters[p.counterCount] = at.counterIDs
+		p.counterCount++
 	}
 }
 
 // pick returns the locality whose cumulative share contains point, a 32-bit fraction.
-func (o *outcome) pick(point uint64) *place {
+func (o *outcome) pick(point uint64) *localityRecords {
 	i := 0
 	for o.shares[i].end <= point {
 		i++
 	}
-	return o.shares[i].place
+	return o.shares[i].records
 }
 
-// apportion spreads the answer over the localities by systematic sampling: it takes upTo evenly
+// apportion spreads the answer over the localities by systematic sampling: it takes sharedAnswerSize evenly
 // spaced points of the cumulative shares, from a random offset. Each locality gets its exact share
 // on average, and never less than that share rounded down.
 func (p *picks) apportion(o *outcome, qtype uint16, d randomness) {
-	step := uint64(1<<32) / uint64(o.upTo)
+	step := uint64(1<<32) / uint64(o.sharedAnswerSize)
 	point := (d.stable & (1<<32 - 1)) % step
-	left := o.upTo
+	left := o.sharedAnswerSize
 	for i := range o.shares {
 		n := 0
 		for left > 0 && point < o.shares[i].end {
@@ -72,7 +69,7 @@ func (p *picks) apportion(o *outcome, qtype uint16, d randomness) {
 			n++
 		}
 		if n > 0 {
-			p.takeFrom(o.shares[i].place, qtype, n, randomness{mix64(d.stable, uint64(i)), mix64(d.fresh, uint64(i))})
+			p.takeFrom(o.shares[i].records, qtype, n, randomness{mix64(d.stable, uint64(i)), mix64(d.fresh, uint64(i))})
 		}
 	}
 	p.rotate(int(d.fresh>>32) % max(1, p.n))
@@ -94,7 +91,7 @@ func (p *picks) take(f *family, n int, d randomness) {
 		return
 	}
 	step := uint64(1<<32) / uint64(max(1, n))
-	first := d.stable >> 32 % step
+	first := d.stable >> 32 % step // the lower 32 bits have chosen the locality
 	for i := range n {
 		p.add(f.record(f.at(first + (uint64(i)+d.fresh)%uint64(n)*step)))
 	}

@@ -65,8 +65,7 @@ type clientLocation struct {
 // prefix, and the first one after it.
 type edges []netip.Addr
 
-// newClients indexes the client networks of all clusters. If this cluster and another announce the
-// same network, this cluster wins.
+// newClients indexes the client networks of all clusters. If this cluster and another announce the same network, this one wins.
 func newClients(own localityID, cond *catalog.Conditions, cfg *Config, ids *localities) *clients {
 	local := cmp.Or(cfg.LocalCluster, cfg.Cluster)
 	c := &clients{own: clientLocation{at: own, cluster: ids.clusterID(local)}}
@@ -119,10 +118,10 @@ func lastOf(p netip.Prefix) netip.Addr {
 type clientInfo struct {
 	at      localityID
 	cluster clusterID
-	shared  bool // the sender may be a resolver that many clients share
-	inside  bool // the sender is in the replica's own cluster
-	scope   int  // the number of bits of the client subnet that the answer depends on (RFC 7871)
-	key     uint64
+	shared  bool   // the sender may be a resolver that many clients share
+	inside  bool   // the sender is in the replica's own cluster
+	scope   int    // the number of bits of the client subnet that the answer depends on (RFC 7871)
+	key     uint64 // a hash of the client's address, which seeds the choice of its answer
 }
 
 // locate looks up a sender by its client subnet if ecs is set, and otherwise by its address.
@@ -164,8 +163,7 @@ func (c *clients) locatePod(a netip.Addr) (clientLocation, bool) {
 	return c.zones[""], true
 }
 
-// scope returns the ECS scope of an address: the length of a prefix in which all addresses have the
-// same locality.
+// scope returns the ECS scope of an address: the length of a prefix in which all addresses have the same locality.
 func (c *clients) scope(a netip.Addr) int {
 	if _, announced := c.table.Lookup(a); !announced && c.podZone != nil {
 		return a.BitLen() // the next address may be a pod
@@ -178,6 +176,8 @@ func (c *clients) scope(a netip.Addr) int {
 	if found {
 		i++
 	}
+	// The prefix must exclude the nearest address on each side that may have another locality, so it needs one bit more than it has in
+	// common with either.
 	scope := 0
 	if i > 0 && e[i-1].Prev().IsValid() {
 		scope = commonBits(a, e[i-1].Prev()) + 1

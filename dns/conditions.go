@@ -11,7 +11,7 @@ import (
 )
 
 // snapshot holds everything besides the services that answers depend on. A change of the conditions
-// that can affect any service replaces it, which outdates all tables.
+// that can affect any service replaces it, which outdates all prepared answers ([table]).
 type snapshot struct {
 	generation uint64
 	conditions *catalog.Conditions // the conditions at the time when the snapshot was made
@@ -86,8 +86,7 @@ func remoteRegions(t *catalog.Topology) []string {
 	return slices.Sorted(maps.Keys(t.Paths))
 }
 
-// commonToAllAnswers returns the conditions without the policies, and without the fields that DNS
-// does not use.
+// commonToAllAnswers returns the conditions without the policies, and without the fields that DNS does not use.
 func commonToAllAnswers(c *catalog.Conditions) *catalog.Conditions {
 	common := *c
 	common.Policies, common.PolicyOrigins, common.MTLS, common.Access, common.Faults, common.Localities = nil, nil, nil, nil, nil, nil

@@ -13,11 +13,11 @@ const (
 	cookiePast   = time.Hour
 )
 
-// cookies makes and checks server cookies (RFC 9018).
+// cookies makes and checks server cookies (RFC 9018). The option has the client cookie in bytes 0 to 7, the version in byte 8, three
+// reserved bytes, the time in bytes 12 to 15, and the hash in bytes 16 to 23.
 type cookies struct{ secret []byte }
 
-// append appends the complete COOKIE option data for a client: its own cookie
-// and a fresh server cookie of version 1.
+// append appends the complete COOKIE option data for a client: its own cookie and a fresh server cookie of version 1.
 func (c cookies) append(b, received []byte, from netip.Addr, now time.Time) []byte {
 	start := len(b)
 	b = append(b, received[:8]...)

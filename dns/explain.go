@@ -17,14 +17,14 @@ const maxHosts = 32
 // Answers lists the addresses that DNS answers with, the most likely first. A known client gets up to 8 addresses of one
 // locality, which is chosen by share. A shared resolver gets up to 8 from all localities. A headless service is answered
 // with all usable endpoints, the nearest first. res must have been resolved with [locality.Input.DirectOnly].
-func Answers(res locality.Resolution, headless, known bool) []string {
-	out := servedAddresses(res, headless, known)
+func Answers(res locality.Resolution, headless, knownClient bool) []string {
+	out := servedAddresses(res, headless, knownClient)
 	for _, qtype := range []uint16{typeA, typeAAAA} {
 		moved, changed := forFamily(res, qtype)
 		if !changed {
 			continue
 		}
-		for _, text := range servedAddresses(moved, headless, known) {
+		for _, text := range servedAddresses(moved, headless, knownClient) {
 			if a, err := netip.ParseAddr(text); err == nil && familyOf(a.Unmap()) == qtype {
 				out = appendNew(out, text)
 			}
@@ -33,8 +33,8 @@ func Answers(res locality.Resolution, headless, known bool) []string {
 	return out
 }
 
-// servedAddresses is [Answers] without the localities that stand in for a missing address family.
-func servedAddresses(res locality.Resolution, headless, known bool) []string {
+// servedAddresses is [Answers] without the localities that are used only because another lacks an address family.
+func servedAddresses(res locality.Resolution, headless, knownClient bool) []string {
 	type answer struct {
 		address  string
 		priority int
@@ -51,7 +51,7 @@ func servedAddresses(res locality.Resolution, headless, known bool) []string {
 					all = append(all, answer{e.Address.String(), i, l.Weight, e.Weight})
 				}
 			}
-			if known && !headless { // one answer has at most maxAddresses of a locality
+			if knownClient && !headless { // one answer has at most maxAddresses of a locality
 				slices.SortStableFunc(all[from:], func(a, b answer) int { return cmp.Compare(b.weight, a.weight) })
 				all = all[:min(len(all), from+maxAddresses)]
 			}
@@ -69,14 +69,14 @@ func servedAddresses(res locality.Resolution, headless, known bool) []string {
 			out = append(out, a.address)
 		}
 	}
-	if !known && !headless {
-		return shared(res, out)
+	if !knownClient && !headless {
+		return sharedResolverAnswer(res, out)
 	}
 	return out
 }
 
-// shared filters order down to the addresses of one answer to a shared resolver.
-func shared(res locality.Resolution, order []string) []string {
+// sharedResolverAnswer filters order down to the addresses of one answer to a shared resolver.
+func sharedResolverAnswer(res locality.Resolution, order []string) []string {
 	picked := map[string]bool{}
 	for _, e := range locality.Apportion(res, maxAddresses, 0) {
 		picked[e.Address.String()] = true

@@ -44,9 +44,13 @@ func TestAnswersListsServedAddresses(t *testing.T) {
 	for _, c := range []struct {
 		headless, known bool
 		want            int
-	}{{false, true, maxAddresses}, {false, false, maxAddresses}, {true, true, 24}} {
+	}{
+		{known: true, want: maxAddresses},
+		{known: false, want: maxAddresses},
+		{headless: true, known: true, want: 2 * 12}, // all endpoints of both regions
+	} {
 		got := Answers(res, c.headless, c.known)
-		if len(got) != c.want || !strings.HasPrefix(got[0], "10.7.") {
+		if len(got) != c.want || !strings.HasPrefix(got[0], "10.7.") { // 7 is len("us-west")
 			t.Errorf("%+v: expected %d answers, us-west first, found %v", c, c.want, got)
 		}
 	}

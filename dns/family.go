@@ -14,18 +14,18 @@ import (
 // clients prefer IPv6, so an AAAA record of a distant region or of a canary would attract all of them.
 func forFamily(res locality.Resolution, qtype uint16) (moved locality.Resolution, changed bool) {
 	var lacking []position
-	var able []position
+	var withFamily []position
 	for i := range res.Priorities {
 		for j := range res.Priorities[i].Localities {
 			at := position{&res.Priorities[i].Localities[j], i, j}
 			if hasFamily(at.Locality, qtype) {
-				able = append(able, at)
+				withFamily = append(withFamily, at)
 			} else if at.Weight > 0 {
 				lacking = append(lacking, at)
 			}
 		}
 	}
-	if len(lacking) == 0 || len(able) == 0 {
+	if len(lacking) == 0 || len(withFamily) == 0 {
 		return res, false
 	}
 	moved = res
@@ -34,9 +34,9 @@ func forFamily(res locality.Resolution, qtype uint16) (moved locality.Resolution
 		moved.Priorities[i].Localities = slices.Clone(moved.Priorities[i].Localities)
 	}
 	for _, from := range lacking {
-		substitutes := nearest(slices.DeleteFunc(slices.Clone(able), func(to position) bool { return !to.sameRegionAndVersion(from) }))
+		substitutes := nearest(slices.DeleteFunc(slices.Clone(withFamily), func(to position) bool { return !to.sameRegionAndVersion(from) }))
 		if len(substitutes) == 0 && qtype == typeA {
-			substitutes = nearest(slices.Clone(able))
+			substitutes = nearest(slices.Clone(withFamily))
 		}
 		if len(substitutes) > 0 {
 			passOn(&moved, from, substitutes)
@@ -57,13 +57,12 @@ func (p position) in(res *locality.Resolution) *locality.Locality {
 	return &res.Priorities[p.priority].Localities[p.index]
 }
 
-// sameRegionAndVersion reports whether two localities have the same region and version.
 func (p position) sameRegionAndVersion(other position) bool {
 	sameVersion := p.Version == other.Version || p.Version != nil && other.Version != nil && *p.Version == *other.Version
 	return sameVersion && p.Region == other.Region
 }
 
-// size is the weight of a locality among the serving ones, or else within its standby tier.
+// size is the weight of a locality among the serving ones, or else within its priority.
 func (p position) size() uint64 {
 	if p.Weight > 0 {
 		return uint64(p.Weight)
@@ -77,8 +76,7 @@ func hasFamily(l *locality.Locality, qtype uint16) bool {
 	})
 }
 
-// nearest reduces a list that is ordered by priority to its serving localities, or else to its
-// first standby tier.
+// nearest reduces a list in order of priority to the localities that get traffic, or if none does, to its first priority.
 func nearest(list []position) []position {
 	if len(list) == 0 {
 		return nil

@@ -99,6 +99,8 @@ func everyAnswer(t *testing.T, s *Server, ref *reference, qname string, qtype ui
 	return strings.Join(slices.Sorted(maps.Keys(seen)), " ")
 }
 
+// A locality without an address of the queried family passes its share to those of the same version. Only for A queries may the
+// share go to another version, because dual-stack clients prefer IPv6 and would all move to an IPv6 canary.
 func TestAddressFamilyKeepsTheSharesOfVersions(t *testing.T) {
 	stable, canary := &traffic.Target{Cluster: "stable"}, &traffic.Target{Cluster: "canary"}
 	at := func(version *traffic.Target, address string, percent uint32) locality.Locality {
@@ -147,11 +149,12 @@ func TestAddressFamilyKeepsTheSharesOfVersions(t *testing.T) {
 	}
 }
 
+// us-west has only an IPv6 endpoint, so A queries get the IPv4 endpoint of eu-central.
 func TestAnswersListsSubstituteLocalities(t *testing.T) {
 	s := &catalog.Service{Name: shop, Backends: []catalog.Backend{
 		exportOf("eu-central", "checkout", "10.2.0.1", "fd02::1"), exportOf("us-west", "checkout", "fd01::1"),
 	}}
-	res := locality.Resolve(locality.Input{Service: s, Conditions: &catalog.Conditions{Region: "us-west"}, Client: ownPlace})
+	res := locality.Resolve(locality.Input{Service: s, Conditions: &catalog.Conditions{Region: "us-west"}, Client: ownLocality})
 	if got := Answers(res, false, true); !slices.Equal(got, []string{"fd01::1", "10.2.0.1"}) {
 		t.Errorf("found %v", got)
 	}

@@ -10,13 +10,13 @@ import (
 // appendSOA appends the SOA record. owner and at are the offsets of the record's owner and of the zone's name in the
 // message.
 func (s *Server) appendSOA(b []byte, owner, at int) []byte {
-	const mailboxAndNumbers = len("\x0ahostmaster") + 2 + 20
+	const mailboxAndNumbers = len("\x0ahostmaster") + 2 + 20 // a pointer to the zone, and five 32-bit numbers
 	b = put16(b, pointerMark|owner)
 	if s.public != nil && len(s.public.nameServers) > 0 {
 		primary := s.public.nameServers[0]
-		b = append(head(b, typeSOA, s.ttl, len(primary)+mailboxAndNumbers), primary...)
+		b = append(appendRecordHeader(b, typeSOA, s.ttl, len(primary)+mailboxAndNumbers), primary...)
 	} else {
-		b = head(b, typeSOA, s.ttl, len("\x02ns\x03dns")+2+mailboxAndNumbers)
+		b = appendRecordHeader(b, typeSOA, s.ttl, len("\x02ns\x03dns")+2+mailboxAndNumbers)
 		b = put16(append(b, "\x02ns\x03dns"...), pointerMark|at)
 	}
 	b = put16(append(b, "\x0ahostmaster"...), pointerMark|at)
@@ -34,7 +34,7 @@ func (w *worker) apex(at int, local netip.Addr) {
 		w.out = w.s.appendSOA(w.out, at, at)
 		w.an++
 	case typeNS:
-		w.out = head(put16(w.out, ownerAtQ), typeNS, w.s.ttl, len("\x02ns\x03dns")+2)
+		w.out = appendRecordHeader(put16(w.out, pointerToQuestion), typeNS, w.s.ttl, len("\x02ns\x03dns")+2)
 		target := len(w.out) - w.base
 		w.out = put16(append(w.out, "\x02ns\x03dns"...), pointerMark|at)
 		w.an++
@@ -68,10 +68,10 @@ const maxXDS = 6
 // first that answers.
 func (w *worker) xds() {
 	all := w.s.cfg.XDS()
-	first := int(w.rand.Uint64() >> 40)
+	first := int(w.rand.Uint64() >> 40) // small enough not to overflow an int
 	for i := range all {
 		if a := all[(first+i)%len(all)]; familyOf(a) == w.q.qtype && w.an < maxXDS {
-			w.out = appendAddress(put16(w.out, ownerAtQ), a, w.s.ttl)
+			w.out = appendAddress(put16(w.out, pointerToQuestion), a, w.s.ttl)
 			w.an++
 		}
 	}
@@ -81,7 +81,7 @@ func (w *worker) xds() {
 func (w *worker) version() {
 	if w.q.qtype == typeTXT {
 		const text = "\x051.0.0"
-		w.out = append(head(put16(w.out, ownerAtQ), typeTXT, w.s.ttl, len(text)), text...)
+		w.out = append(appendRecordHeader(put16(w.out, pointerToQuestion), typeTXT, w.s.ttl, len(text)), text...)
 		w.an++
 	}
 }
@@ -89,7 +89,7 @@ func (w *worker) version() {
 // answerANY answers ANY (RFC 8482 4.2).
 func (w *worker) answerANY() {
 	const data = "\x07RFC8482\x00"
-	w.out = append(head(put16(w.out, ownerAtQ), typeHINFO, w.s.ttl, len(data)), data...)
+	w.out = append(appendRecordHeader(put16(w.out, pointerToQuestion), typeHINFO, w.s.ttl, len(data)), data...)
 	w.an++
 }
 
@@ -98,7 +98,7 @@ func (w *worker) optSize() int {
 	if !w.q.edns {
 		return 0
 	}
-	n := 11 + 6 // with an extended error
+	n := 11 + 6 // the record without options, and an extended error; each option has a header of 4 bytes
 	if w.q.ecs.raw != nil {
 		n += 4 + len(w.q.ecs.raw)
 	}
@@ -124,7 +124,7 @@ func (w *worker) appendOPT(p peer) {
 	if raw := w.q.ecs.raw; raw != nil {
 		b = put16(put16(b, optECS), len(raw))
 		b = append(b, raw...)
-		b[len(b)-len(raw)+3] = byte(w.scope)
+		b[len(b)-len(raw)+3] = byte(w.scope) // SCOPE PREFIX-LENGTH
 	}
 	if w.q.cookie != nil {
 		b = put16(put16(b, optCookie), cookieLen)
@@ -134,7 +134,7 @@ func (w *worker) appendOPT(p peer) {
 		b = put16(put16(put16(b, optEDE), 2), w.ede)
 	}
 	n := len(b) - start
-	b[start-2], b[start-1] = byte(n>>8), byte(n)
+	b[start-2], b[start-1] = byte(n>>8), byte(n) // RDLENGTH
 	w.out = b
 	w.ar++
 }

@@ -19,12 +19,12 @@ import (
 func TestMain(m *testing.M) { leaks.Main(m) }
 
 var (
-	epoch    = time.Unix(1_700_000_000, 0)
-	shop     = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
-	peers    = catalog.ServiceName{Namespace: "shop", Name: "db"}
-	far      = catalog.ServiceName{Namespace: "shop", Name: "catalog"}
-	ownPlace = catalog.Locality{Region: "us-west", Zone: "a"}
-	ports    = []catalog.Port{
+	epoch             = time.Unix(1_700_000_000, 0)
+	shop              = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
+	dbService         = catalog.ServiceName{Namespace: "shop", Name: "db"}
+	europeOnlyService = catalog.ServiceName{Namespace: "shop", Name: "catalog"}
+	ownLocality       = catalog.Locality{Region: "us-west", Zone: "a"}
+	ports             = []catalog.Port{
 		{Name: "http", Protocol: catalog.TCP, Number: 80},
 		{Name: "dns", Protocol: catalog.UDP, Number: 53},
 		{Protocol: catalog.TCP, Number: 9},
@@ -38,16 +38,18 @@ type fixture struct {
 	seq map[string]uint64
 }
 
+// newFixture returns a federation whose clients and endpoints are in 10.1.0.0/16 (us-west), 10.2.0.0/16 (eu-central) and 10.3.0.0/16
+// (asia-east). shop/checkout runs everywhere, the headless shop/db in us-west, and shop/catalog in eu-central.
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t, cat: catalog.New("us-west", "elsewhere"), seq: map[string]uint64{}}
 	f.region("us-west", f.cluster("us-west-1", "10.1.0.0/16", "a"), f.cluster("us-west.two", "fd01::/32", "b"),
 		set("us-west-1", shop, false, ep("10.1.0.1", "a"), ep("10.1.0.2", "a"), ep("10.1.0.3", "b"), ep("fd01::1", "a"), ep("fd01::2", "b")),
-		set("us-west-1", peers, true, host("db-0", "10.1.1.1", "a"), host("db-0", "fd01::11", "a"), host("", "10.1.1.2", "b")),
-		set("us-west.two", peers, true, host("db-0", "10.1.2.1", "b")),
+		set("us-west-1", dbService, true, host("db-0", "10.1.1.1", "a"), host("db-0", "fd01::11", "a"), host("", "10.1.1.2", "b")),
+		set("us-west.two", dbService, true, host("db-0", "10.1.2.1", "b")),
 	)
 	f.region("eu-central", f.cluster("eu-central-1", "10.2.0.0/16", ""),
 		set("eu-central-1", shop, false, ep("10.2.0.1", "a"), ep("10.2.0.2", "b"), ep("fd02::1", "a")),
-		set("eu-central-1", far, false, ep("10.2.1.1", "a")),
+		set("eu-central-1", europeOnlyService, false, ep("10.2.1.1", "a")),
 	)
 	f.region("asia-east", f.cluster("asia-east-1", "10.3.0.0/16", ""), set("asia-east-1", shop, false, ep("10.3.0.1", "a")))
 	return f
@@ -105,7 +107,7 @@ func object(kind catalog.ObjectKind, name, spec string) catalog.Record {
 
 func config() Config {
 	return Config{
-		Own: ownPlace, Rand: mathrand.NewPCG(1, 2), Clock: func() time.Time { return epoch },
+		Own: ownLocality, Rand: mathrand.NewPCG(1, 2), Clock: func() time.Time { return epoch },
 		TrustedECS:   []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
 		Resolvers:    []netip.Prefix{netip.MustParsePrefix("10.2.9.0/24")},
 		CookieSecret: []byte("0123456789abcdef"),
@@ -190,12 +192,12 @@ func (c Case) run(t *testing.T, s *Server) {
 	if asked, answered := m.IsEdns0() != nil, r.IsEdns0() != nil; asked != answered {
 		t.Errorf("OPT in the question %v, in the answer %v (RFC 6891 6.1.1)", asked, answered)
 	}
-	same(t, "answer", r.Answer, c.Answer)
-	same(t, "authority", r.Ns, c.Ns)
-	same(t, "additional", r.Extra, c.Extra)
+	checkRecords(t, "answer", r.Answer, c.Answer)
+	checkRecords(t, "authority", r.Ns, c.Ns)
+	checkRecords(t, "additional", r.Extra, c.Extra)
 }
 
-func same(t *testing.T, what string, got []mdns.RR, want []string) {
+func checkRecords(t *testing.T, what string, got []mdns.RR, want []string) {
 	t.Helper()
 	have := formatRecords(got)
 	want = slices.Clone(want)

@@ -43,23 +43,23 @@ func TestHeadlessAnswersContainOnlyReadyEndpoints(t *testing.T) {
 	}
 	for _, c := range []Case{
 		none("MCS 2.4 none is ready: the service does not exist", mute, mdns.TypeA),
-		none("nor for another type", mute, mdns.TypeAAAA),
-		none("nor do its ports", "_dns._udp."+mute, mdns.TypeSRV),
-		none("nor its endpoints", "a.us-west-1."+mute, mdns.TypeA),
-		none("nor the names between", "us-west-1."+mute, mdns.TypeA),
-		none("nor in one region", "mute.shop.svc.us-west.region.clusterset.local.", mdns.TypeA),
+		none("none is ready: no AAAA name", mute, mdns.TypeAAAA),
+		none("none is ready: no port names", "_dns._udp."+mute, mdns.TypeSRV),
+		none("none is ready: no endpoint names", "a.us-west-1."+mute, mdns.TypeA),
+		none("none is ready: no cluster names", "us-west-1."+mute, mdns.TypeA),
+		none("none is ready: no pinned name", "mute.shop.svc.us-west.region.clusterset.local.", mdns.TypeA),
 		{Name: "few are ready: those alone are answered", Qname: part, Qtype: mdns.TypeA, Answer: []string{part + " A 10.1.4.1"}},
-		{Name: "and have a port", Qname: "_dns._udp." + part, Qtype: mdns.TypeSRV, Change: edns(1232),
+		{Name: "SRV lists only ready endpoints", Qname: "_dns._udp." + part, Qtype: mdns.TypeSRV, Change: edns(1232),
 			Answer: []string{"_dns._udp." + part + " SRV 0 10000 53 a.us-west-1." + part}, Extra: []string{"a.us-west-1." + part + " A 10.1.4.1"}},
-		none("and a name", "b.us-west-1."+part, mdns.TypeA),
+		none("an unready endpoint has no name", "b.us-west-1."+part, mdns.TypeA),
 		none("a cluster without a ready one has none", "a.eu-central-1."+part, mdns.TypeA),
 		{
-			Name:   "only our checks find all dead: they are answered, but not what is being shut down",
+			Name:   "all fail their health checks: panic mode answers with all but the draining one",
 			Qname:  sick,
 			Qtype:  mdns.TypeA,
 			Answer: []string{sick + " A 10.1.5.1", sick + " A 10.1.5.2"},
 		},
-		{Name: "and have names", Qname: "b.us-west-1." + sick, Qtype: mdns.TypeA, Answer: []string{"b.us-west-1." + sick + " A 10.1.5.2"}},
+		{Name: "names exist in panic mode", Qname: "b.us-west-1." + sick, Qtype: mdns.TypeA, Answer: []string{"b.us-west-1." + sick + " A 10.1.5.2"}},
 	} {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
@@ -68,11 +68,12 @@ func TestHeadlessAnswersContainOnlyReadyEndpoints(t *testing.T) {
 	Case{Qname: mute, Qtype: mdns.TypeA, Answer: []string{mute + " A 10.1.3.1"}}.run(t, s)
 }
 
+// The source reports all endpoints as ready, and only this replica's probes fail. Panic mode then answers with all of them.
 func TestHeadlessServiceSurvivesFailedProbes(t *testing.T) {
 	f := newFixture(t)
-	key := catalog.SetKey{Cluster: "us-west-1", Service: peers}
+	key := catalog.SetKey{Cluster: "us-west-1", Service: dbService}
 	f.cat.SetProbed(key, map[string]catalog.Health{"10.1.1.1": catalog.Unhealthy, "10.1.1.2": catalog.Unhealthy, "fd01::11": catalog.Unhealthy})
-	f.cat.SetProbed(catalog.SetKey{Cluster: "us-west.two", Service: peers}, map[string]catalog.Health{"10.1.2.1": catalog.Unhealthy})
+	f.cat.SetProbed(catalog.SetKey{Cluster: "us-west.two", Service: dbService}, map[string]catalog.Health{"10.1.2.1": catalog.Unhealthy})
 	const db = "db.shop.svc.clusterset.local."
 	Case{Qname: db, Qtype: mdns.TypeA, Answer: []string{db + " A 10.1.1.1", db + " A 10.1.1.2", db + " A 10.1.2.1"}}.run(t, f.server())
 }

@@ -10,9 +10,8 @@ func endpointLabel(s *catalog.Service, e *catalog.Endpoint) string {
 	return addressLabel(e.Address.Unmap().WithZone(""))
 }
 
-// matches reports whether "_PORT" and "_PROTO" labels, without their length
-// bytes, name the port.
-func matches(p catalog.Port, port, proto []byte) bool {
+// matchesPort reports whether the labels "_PORT" and "_PROTO", without their length bytes, name the port.
+func matchesPort(p catalog.Port, port, proto []byte) bool {
 	return p.Name != "" && len(port) > 1 && port[0] == '_' && foldEqual(port[1:], p.Name) && matchesProto(p, proto)
 }
 

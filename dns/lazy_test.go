@@ -41,11 +41,11 @@ func (f *fixture) changeAtRandom(r *rand.Rand, step uint64) {
 	case 3:
 		write(catalog.KindEvacuation, region, fmt.Sprintf(`{"region":%q,"started":%q,"duration":"1h"}`, region, epoch.Format(time.RFC3339)))
 	case 4, 5:
-		write(catalog.KindPolicy, pick(catalog.DefaultPolicy, shop.String(), far.String(), peers.String()),
+		write(catalog.KindPolicy, pick(catalog.DefaultPolicy, shop.String(), europeOnlyService.String(), dbService.String()),
 			pick(`{"failoverRegions":["us-west"]}`, `{"weights":{"us-west/a":0,"eu-central":1}}`, `{"ramp":"0s"}`,
 				`{"regionOrder":["asia-east"],"ramp":"5s"}`))
 	case 6:
-		f.upsert(region, set(region+"-1", far, false, ep("10.9.0.1", pick("a", "b"))))
+		f.upsert(region, set(region+"-1", europeOnlyService, false, ep("10.9.0.1", pick("a", "b"))))
 	case 7:
 		f.apply(catalog.Delta{Region: region, Deletes: []catalog.RecordKey{catalog.RecordKey("set/" + region + "-1/shop/catalog")}})
 	}
@@ -64,7 +64,7 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 			s.apply(changes, now)
 			s.stepRamps(now)
 			reference := f.server()
-			for _, name := range []catalog.ServiceName{shop, far, peers} {
+			for _, name := range []catalog.ServiceName{shop, europeOnlyService, dbService} {
 				service := f.cat.Service(name)
 				factors, _ := ramps.Step(now, locality.Input{Service: service, Conditions: f.cat.Conditions()})
 				if service == nil {
@@ -76,10 +76,10 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 					t.Fatalf("seed %d, step %d: %s ramps with %v, want %v", seed, step, name, got, factors)
 				}
 				if r.IntN(2) == 0 { // so that some names are first queried in the middle of a ramp
-					m, client := new(mdns.Msg).SetQuestion(name.Name+".shop.svc.clusterset.local.",
-						mdns.TypeSRV), fmt.Sprintf("10.%d.0.9", 1+r.IntN(3))
+					m := new(mdns.Msg).SetQuestion(name.Name+".shop.svc.clusterset.local.", mdns.TypeSRV)
+					client := fmt.Sprintf("10.%d.0.9", 1+r.IntN(3))
 					m.SetEdns0(1232, false)
-					same(t, fmt.Sprintf("seed %d, step %d, %s: answer", seed, step, name), ask(t, s, m, client).Answer,
+					checkRecords(t, fmt.Sprintf("seed %d, step %d, %s: answer", seed, step, name), ask(t, s, m, client).Answer,
 						formatRecords(ask(t, reference, m, client).Answer))
 				}
 			}
@@ -93,9 +93,9 @@ func TestSlowQueryDoesNotKeepAnOldPolicy(t *testing.T) {
 	f := newFixture(t)
 	s := f.server()
 	apply, before := f.follow(s), s.snapshot.Load()
-	weights(f, `{"failoverRegions":["asia-east"]}`)
+	setCheckoutPolicy(f, `{"failoverRegions":["asia-east"]}`)
 	apply(0)
-	s.index.named(shop).build(before, tableKey(before.clients.own.at), s.tables)
+	s.index.named(shop).build(before, tableKey(before.clients.own.at), s.tables) // as the slow query does, with its old snapshot
 	if got := addresses(t, s, svc, "10.1.0.9"); !slices.Equal(got, []string{"10.3.0.1"}) {
 		t.Errorf("answer %v, want the endpoint in asia-east", got)
 	}
@@ -103,13 +103,13 @@ func TestSlowQueryDoesNotKeepAnOldPolicy(t *testing.T) {
 
 func TestRunningServerFinishesARamp(t *testing.T) {
 	f := newFixture(t)
-	f.upsert("us-west", set("us-west-1", far, false, ep("10.1.7.1", "a")))
+	f.upsert("us-west", set("us-west-1", europeOnlyService, false, ep("10.1.7.1", "a")))
 	var elapsed atomic.Int64
 	s := f.run(func(c *Config) { c.Clock = func() time.Time { return epoch.Add(time.Duration(elapsed.Load())) } })
-	f.upsert("us-west", set("us-west-1", far, false, ep("10.1.7.1", "a"), ep("10.1.7.2", "b")))
-	await.True(t, 30*time.Second, "the ramp begins", func() bool { return len(s.Ramp(far)) > 0 })
+	f.upsert("us-west", set("us-west-1", europeOnlyService, false, ep("10.1.7.1", "a"), ep("10.1.7.2", "b")))
+	await.True(t, 30*time.Second, "the ramp begins", func() bool { return len(s.Ramp(europeOnlyService)) > 0 })
 	elapsed.Store(int64(time.Minute))
-	await.True(t, 30*time.Second, "the ramp ends", func() bool { return len(s.Ramp(far)) == 0 })
+	await.True(t, 30*time.Second, "the ramp ends", func() bool { return len(s.Ramp(europeOnlyService)) == 0 })
 }
 
 func TestNameTableEqualsAMapWhileItIsRead(t *testing.T) {
@@ -131,7 +131,7 @@ func TestNameTableEqualsAMapWhileItIsRead(t *testing.T) {
 	defer done.Store(true)
 	r := rand.New(rand.NewPCG(1, 2))
 	for i := range 20_000 {
-		key, value := fmt.Sprint(i/50+r.IntN(20)), new(i)
+		key, value := fmt.Sprint(i/50+r.IntN(20)), new(i) // a sliding window of keys, so that the table is rehashed
 		if r.IntN(2) == 0 {
 			value = nil
 		}

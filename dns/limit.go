@@ -8,8 +8,8 @@ import (
 // limiter limits the answers per second to each client network. Its table has a fixed size, so networks whose hashes collide
 // share a limit.
 type limiter struct {
-	rate    uint32 // 0 means no limit
-	buckets []atomic.Uint64
+	rate    uint32          // 0 means no limit
+	buckets []atomic.Uint64 // each has a second in its upper 32 bits, and the count for that second in its lower ones
 }
 
 const limiterSize = 1 << 14

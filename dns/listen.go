@@ -41,8 +41,7 @@ type listenAddress struct {
 	lastWarning string // the addresses in the last warning, so that it is not repeated
 }
 
-// listener is an address at which the server listens: one TCP listener, and a few UDP
-// sockets that share the port.
+// listener is an address at which the server listens: one TCP listener, and a few UDP sockets that share the port.
 type listener struct {
 	at   netip.AddrPort
 	tcp  net.Listener
@@ -81,7 +80,7 @@ func (s *Server) listen(ctx context.Context, g *errgroup.Group) error {
 			}
 		}
 		s.recordAddresses(addresses)
-		if len(refusals) > 0 || refused {
+		if len(refusals) > 0 || refused { // also report that the last refusal has ended
 			s.cfg.Refused(refusals)
 		}
 		refused = len(refusals) > 0
@@ -123,7 +122,8 @@ func (s *Server) reopen(ctx context.Context, g *errgroup.Group, d *listenAddress
 	}
 	o, err := openAt(ctx, d.at, maxReaders)
 	if err == nil {
-		d.perAddress, d.open = false, []*listener{o}
+		d.perAddress = false
+		d.open = []*listener{o}
 		s.serve(ctx, g, o)
 		return nil
 	}
@@ -150,7 +150,7 @@ func (s *Server) openPerAddress(ctx context.Context, g *errgroup.Group, d *liste
 		o.close()
 		return true
 	})
-	var left []string
+	var taken []string
 	for i, a := range own {
 		if slices.ContainsFunc(d.open, func(o *listener) bool { return o.at.Addr() == a }) {
 			continue
@@ -162,7 +162,7 @@ func (s *Server) openPerAddress(ctx context.Context, g *errgroup.Group, d *liste
 		at := netip.AddrPortFrom(a, d.at.Port())
 		o, err := openAt(ctx, at, readers)
 		if err != nil {
-			left = append(left, a.String())
+			taken = append(taken, a.String())
 			if i == 0 {
 				refusal = &Refusal{at, err}
 			}
@@ -175,9 +175,9 @@ func (s *Server) openPerAddress(ctx context.Context, g *errgroup.Group, d *liste
 	for i, o := range d.open {
 		open[i] = o.at.String()
 	}
-	if summary := fmt.Sprint(open, left); summary != d.lastWarning && len(open) > 0 {
+	if summary := fmt.Sprint(open, taken); summary != d.lastWarning && len(open) > 0 {
 		d.lastWarning = summary
-		s.log.Warn("another server uses the DNS port on an address of this machine; listening on each of the other addresses instead", "addresses", strings.Join(open, ", "), "taken", strings.Join(left, ", "))
+		s.log.Warn("another server uses the DNS port on an address of this machine; listening on each of the other addresses instead", "addresses", strings.Join(open, ", "), "taken", strings.Join(taken, ", "))
 	}
 	return refusal
 }

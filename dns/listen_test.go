@@ -64,14 +64,14 @@ func TestListenFallsBackToSeparateAddresses(t *testing.T) {
 		held, _ := occupyPort(t, "127.0.0.53")
 		at := func(host string) netip.AddrPort { return netip.AddrPortFrom(netip.MustParseAddr(host), held.Port()) }
 		var machine atomic.Pointer[[]netip.Addr]
-		has := func(hosts ...string) {
+		setMachineAddresses := func(hosts ...string) {
 			var all []netip.Addr
 			for _, h := range hosts {
 				all = append(all, netip.MustParseAddr(h))
 			}
 			machine.Store(&all)
 		}
-		has("127.0.0.2", "127.0.0.53", "127.0.0.3")
+		setMachineAddresses("127.0.0.2", "127.0.0.53", "127.0.0.3")
 		s := newFixture(t).start(func(c *Config) {
 			c.Listen = []string{netip.AddrPortFrom(netip.MustParseAddr(wildcard), held.Port()).String()}
 			c.Machine = func() []netip.Addr { return *machine.Load() }
@@ -92,7 +92,7 @@ func TestListenFallsBackToSeparateAddresses(t *testing.T) {
 				}
 			}
 		}
-		has("127.0.0.2", "127.0.0.4") // the machine gets another address
+		setMachineAddresses("127.0.0.2", "127.0.0.4") // the machine gets another address
 		await.True(t, 30*time.Second, "the new address is served", func() bool {
 			return answers(at("127.0.0.4"), "udp") && answers(at("127.0.0.4"), "tcp")
 		})
@@ -105,8 +105,8 @@ func TestListenFallsBackToSeparateAddresses(t *testing.T) {
 
 func TestListenRetriesAddressInUse(t *testing.T) {
 	held, release := occupyPort(t, "127.0.0.5")
-	free, let := occupyPort(t, "127.0.0.6")
-	let()
+	free, releaseFree := occupyPort(t, "127.0.0.6")
+	releaseFree()
 	var last atomic.Pointer[[]Refusal]
 	s := newFixture(t).start(func(c *Config) {
 		c.Listen = []string{held.String(), free.String()}
@@ -123,7 +123,7 @@ func TestListenRetriesAddressInUse(t *testing.T) {
 		t.Errorf("the server is ready without %v", held)
 	}
 	release()
-	await.True(t, 30*time.Second, "it says that nothing is in the way", func() bool { return len(*last.Load()) == 0 })
+	await.True(t, 30*time.Second, "no refusal is reported", func() bool { return len(*last.Load()) == 0 })
 	<-s.Ready()
 	if !answers(held, "udp") || !answers(held, "tcp") {
 		t.Error("the address that became free is not served")

@@ -9,20 +9,17 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// listing is a prepared answer that lists endpoints: SRV records, or the addresses of an
-// active name. It is immutable.
-//
-// Consumers such as HAProxy and Prometheus treat the answer as the membership of the
-// service, so it must not change while the service does not. The records therefore have
-// a fixed order (see [listingBuilder.order]), and an answer that cannot hold all of them
-// holds the first ones.
+// listing is a prepared answer that lists endpoints: SRV records, or the addresses of a name below active.ZONE. It is immutable.
+// Consumers such as HAProxy and Prometheus treat the answer as the membership of the service, so it must not change while the
+// service does not. The records therefore have a fixed order (see [listingBuilder.order]), and an answer that cannot hold all of
+// them holds the first ones.
 type listing struct {
-	key     listingKey
-	records []byte // whole records, owned by the query's name
-	ends    []int  // the offset of the end of each record
-	targets []srvTarget
-	named   []counterIDs
-	weights srvWeights // empty unless the records are SRV records of endpoints
+	key      listingKey
+	records  []byte // whole records, owned by the query's name
+	ends     []int  // the offset of the end of each record
+	targets  []srvTarget
+	counters []counterIDs
+	weights  srvWeights // empty unless the records are SRV records of endpoints
 }
 
 // listingKey tells the listings of one table apart.
@@ -51,12 +48,12 @@ const srvWeightOffset = 2 + 10 + 2
 // appendSRV adds one SRV record, and those addresses of its target that are not in seen.
 // One target may have several ports.
 func (l *listing) appendSRV(r *listedRecord, weight uint16, ttl uint32, seen map[srvAddress]bool) {
-	l.records = head(put16(l.records, ownerAtQ), typeSRV, ttl, 6+len(r.name))
+	l.records = appendRecordHeader(put16(l.records, pointerToQuestion), typeSRV, ttl, 6+len(r.name))
 	l.records = put16(put16(put16(l.records, int(r.priority)), int(weight)), int(r.number))
 	for _, a := range r.addresses {
 		if one := (srvAddress{string(r.name), a}); !seen[one] {
 			seen[one] = true
-			l.targets = append(l.targets, srvTarget{len(l.records), appendAddress(put16(nil, ownerAtQ), a, ttl)})
+			l.targets = append(l.targets, srvTarget{len(l.records), appendAddress(put16(nil, pointerToQuestion), a, ttl)})
 		}
 	}
 	l.records = append(l.records, r.name...)
@@ -92,7 +89,8 @@ func (w *worker) list(l *listing) {
 		n, _ = slices.BinarySearch(l.ends, w.limit-len(w.out)+1)
 		w.truncate()
 	}
-	w.an, w.listed = n, l.named
+	w.an = n
+	w.listed = l.counters
 	if n == 0 {
 		return
 	}
@@ -104,9 +102,10 @@ func (w *worker) list(l *listing) {
 	if truncated {
 		return
 	}
+	const maxPointerOffset = 0x3fff // a compression pointer has 14 bits
 	for _, target := range l.targets {
 		owner := at - w.base + target.offset
-		if target.offset >= l.ends[n-1] || owner > 0x3fff || len(w.out)+len(target.record) > w.limit {
+		if target.offset >= l.ends[n-1] || owner > maxPointerOffset || len(w.out)+len(target.record) > w.limit {
 			break
 		}
 		w.out = retarget(w.out, target.record, owner)
@@ -126,7 +125,7 @@ func (w *worker) reweigh(l *listing, records []byte, n int) {
 
 // recordLimit returns how many of n records the sender of the query accepts.
 func (w *worker) recordLimit(n int) int {
-	if w.q.edns && w.q.do {
+	if w.q.edns && w.q.do { // recursive resolvers set the DO bit
 		return min(n, maxResolverRecords)
 	}
 	return min(n, maxRecords)

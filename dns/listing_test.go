@@ -91,7 +91,7 @@ func TestListingIsCompleteIfItFits(t *testing.T) {
 	}{
 		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainTCP, want: 12, truncated: false},
 		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: ednsUDP, want: 12, truncated: false},
-		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainUDP, want: 7, truncated: true},
+		{endpoints: 12, name: portPrefix + webName, qtype: mdns.TypeSRV, via: plainUDP, want: 7, truncated: true}, // 512 bytes
 		{endpoints: 12, name: webName, qtype: mdns.TypeSRV, via: plainTCP, want: 12 * len(ports), truncated: false},
 		{
 			endpoints: 12,
@@ -127,7 +127,7 @@ func TestListingIsCompleteIfItFits(t *testing.T) {
 			name:      portPrefix + webName,
 			qtype:     mdns.TypeSRV,
 			via:       plainTCP,
-			want:      909,
+			want:      909, // headless targets include the cluster, so fewer fit into 65,535 bytes
 			truncated: false,
 		},
 	} {
@@ -158,15 +158,16 @@ func TestSubsetIsTheSameOverTimeAndOnEveryReplica(t *testing.T) {
 			t.Fatalf("expected a subset, found %d records", len(first))
 		}
 		for range 5 {
-			s.turn()
-			same(t, "later answer", ask(s).Answer, first)
+			s.nextDrawPeriod()
+			checkRecords(t, "later answer", ask(s).Answer, first)
 		}
 		reversed := slices.Clone(endpoints)
 		slices.Reverse(reversed)
-		same(t, "another replica's answer", ask(webServer(t, false, 2, reversed)).Answer, first)
+		checkRecords(t, "another replica's answer", ask(webServer(t, false, 2, reversed)).Answer, first)
 	})
 }
 
+// Removing an endpoint either leaves the subset as it is, or replaces exactly that endpoint with another.
 func TestSubsetChangesByAtMostOneEndpoint(t *testing.T) {
 	forEachSubset(t, func(t *testing.T, endpoints []catalog.Endpoint, ask func(*Server) *mdns.Msg) {
 		all := members(ask(webServer(t, false, 1, endpoints)))
@@ -185,6 +186,8 @@ func TestSubsetChangesByAtMostOneEndpoint(t *testing.T) {
 	})
 }
 
+// The client is in us-west/a, and gets that zone's endpoints although the service has a clusterset IP. Equal endpoints all have the
+// largest SRV weight, which is 255 * 256 = 65280.
 func TestActiveNameListsOnlyEndpointsThatGetTraffic(t *testing.T) {
 	f := newFixture(t)
 	s := f.server(inCluster(newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7"})))

@@ -32,7 +32,7 @@ type listedRecord struct {
 	number    uint16
 	priority  uint16
 	addresses []netip.Addr
-	named     []counterIDs
+	counters  []counterIDs
 	recordShare
 	at   catalog.Locality
 	rank int // the record's position within its locality
@@ -58,19 +58,17 @@ func (b *listingBuilder) build(resolve func(port uint16) locality.Resolution) *l
 	b.order()
 	l := &listing{key: b.key}
 	for _, r := range b.records {
-		for _, n := range r.named {
-			if !slices.Contains(l.named, n) {
-				l.named = append(l.named, n)
-			}
+		for _, n := range r.counters {
+			l.counters = appendNew(l.counters, n)
 		}
 	}
-	l.named = b.tallyIndex.together(l.named)
+	l.counters = b.tallyIndex.together(l.counters)
 	if b.key.qtype == typeSRV {
 		b.writeSRV(l)
 		return l
 	}
 	for _, r := range b.records {
-		l.records = appendAddress(put16(l.records, ownerAtQ), r.addresses[0], b.ttl)
+		l.records = appendAddress(put16(l.records, pointerToQuestion), r.addresses[0], b.ttl)
 		l.ends = append(l.ends, len(l.records))
 	}
 	return l
@@ -163,14 +161,13 @@ func (b *listingBuilder) addLocalities(res *locality.Resolution) {
 	}
 }
 
-// addLocality adds the records of a locality, and reports whether any of its endpoints
-// can serve.
+// addLocality adds the records of a locality, and reports whether any of its endpoints can serve.
 func (b *listingBuilder) addLocality(priority uint16, l *locality.Locality, weight uint32) bool {
 	candidates, total := b.candidates(l)
 	if len(candidates) == 0 {
 		return total > 0
 	}
-	named := b.tallyIndex.counterIDs(b.service.Name, l)
+	counters := b.tallyIndex.counterIDs(b.service.Name, l)
 	group, first := len(b.groups), len(b.records)
 	b.groups = append(b.groups, groupShare{priority: priority})
 	for _, c := range candidates {
@@ -183,13 +180,16 @@ func (b *listingBuilder) addLocality(priority uint16, l *locality.Locality, weig
 			r := b.byID[id]
 			if r == nil {
 				r = &listedRecord{name: []byte(id.name), number: id.number, priority: priority, at: l.Locality, rank: len(b.records) - first}
-				r.group, b.byID[id], b.records = group, r, append(b.records, r)
+				r.group = group
+				b.byID[id] = r
+				b.records = append(b.records, r)
 			}
 			if r.priority == priority {
 				r.share += share
 				b.groups[r.group].share += share
 			}
-			r.named, r.addresses = appendNew(r.named, named), appendNew(r.addresses, c.address())
+			r.counters = appendNew(r.counters, counters)
+			r.addresses = appendNew(r.addresses, c.address())
 		}
 	}
 	return true

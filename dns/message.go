@@ -41,7 +41,8 @@ func decode(packet []byte) (*mdns.Msg, bool) {
 	if m.IsEdns0() != nil {
 		names--
 	}
-	return m, names > 1 || m.Len() == len(packet) // the length of several names depends on their compression
+	// Comparing the lengths detects missing and trailing bytes. With several names, compression makes that impossible.
+	return m, names > 1 || m.Len() == len(packet)
 }
 
 // answerUnusual appends the response to a packet that [query.scan] has just declined.
@@ -113,7 +114,9 @@ func (q *query) read(m *mdns.Msg) bool {
 
 // readOPT fills q from an OPT record, and reports whether its options are valid.
 func (q *query) readOPT(opt *mdns.OPT) bool {
-	q.edns, q.version, q.do, q.size = true, opt.Version(), opt.Do(), max(minUDP, int(opt.UDPSize()))
+	q.edns = true
+	q.version, q.do = opt.Version(), opt.Do()
+	q.size = max(minUDP, int(opt.UDPSize()))
 	for _, option := range opt.Option {
 		var data []byte
 		switch o := option.(type) {

@@ -80,7 +80,7 @@ func FuzzFastPathAgreesWithMiekg(f *testing.F) {
 func hasIgnoredOption(opt []byte) bool {
 	var q query
 	q.scanOPT(opt)
-	known := 11
+	known := 11 // an OPT record without options
 	for _, data := range [][]byte{q.ecs.raw, q.cookie} {
 		if data != nil {
 			known += 4 + len(data)
@@ -209,7 +209,7 @@ func TestFloodOfUnusualMessagesIsDroppedAndOrdinaryQueriesAreNot(t *testing.T) {
 		if got, want := answered(ordinary), maxUnusualPerSecond+5; got != want {
 			t.Errorf("answered %d ordinary queries in one second, want %d", got, want)
 		}
-		s.turn()
+		s.nextDrawPeriod()
 	}
 }
 

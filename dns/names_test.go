@@ -28,7 +28,7 @@ func TestNamesOfServices(t *testing.T) {
 			Answer: []string{svc + " A 10.3.0.1"}},
 		{Name: "a client in a region without the service gets another region's", Qname: "catalog.shop.svc.clusterset.local.", Qtype: mdns.TypeA,
 			Client: "10.3.0.9", Answer: []string{"catalog.shop.svc.clusterset.local. A 10.2.1.1"}},
-		{Name: "an unplaced client counts as being where the replica is", Qname: svc, Qtype: mdns.TypeA, Client: "203.0.113.9",
+		{Name: "a client in no known network has the replica's locality", Qname: svc, Qtype: mdns.TypeA, Client: "203.0.113.9",
 			Answer: []string{svc + " A 10.1.0.1", svc + " A 10.1.0.2"}},
 		{Name: "a pinned name asks for one region", Qname: "checkout.shop.svc.asia-east.region.clusterset.local.", Qtype: mdns.TypeA,
 			Answer: []string{"checkout.shop.svc.asia-east.region.clusterset.local. A 10.3.0.1"}},
@@ -108,6 +108,8 @@ func TestRFC8020EmptyNonTerminalsExist(t *testing.T) {
 	}
 }
 
+// The priorities are the client's zone us-west/a, us-west/b, and then the other regions by name. The endpoints of each priority
+// divide a weight of 10000.
 func TestRFC2782SRVListsServingEndpointsFirst(t *testing.T) {
 	s := newFixture(t).server()
 	const q = "_http._tcp." + svc
@@ -152,6 +154,8 @@ func TestMCSHeadlessSRVNamesEveryEndpoint(t *testing.T) {
 	}
 }
 
+// The oldest export defines the port "http" as 80/TCP. eu-central exposes 80/TCP under the name "web", whose target port is 8080, so
+// it is listed. asia-east has the name "http" with another number, so it is not.
 func TestKEP1645SRVNamesEndpointsOfExportersThatExposeThePort(t *testing.T) {
 	f := newFixture(t)
 	odd := catalog.ServiceName{Namespace: "shop", Name: "odd"}

@@ -18,10 +18,10 @@ func (f *fixture) setNetwork(region, network string) { f.upsert(region, replicaI
 func TestAnswersOmitOtherNetworks(t *testing.T) {
 	f := newFixture(t)
 	queue := catalog.ServiceName{Namespace: "shop", Name: "queue"}
-	f.upsert("eu-central", set("eu-central-1", peers, true, host("db-9", "10.2.2.1", "a")),
+	f.upsert("eu-central", set("eu-central-1", dbService, true, host("db-9", "10.2.2.1", "a")),
 		set("eu-central-1", queue, true, host("q", "10.2.3.1", "a")))
 	s := f.server(func(c *Config) {
-		c.Cluster, c.VIPs = "us-west-1", newVIPs(map[catalog.ServiceName]string{far: "10.96.0.7"})
+		c.Cluster, c.VIPs = "us-west-1", newVIPs(map[catalog.ServiceName]string{europeOnlyService: "10.96.0.7"})
 	})
 	const farName, outside = "catalog.shop.svc.clusterset.local.", "10.3.0.9"
 	Case{Qname: farName, Qtype: mdns.TypeA, Client: outside, Answer: []string{farName + " A 10.2.1.1"}}.run(t, s)
@@ -62,6 +62,7 @@ func TestServiceThatIsNewerThanTheConditionsHasNoRemoteAddress(t *testing.T) {
 	Case{Qname: "new.shop.svc.clusterset.local.", Qtype: mdns.TypeA, Ns: []string{soa}}.run(t, s)
 }
 
+// DNS answers never lead through gateways, so the state of the path to another network does not affect them.
 func TestChangeOfAPathKeepsThePreparedAnswers(t *testing.T) {
 	with := func(path catalog.Path) *catalog.Conditions {
 		return &catalog.Conditions{Topology: &catalog.Topology{Paths: map[string]catalog.Path{"eu-central": path}}}

@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"sync"
@@ -36,21 +37,21 @@ type table struct {
 
 // outcome is the result of a resolution. Tables of one service with equal outcomes share one.
 type outcome struct {
-	stale       bool            // some traffic goes to endpoints whose state cannot be confirmed
-	unconfirmed bool            // endpoints may exist that this replica does not know
-	shares      []share         // localities that serve now
-	upTo        int             // the number of addresses in an answer to a shared resolver
-	all         *place          // the endpoints that serve or stand by, nearest tier first; headless only
-	first       [2]int          // how many of the A and AAAA records in all get traffic now
-	named       [2][]counterIDs // the counters for A and AAAA answers that are taken from all
-	byFamily    [2]*outcome     // replaces shares for A or AAAA if a serving locality lacks that family
+	stale            bool             // some traffic goes to endpoints whose state cannot be confirmed
+	unconfirmed      bool             // endpoints may exist that this replica does not know
+	shares           []share          // localities that serve now
+	sharedAnswerSize int              // the number of addresses in an answer to a shared resolver
+	all              *localityRecords // the endpoints that serve or stand by, nearest tier first; headless only
+	first            [2]int           // how many of the A and AAAA records in all get traffic now
+	counters         [2][]counterIDs  // the counters for A and AAAA answers that are taken from all
+	byFamily         [2]*outcome      // replaces shares for A or AAAA if a serving locality lacks that family
 }
 
 // share is a locality with its part of the traffic. A random 32-bit number selects the first share whose end is above it.
 // The last end is 1<<32.
 type share struct {
-	place *place
-	end   uint64
+	records *localityRecords
+	end     uint64
 }
 
 // prepared holds the answers of one service. The service is immutable. Its tables are built when
@@ -75,11 +76,11 @@ type prepared struct {
 	// topology is the topology that was used to filter backends.
 	topology *catalog.Topology
 
-	tables atomic.Pointer[[]*table] // ordered by key, replaced as a whole; nil if there are none
-	mu     sync.Mutex               // serialises building
-	gone   bool                     // the service was replaced or removed, so new tables are not stored
-	places []*place                 // shared record sets, pruned when all tables are outdated
-	placed uint64                   // the generation that places belongs to; 0 before the first build
+	tables               atomic.Pointer[[]*table] // ordered by key, replaced as a whole; nil if there are none
+	mu                   sync.Mutex               // serialises building
+	gone                 bool                     // the service was replaced or removed, so new tables are not stored
+	recordSets           []*localityRecords       // shared record sets, pruned when all tables are outdated
+	recordSetsGeneration uint64                   // the generation that recordSets belongs to; 0 before the first build
 }
 
 func newPrepared(s *catalog.Service, topology *catalog.Topology, ramp locality.Factors, ttl uint32, c *tallyIndex) *prepared {
@@ -109,7 +110,7 @@ func (p *prepared) peek(key tableKey) *table {
 		return t
 	}
 	tables := p.allTables()
-	if len(tables) <= 8 {
+	if len(tables) <= 8 { // too few for a binary search to pay off
 		for _, t := range tables {
 			if t.key == key {
 				return t
@@ -124,15 +125,7 @@ func (p *prepared) peek(key tableKey) *table {
 	return tables[i]
 }
 
-func compareKey(t *table, key tableKey) int {
-	switch {
-	case t.key < key:
-		return -1
-	case t.key > key:
-		return 1
-	}
-	return 0
-}
+func compareKey(t *table, key tableKey) int { return cmp.Compare(t.key, key) }
 
 // build makes the table for a key and keeps it if the budget allows.
 func (p *prepared) build(w *snapshot, key tableKey, b *budget) *table {
@@ -141,12 +134,13 @@ func (p *prepared) build(w *snapshot, key tableKey, b *budget) *table {
 	if t := p.peek(key); t != nil && t.generation == w.generation {
 		return t
 	}
-	if p.placed == 0 {
+	if p.recordSetsGeneration == 0 {
 		p.families = familiesOf(p.backends)
 	}
 	res := p.resolve(w, key, 0)
-	if p.placed != w.generation || p.tables.Load() == nil {
-		p.places, p.placed = nil, w.generation
+	if p.recordSetsGeneration != w.generation || p.tables.Load() == nil {
+		p.recordSets = nil
+		p.recordSetsGeneration = w.generation
 	}
 	made := p.outcome(&res)
 	p.addFamilies(made, res)
@@ -226,7 +220,7 @@ func (p *prepared) sweep(b *budget) {
 	b.give(len(old) - len(next))
 	if len(next) == 0 {
 		p.tables.Store(nil)
-		p.places = nil
+		p.recordSets = nil
 		return
 	}
 	p.tables.Store(new(next))
@@ -276,21 +270,21 @@ func (p *prepared) addFamilies(o *outcome, res locality.Resolution) {
 
 // outcome converts a resolution into record sets with shares.
 func (p *prepared) outcome(res *locality.Resolution) *outcome {
-	o := &outcome{stale: res.Stale, upTo: maxAddresses}
+	o := &outcome{stale: res.Stale, sharedAnswerSize: maxAddresses}
 	var sum uint64
 	all := rrsetBuilder{ttl: p.ttl}
 	for i := range res.Priorities {
 		for j := range res.Priorities[i].Localities {
 			l := &res.Priorities[i].Localities[j]
 			before := all.count()
-			if p.service.Headless && (l.Weight > 0 || p.hasRoom(before)) {
+			if p.service.Headless && (l.Weight > 0 || p.fitsMoreRecords(before)) {
 				all.addAll(l.Endpoints)
 				o.addCounters(p.tallyIndex.counterIDs(p.service.Name, l), before, all.count())
 			}
 			if l.Weight == 0 {
 				continue
 			}
-			o.addShare(p.placeFor(l), l.Weight, &sum)
+			o.addShare(p.recordsFor(l), l.Weight, &sum)
 			if p.service.Headless {
 				o.first = all.count()
 			}
@@ -299,15 +293,15 @@ func (p *prepared) outcome(res *locality.Resolution) *outcome {
 	o.finish()
 	if p.service.Headless {
 		o.all = all.build(catalog.Locality{})
-		for i := range o.named {
-			o.named[i] = p.tallyIndex.together(o.named[i])
+		for i := range o.counters {
+			o.counters[i] = p.tallyIndex.together(o.counters[i])
 		}
 	}
 	return o
 }
 
-// hasRoom reports whether an answer with n A and AAAA records has room for more, in a family that the service has.
-func (p *prepared) hasRoom(n [2]int) bool {
+// fitsMoreRecords reports whether an answer with n A and AAAA records has room for more, in a family that the service has.
+func (p *prepared) fitsMoreRecords(n [2]int) bool {
 	return p.families[0] && n[0] < maxRecords || p.families[1] && n[1] < maxRecords
 }
 
@@ -316,21 +310,22 @@ func (p *prepared) hasRoom(n [2]int) bool {
 func (o *outcome) addCounters(n counterIDs, before, now [2]int) {
 	for i := range now {
 		if now[i] > before[i] {
-			o.named[i] = append(o.named[i], n)
+			o.counters[i] = append(o.counters[i], n)
 		}
 	}
 }
 
-func (o *outcome) addShare(at *place, weight uint32, sum *uint64) {
+func (o *outcome) addShare(at *localityRecords, weight uint32, sum *uint64) {
 	n := at.size()
 	if n == 0 {
 		return
 	}
 	*sum += uint64(weight)
-	o.shares = append(o.shares, share{place: at, end: min(*sum<<32/locality.Unit, 1<<32)})
-	// Shares are rounded to the millionth: two of three endpoints weigh 666667.
+	o.shares = append(o.shares, share{records: at, end: min(*sum<<32/locality.Unit, 1<<32)})
+	// To keep the proportions, a locality with n addresses limits the answer to n divided by its share: 2 addresses with a share
+	// of 2/3 allow 3. That share is rounded up to 666667 ppm, so without slack the quotient would be rounded down to 2.
 	slack := int(weight) / 100
-	o.upTo = max(1, min(o.upTo, (n*locality.Unit+slack)/int(weight)))
+	o.sharedAnswerSize = max(1, min(o.sharedAnswerSize, (n*locality.Unit+slack)/int(weight)))
 }
 
 // finish extends the last share to 1<<32, so that rounding leaves no gap.
@@ -340,18 +335,18 @@ func (o *outcome) finish() {
 	}
 }
 
-// placeFor returns the record sets of a locality, and reuses equal ones.
-func (p *prepared) placeFor(l *locality.Locality) *place {
+// recordsFor returns the record sets of a locality, and reuses equal ones.
+func (p *prepared) recordsFor(l *locality.Locality) *localityRecords {
 	builder := rrsetBuilder{ttl: p.ttl}
 	builder.addAll(l.Endpoints)
 	made := builder.build(l.Locality)
-	for _, at := range p.places {
+	for _, at := range p.recordSets {
 		if at.at == made.at && at.a.equal(&made.a) && at.aaaa.equal(&made.aaaa) {
 			return at
 		}
 	}
 	made.counterIDs = p.tallyIndex.counterIDs(p.service.Name, l)
-	p.places = append(p.places, made)
+	p.recordSets = append(p.recordSets, made)
 	return made
 }
 

@@ -59,14 +59,14 @@ func TestProtocolRules(t *testing.T) {
 			}},
 		{Name: "RFC 7871 an address with bits past the prefix is malformed", Qname: svc, Qtype: mdns.TypeA,
 			Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
-			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: 8, Data: []byte{0, 1, 20, 0, 10, 1, 0xff}})},
+			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 1, 20, 0, 10, 1, 0xff}})},
 		{Name: "RFC 7871 a scope in a question is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
-			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: 8, Data: []byte{0, 1, 8, 8, 10}})},
+			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 1, 8, 8, 10}})},
 		{Name: "RFC 7871 an unknown family is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError, NotAuthoritative: true,
-			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: 8, Data: []byte{0, 9, 8, 0, 10}})},
+			Change: edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 9, 8, 0, 10}})},
 		{Name: "RFC 7873 a cookie of a wrong length is malformed", Qname: svc, Qtype: mdns.TypeA, Rcode: mdns.RcodeFormatError,
 			NotAuthoritative: true,
-			Change:           edns(1232, &mdns.EDNS0_COOKIE{Code: 10, Cookie: "0011223344556677aa"})},
+			Change:           edns(1232, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677aa"})},
 	} {
 		t.Run(c.Name, func(t *testing.T) { c.run(t, s) })
 	}
@@ -80,10 +80,10 @@ func TestRFC6891ErrorsEchoOPT(t *testing.T) {
 		{Name: "another opcode without a question", Rcode: mdns.RcodeNotImplemented, Change: func(m *mdns.Msg) { m.Opcode, m.Question = 6, nil }},
 		{Name: "another opcode with a bad option", Rcode: mdns.RcodeNotImplemented, Change: func(m *mdns.Msg) {
 			m.Opcode = mdns.OpcodeStatus
-			edns(1232, &mdns.EDNS0_LOCAL{Code: 8, Data: []byte{0, 9, 8, 0, 10}})(m)
+			edns(1232, &mdns.EDNS0_LOCAL{Code: optECS, Data: []byte{0, 9, 8, 0, 10}})(m)
 		}},
-		{Name: "another class", Rcode: mdns.RcodeRefused, EDE: 20, Change: func(m *mdns.Msg) { m.Question[0].Qclass = mdns.ClassCHAOS }},
-		{Name: "a zone transfer", Rcode: mdns.RcodeRefused, EDE: 21, Change: func(m *mdns.Msg) { m.Question[0].Qtype = mdns.TypeAXFR }},
+		{Name: "another class", Rcode: mdns.RcodeRefused, EDE: edeNotAuthoritative, Change: func(m *mdns.Msg) { m.Question[0].Qclass = mdns.ClassCHAOS }},
+		{Name: "a zone transfer", Rcode: mdns.RcodeRefused, EDE: edeNotSupported, Change: func(m *mdns.Msg) { m.Question[0].Qtype = mdns.TypeAXFR }},
 		{Name: "two questions", Rcode: mdns.RcodeFormatError, Change: func(m *mdns.Msg) { m.Question = append(m.Question, m.Question[0]) }},
 		{Name: "no question", Rcode: mdns.RcodeFormatError, Change: func(m *mdns.Msg) { m.Question = nil }},
 		{Name: "a question for OPT", Rcode: mdns.RcodeFormatError, Change: func(m *mdns.Msg) { m.Question[0].Qtype = mdns.TypeOPT }},
@@ -118,23 +118,23 @@ func TestRFC7871SubnetCountsFromTrustedSendersOnly(t *testing.T) {
 		scope                        uint8
 	}{
 		{name: "a trusted sender's subnet places the client", client: "192.0.2.1", subnet: "10.3.7.0/24", answer: asia, scope: 16},
-		{name: "another sender's does not", client: "198.51.100.1", subnet: "10.3.7.0/24", answer: west, scope: 0},
+		{name: "an untrusted sender's subnet is ignored", client: "198.51.100.1", subnet: "10.3.7.0/24", answer: west, scope: 0},
 		{
-			name:   "a placed sender that is not trusted stays where it is",
+			name:   "an untrusted sender is located by its own address",
 			client: "10.3.0.1",
 			subnet: "10.1.0.0/24",
 			answer: asia,
 			scope:  0,
 		},
 		{
-			name:   "an unplaced subnet counts as here, as far as no prefix begins",
+			name:   "an unknown subnet has the replica's locality",
 			client: "192.0.2.1",
 			subnet: "10.200.0.0/24",
 			answer: west,
-			scope:  9,
+			scope:  9, // 10.128.0.0/9 is the largest network around it without an announced prefix
 		},
 		{
-			name:   "a subnet of no bits asks not to be placed by it",
+			name:   "a subnet of length 0 is not used",
 			client: "192.0.2.1",
 			subnet: "0.0.0.0/0",
 			answer: west,
@@ -188,7 +188,7 @@ func TestRFC9018ServerCookieOfTheSpecification(t *testing.T) {
 func TestRFC7873CookiesAreAnswered(t *testing.T) {
 	s := newFixture(t).server()
 	m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
-	edns(1232, &mdns.EDNS0_COOKIE{Code: 10, Cookie: "0011223344556677"})(m)
+	edns(1232, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
 	r := ask(t, s, m, "10.1.0.9")
 	c, ok := r.IsEdns0().Option[0].(*mdns.EDNS0_COOKIE)
 	if !ok || len(c.Cookie) != 2*cookieLen || !strings.HasPrefix(c.Cookie, "0011223344556677") {
@@ -200,12 +200,14 @@ func TestRFC7873CookiesAreAnswered(t *testing.T) {
 	}
 }
 
+// The limit is one answer a second for each /24, which the first query uses up. Further clients get the TC bit, or BADCOOKIE with a
+// server cookie that lets their retry through. Clients in known networks are exempt.
 func TestRateLimitWithholdsRecordsFromUnverifiedClients(t *testing.T) {
 	s := newFixture(t).server(func(c *Config) { c.Rate = 1 })
 	ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "203.0.113.1")
 	Case{Qname: svc, Qtype: mdns.TypeA, Client: "203.0.113.2", NotAuthoritative: true, Truncated: true}.run(t, s)
 	m := new(mdns.Msg).SetQuestion(svc, mdns.TypeA)
-	edns(1232, &mdns.EDNS0_COOKIE{Code: 10, Cookie: "0011223344556677"})(m)
+	edns(1232, &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
 	r := ask(t, s, m, "203.0.113.1")
 	if r.Rcode != mdns.RcodeBadCookie || len(r.Answer) != 0 {
 		t.Fatalf("got %v", r)
@@ -214,17 +216,18 @@ func TestRateLimitWithholdsRecordsFromUnverifiedClients(t *testing.T) {
 	if r := ask(t, s, m, "203.0.113.1"); len(r.Answer) == 0 {
 		t.Errorf("a client with our cookie got %v", r)
 	}
-	s.turn()
+	s.nextDrawPeriod()
 	if r := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "203.0.113.1"); len(r.Answer) == 0 {
 		t.Errorf("the next second: %v", r)
 	}
 	for range 10 {
 		if r := ask(t, s, new(mdns.Msg).SetQuestion(svc, mdns.TypeA), "10.1.0.9"); len(r.Answer) == 0 {
-			t.Fatalf("a placed client got %v", r)
+			t.Fatalf("a client in a known network must not be limited, got %v", r)
 		}
 	}
 }
 
+// The service has nine endpoints, whose SRV records need more than 600 bytes.
 func TestRFC7766AnswersThatDoNotFitAreTruncated(t *testing.T) {
 	s := newFixture(t).server()
 	const q = "_http._tcp." + svc
@@ -253,21 +256,21 @@ func TestTruncatedAnswerKeepsRecordsThatFit(t *testing.T) {
 	s := f.server()
 	const name = "many.shop.svc.clusterset.local."
 	for _, c := range []struct {
-		qname             string
-		qtype             uint16
-		size              uint16 // the EDNS buffer size; 0 for no EDNS
-		tcp               bool
-		atLeast, atMost   int
-		truncated, differ bool
+		qname                string
+		qtype                uint16
+		size                 uint16 // the EDNS buffer size; 0 for no EDNS
+		tcp                  bool
+		atLeast, atMost      int
+		truncated, coversAll bool
 	}{
-		{qname: name, qtype: mdns.TypeA, size: 0, atLeast: 28, atMost: 29, truncated: true, differ: true},
-		{qname: name, qtype: mdns.TypeAAAA, size: 0, atLeast: 15, atMost: 16, truncated: true, differ: true},
-		{qname: name, qtype: mdns.TypeA, size: 1232, atLeast: 70, atMost: 75, truncated: true, differ: true},
-		{qname: name, qtype: mdns.TypeA, size: 0, tcp: true, atLeast: 250, atMost: 250, differ: true},
-		{qname: name, qtype: mdns.TypeAAAA, size: 0, tcp: true, atLeast: 250, atMost: 250, differ: true},
-		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, size: 0, atLeast: 5, atMost: 20, truncated: true, differ: false},
-		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, size: 0, tcp: true, atLeast: 500, atMost: 500, differ: false},
-		{qname: name, qtype: mdns.TypeSRV, size: 0, tcp: true, atLeast: 800, atMost: 1000, differ: false},
+		{qname: name, qtype: mdns.TypeA, size: 0, atLeast: 28, atMost: 29, truncated: true, coversAll: true},
+		{qname: name, qtype: mdns.TypeAAAA, size: 0, atLeast: 15, atMost: 16, truncated: true, coversAll: true},
+		{qname: name, qtype: mdns.TypeA, size: 1232, atLeast: 70, atMost: 75, truncated: true, coversAll: true},
+		{qname: name, qtype: mdns.TypeA, size: 0, tcp: true, atLeast: 250, atMost: 250, coversAll: true},
+		{qname: name, qtype: mdns.TypeAAAA, size: 0, tcp: true, atLeast: 250, atMost: 250, coversAll: true},
+		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, size: 0, atLeast: 5, atMost: 20, truncated: true, coversAll: false},
+		{qname: "_http._tcp." + name, qtype: mdns.TypeSRV, size: 0, tcp: true, atLeast: 500, atMost: 500, coversAll: false},
+		{qname: name, qtype: mdns.TypeSRV, size: 0, tcp: true, atLeast: 800, atMost: 1000, coversAll: false},
 	} {
 		seen := map[string]bool{}
 		for i := 0; i == 0 || !c.tcp && i < 400; i++ {
@@ -289,7 +292,7 @@ func TestTruncatedAnswerKeepsRecordsThatFit(t *testing.T) {
 				seen[rr] = true
 			}
 		}
-		if c.differ && len(seen) != 250 {
+		if c.coversAll && len(seen) != 250 {
 			t.Errorf("%s %d: expected all 250 endpoints in one answer or another, found %d", c.qname, c.qtype, len(seen))
 		}
 	}
@@ -304,7 +307,7 @@ func TestLargeServiceInOneZoneIsAnsweredOverTCP(t *testing.T) {
 	}
 	f.upsert("us-west", set("us-west-1", huge, true, all...))
 	packet, _ := new(mdns.Msg).SetQuestion("huge.shop.svc.clusterset.local.", mdns.TypeA).Pack()
-	if r := unpack(t, askRaw(f.server(), packet, "10.1.0.9", true)); r.Truncated || len(r.Answer) != 1000 {
+	if r := unpack(t, askRaw(f.server(), packet, "10.1.0.9", true)); r.Truncated || len(r.Answer) != 1000 { // maxRecords
 		t.Errorf("expected 1000 records, found %d, truncated %v", len(r.Answer), r.Truncated)
 	}
 }
@@ -356,7 +359,7 @@ func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 	f := newFixture(t)
 	f.cat.SetReachability(catalog.Reachability{Regions: map[string]catalog.Reach{"asia-east": catalog.ControlPlaneLost}}, epoch)
 	s := f.server()
-	Case{Qname: svc, Qtype: mdns.TypeA, Client: "10.3.0.9", Change: edns(1232), Answer: []string{svc + " A 10.3.0.1"}, EDE: 3}.run(t, s)
+	Case{Qname: svc, Qtype: mdns.TypeA, Client: "10.3.0.9", Change: edns(1232), Answer: []string{svc + " A 10.3.0.1"}, EDE: edeStale}.run(t, s)
 	f.cat.SetReachability(catalog.Reachability{
 		Isolated: true,
 		Regions:  map[string]catalog.Reach{"asia-east": catalog.Silent, "eu-central": catalog.Silent},
@@ -367,7 +370,7 @@ func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 		Qtype:  mdns.TypeA,
 		Change: edns(1232),
 		Answer: []string{"catalog.shop.svc.clusterset.local. A 10.2.1.1"},
-		EDE:    3,
+		EDE:    edeStale,
 	}.run(t, s)
 	Case{
 		Qname:  "new.shop.svc.clusterset.local.",
@@ -375,7 +378,7 @@ func TestRFC8914StaleAnswersAreMarked(t *testing.T) {
 		Change: edns(1232),
 		Rcode:  mdns.RcodeNameError,
 		Ns:     []string{soa},
-		EDE:    19,
+		EDE:    edeStaleNX,
 	}.run(t, s)
 }
 
@@ -397,51 +400,51 @@ func TestRFC8914StaleEmptyAnswersAreMarked(t *testing.T) {
 			reach: isolated,
 			asked: "catalog.shop.svc.clusterset.local.",
 			qtype: mdns.TypeAAAA,
-			ede:   3,
+			ede:   edeStale,
 		},
 		{
-			name:  "nor for headless services",
+			name:  "a headless service while isolated",
 			reach: isolated,
 			asked: "db.shop.svc.eu-central.region.clusterset.local.",
 			qtype: mdns.TypeA,
-			ede:   3,
+			ede:   edeStale,
 		},
 		{
-			name:  "nor for pinned names",
+			name:  "a pinned name while isolated",
 			reach: isolated,
 			asked: "catalog.shop.svc.us-west.region.clusterset.local.",
 			qtype: mdns.TypeA,
-			ede:   3,
+			ede:   edeStale,
 		},
 		{
-			name:  "nor for pinned ports",
+			name:  "a pinned port while isolated",
 			reach: isolated,
 			asked: "_http._tcp.catalog.shop.svc.us-west.region.clusterset.local.",
 			qtype: mdns.TypeSRV,
-			ede:   3,
+			ede:   edeStale,
 		},
-		{name: "nor for another type", reach: isolated, asked: svc, qtype: mdns.TypeTXT, ede: 3},
-		{name: "a pinned region that is out", reach: lost(catalog.Out), asked: pinned, qtype: mdns.TypeAAAA, ede: 3},
+		{name: "a TXT query while isolated", reach: isolated, asked: svc, qtype: mdns.TypeTXT, ede: edeStale},
+		{name: "a pinned region that is out", reach: lost(catalog.Out), asked: pinned, qtype: mdns.TypeAAAA, ede: edeStale},
 		{
-			name:  "its ports",
+			name:  "a port in a pinned region that is out",
 			reach: lost(catalog.Out),
 			asked: "_http._tcp.catalog.shop.svc.asia-east.region.clusterset.local.",
 			qtype: mdns.TypeSRV,
-			ede:   3,
+			ede:   edeStale,
 		},
 		{
 			name:  "a pinned region without its control plane",
 			reach: lost(catalog.ControlPlaneLost),
 			asked: pinned,
 			qtype: mdns.TypeAAAA,
-			ede:   3,
+			ede:   edeStale,
 		},
 		{
-			name:  "and without the service",
+			name:  "a pinned region without its control plane and without the service",
 			reach: lost(catalog.ControlPlaneLost),
 			asked: "catalog.shop.svc.asia-east.region.clusterset.local.",
 			qtype: mdns.TypeA,
-			ede:   3,
+			ede:   edeStale,
 		},
 		{
 			name:  "another pinned region",

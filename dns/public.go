@@ -164,10 +164,10 @@ func (w *worker) publicRecords(records []publiczone.Record, qtype uint16) {
 		if r.Type != qtype {
 			continue
 		}
-		if !w.fits(strideA - 4 + len(r.Data)) {
+		if !w.fits(recordOverhead + len(r.Data)) {
 			return
 		}
-		w.out = append(head(put16(w.out, ownerAtQ), int(qtype), w.s.ttl, len(r.Data)), r.Data...)
+		w.out = append(appendRecordHeader(put16(w.out, pointerToQuestion), int(qtype), w.s.ttl, len(r.Data)), r.Data...)
 		w.an++
 	}
 }
@@ -177,10 +177,10 @@ const nameServerTTL = 3600
 
 func (w *worker) publicNameServers() {
 	for _, name := range w.s.public.nameServers {
-		if !w.fits(strideA - 4 + len(name)) {
+		if !w.fits(recordOverhead + len(name)) {
 			return
 		}
-		w.out = append(head(put16(w.out, ownerAtQ), typeNS, nameServerTTL, len(name)), name...)
+		w.out = append(appendRecordHeader(put16(w.out, pointerToQuestion), typeNS, nameServerTTL, len(name)), name...)
 		w.an++
 	}
 }

@@ -124,7 +124,7 @@ func TestPublicAnswersFollowTheClientSubnetOfAnyResolver(t *testing.T) {
 	m := new(mdns.Msg).SetQuestion("www.app.example.com.", mdns.TypeA)
 	edns(1232, &mdns.EDNS0_SUBNET{Code: mdns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.ParseIP("198.19.3.0")})(m)
 	r := ask(t, s, m, unknownClient)
-	same(t, "answer", r.Answer, []string{"www.app.example.com. A 203.0.113.101"})
+	checkRecords(t, "answer", r.Answer, []string{"www.app.example.com. A 203.0.113.101"})
 	if scope := r.IsEdns0().Option[0].(*mdns.EDNS0_SUBNET).SourceScope; scope != 15 {
 		t.Errorf("expected the scope of the listed network, 15, found %d", scope)
 	}
@@ -162,7 +162,7 @@ func TestPublicZoneLimitsTheRateOfListedClientsToo(t *testing.T) {
 	for range 80 {
 		answered += len(ask(t, s, m, european).Answer)
 	}
-	if answered != 50 || !ask(t, s, m, european).Truncated {
+	if answered != 50 || !ask(t, s, m, european).Truncated { // the fixture's Rate
 		t.Errorf("expected 50 answers and then truncated ones, found %d", answered)
 	}
 	packet, _ := m.Pack()

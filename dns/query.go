@@ -12,15 +12,15 @@ type query struct {
 	flags    uint16 // the RD and CD bits, which the response repeats
 	question []byte // name, type and class as received; nil if the client only asks for a cookie
 	name     [maxName]byte
-	nameLen  int // the length of name, which is in lower case and includes the root label
-	starts   [128]uint8
+	nameLen  int        // the length of name, which is in lower case and includes the root label
+	starts   [128]uint8 // the offset of each label in name
 	labels   int
 	qtype    uint16
 	qclass   uint16
 
 	edns    bool
 	version uint8
-	do      bool
+	do      bool   // the DNSSEC OK bit
 	size    int    // the client's UDP buffer
 	cookie  []byte // as received
 	ecs     subnet
@@ -72,7 +72,7 @@ func (q *query) scanQuestion(b []byte) bool {
 			return false
 		}
 	}
-	if n+5 > len(b) {
+	if n+5 > len(b) { // the root label, the type and the class
 		return false
 	}
 	q.starts[q.labels], q.nameLen = uint8(n), n+1
@@ -89,7 +89,7 @@ func (q *query) scanQuestion(b []byte) bool {
 
 // scanOPT reads an OPT record (RFC 6891) that fills b.
 func (q *query) scanOPT(b []byte) bool {
-	const fixed = 11
+	const fixed = 11 // root name (1), type (2), UDP size (2), extended rcode (1), version (1), flags (2), data length (2)
 	if len(b) < fixed || b[0] != 0 || binary.BigEndian.Uint16(b[1:]) != typeOPT {
 		return false
 	}
@@ -125,6 +125,7 @@ func (q *query) setOption(code uint16, data []byte) bool {
 
 // parse reads a client subnet, and reports whether it is valid (RFC 7871 6 and 7.1.2).
 func (s *subnet) parse(data []byte) bool {
+	// The data is the family (2 bytes), the source prefix length, the scope prefix length, and the bytes of the prefix.
 	if len(data) < 4 || data[3] != 0 || len(data)-4 != (int(data[2])+7)/8 {
 		return false
 	}

@@ -214,7 +214,7 @@ func closed(s *catalog.Service, x locality.Endpoint) bool {
 }
 
 func (r *reference) resolve(s *catalog.Service, pin string, client netip.Addr) locality.Resolution {
-	at, best := ownPlace, -1
+	at, best := ownLocality, -1
 	for p, l := range r.cond.Prefixes {
 		if p.Contains(client) && p.Bits() > best {
 			at, best = l, p.Bits()
@@ -386,7 +386,7 @@ func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 	fx.unready()
 	s := fx.server(func(c *Config) { c.Rate = -1 })
 	ref := &reference{cat: fx.cat, cond: fx.cat.Conditions()}
-	answerWithVIP := newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7 fd96::7", peers: "10.96.0.8"})
+	answerWithVIP := newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7 fd96::7", dbService: "10.96.0.8"})
 	inside := fx.server(func(c *Config) { c.Rate, c.Cluster, c.VIPs = -1, "us-west-1", answerWithVIP })
 	refInside := &reference{cat: fx.cat, cond: fx.cat.Conditions(), cluster: "us-west-1", vips: answerWithVIP.ips}
 	split := newFixture(f)
@@ -416,7 +416,7 @@ func FuzzAnswersAreThoseOfTheReference(f *testing.F) {
 
 func FuzzPacket(f *testing.F) {
 	for _, n := range []string{svc, "_http._tcp." + svc, ".", "clusterset.local."} {
-		for _, o := range []mdns.EDNS0{subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: 10, Cookie: "0011223344556677"}} {
+		for _, o := range []mdns.EDNS0{subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"}} {
 			m := new(mdns.Msg).SetQuestion(n, mdns.TypeSRV)
 			edns(1232, o)(m)
 			p, _ := m.Pack()
@@ -453,7 +453,7 @@ func TestFuzzSeedsStayBelowTheClientsBuffer(t *testing.T) {
 	s := newFixture(t).server()
 	for size := uint16(0); size < 1400; size += 13 {
 		m := new(mdns.Msg).SetQuestion("_http._tcp."+svc, mdns.TypeSRV)
-		edns(size, subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: 10, Cookie: "0011223344556677"})(m)
+		edns(size, subnetOf("10.3.0.0/24"), &mdns.EDNS0_COOKIE{Code: optCookie, Cookie: "0011223344556677"})(m)
 		p, _ := m.Pack()
 		if got := len(askRaw(s, p, "192.0.2.1", false)); got > max(minUDP, min(maxUDP, int(size))) {
 			t.Errorf("%d bytes for a buffer of %d", got, size)

@@ -12,8 +12,10 @@ import (
 )
 
 const (
-	strideA    = 2 + 10 + 4  // an A record whose owner is a compression pointer
-	strideAAAA = 2 + 10 + 16 // the same for an AAAA record
+	// recordOverhead is the length of a record without its data: a compression pointer, then type, class, TTL and data length.
+	recordOverhead = 2 + 10
+	strideA        = recordOverhead + 4  // the length of an A record
+	strideAAAA     = recordOverhead + 16 // the length of an AAAA record
 
 	// maxAddresses limits an answer that is drawn from the endpoints.
 	maxAddresses = 8
@@ -26,8 +28,7 @@ const (
 	maxResolverRecords = 100
 )
 
-// family is an A or AAAA record set in wire format. The owner of each record is a pointer to the
-// name in the query.
+// family is an A or AAAA record set in wire format. The owner of each record is a pointer to the name in the query.
 type family struct {
 	stride  int
 	records []byte
@@ -72,15 +73,14 @@ func (f *family) has(a netip.Addr) bool {
 	return false
 }
 
-// place holds the address records of one endpoint locality. All client localities that are sent to
-// the same endpoints share it.
-type place struct {
+// localityRecords holds the address records of one endpoint locality. All clients that are sent to those endpoints share it.
+type localityRecords struct {
 	at         catalog.Locality
 	counterIDs counterIDs
 	a, aaaa    family
 }
 
-func (p *place) family(qtype uint16) *family {
+func (p *localityRecords) family(qtype uint16) *family {
 	if qtype == typeAAAA {
 		return &p.aaaa
 	}
@@ -88,9 +88,9 @@ func (p *place) family(qtype uint16) *family {
 }
 
 // size returns the number of records in the larger address family.
-func (p *place) size() int { return max(p.a.len(), p.aaaa.len()) }
+func (p *localityRecords) size() int { return max(p.a.len(), p.aaaa.len()) }
 
-// rrsetBuilder gathers addresses for a place. An address that comes twice is one
+// rrsetBuilder gathers addresses for a locality. An address that comes twice is one
 // record with the sum of the weights (an RRset has no duplicates, RFC 2181 5).
 type rrsetBuilder struct {
 	ttl   uint32
@@ -137,34 +137,31 @@ func (builder *rrsetBuilder) addAll(endpoints []locality.Endpoint) {
 	}
 }
 
-func (builder *rrsetBuilder) build(at catalog.Locality) *place {
-	return &place{at: at, a: builder.family(true), aaaa: builder.family(false)}
+func (builder *rrsetBuilder) build(at catalog.Locality) *localityRecords {
+	return &localityRecords{at: at, a: builder.family(typeA), aaaa: builder.family(typeAAAA)}
 }
 
-func (builder *rrsetBuilder) family(is4 bool) family {
+func (builder *rrsetBuilder) family(qtype uint16) family {
 	f := family{stride: strideAAAA}
-	if is4 {
+	if qtype == typeA {
 		f.stride = strideA
 	}
-	n := builder.count()[1]
-	if is4 {
-		n = len(builder.addrs) - n
-	}
+	n := builder.count()[familyIndex(qtype)]
 	f.records = slices.Grow(f.records, n*f.stride)
 	sums := make([]uint64, 0, n)
 	var sum uint64
-	level := true
+	equalWeights := true
 	for i, a := range builder.addrs {
-		if a.Is4() != is4 {
+		if familyOf(a) != qtype {
 			continue
 		}
-		f.records = appendAddress(put16(f.records, ownerAtQ), a, builder.ttl)
+		f.records = appendAddress(put16(f.records, pointerToQuestion), a, builder.ttl)
 		sum += builder.sums[i]
 		sums = append(sums, sum)
-		level = level && builder.sums[i] == sums[0]
+		equalWeights = equalWeights && builder.sums[i] == sums[0]
 	}
 	f.records = slices.Clip(f.records)
-	if !level {
+	if !equalWeights {
 		f.sums = slices.Clip(sums)
 	}
 	return f

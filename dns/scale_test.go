@@ -30,7 +30,7 @@ func scaledName(i int) catalog.ServiceName {
 func scaledRecords(cluster, services int) (region string, records []catalog.Record) {
 	region = fmt.Sprint("region", cluster)
 	if cluster == 0 {
-		region = ownPlace.Region
+		region = ownLocality.Region
 	}
 	name := fmt.Sprint("cluster", cluster)
 	records = []catalog.Record{{Cluster: &catalog.Cluster{Name: name}}}
@@ -49,7 +49,7 @@ func scaledRecords(cluster, services int) (region string, records []catalog.Reco
 }
 
 func newScaleFixture(tb testing.TB, clusters, services int) *scaleFixture {
-	z := &scaleFixture{fixture: &fixture{t: tb, cat: catalog.New(ownPlace.Region, "elsewhere"), seq: map[string]uint64{}}}
+	z := &scaleFixture{fixture: &fixture{t: tb, cat: catalog.New(ownLocality.Region, "elsewhere"), seq: map[string]uint64{}}}
 	for cluster := range clusters {
 		region, records := scaledRecords(cluster, services)
 		z.region(region, records...)
@@ -86,7 +86,8 @@ func (z *scaleFixture) tables() int { return maxTables - int(z.s.tables.left.Loa
 // changeHealth lets an endpoint fail, or recover if it has just failed. Each failure is in another
 // service. The change is gossiped, answered and confirmed. A recovery includes the last step of its ramp.
 func (z *scaleFixture) changeHealth() {
-	service, health := z.changes/2*7919%len(z.queries), []catalog.Health{catalog.Unhealthy, catalog.Healthy}[z.changes%2]
+	service := z.changes / 2 * 7919 % len(z.queries) // a prime stride scatters the changes over the services
+	health := []catalog.Health{catalog.Unhealthy, catalog.Healthy}[z.changes%2]
 	z.changes++
 	key := catalog.SetKey{Cluster: "cluster0", Service: scaledName(service)}
 	change := catalog.HealthChange{
@@ -101,7 +102,7 @@ func (z *scaleFixture) changeHealth() {
 	if got := z.s.index.named(key.Service).service.Backends; got[len(got)-1].Health[0] != health {
 		z.t.Fatalf("DNS did not receive the health change of %s", key.Service)
 	}
-	z.upsert(ownPlace.Region, catalog.Record{Cluster: &catalog.Cluster{Name: key.Cluster, Confirmed: change.Version}},
+	z.upsert(ownLocality.Region, catalog.Record{Cluster: &catalog.Cluster{Name: key.Cluster, Confirmed: change.Version}},
 		catalog.Record{Health: &catalog.HealthTable{SetKey: key, Health: map[string]catalog.Health{"0": health}}})
 	z.update()
 	z.s.stepRamps(epoch.Add(time.Minute))
@@ -120,18 +121,19 @@ func TestAnswersArePreparedOnlyForQueriedNames(t *testing.T) {
 	if n, names := z.tables(), z.s.index.services.taken; n != 1 || names != 50 {
 		t.Errorf("%d tables and %d names after queries for one of 50 services and for unknown names", n, names)
 	}
-	z.s.sweep()
-	z.s.sweep()
-	if p := z.s.index.named(scaledName(7)); z.tables() != 0 || p.places != nil || p.newest.Load() != nil {
-		t.Errorf("an unused service keeps its answers: %d tables, %d record sets", z.tables(), len(p.places))
+	z.s.sweep() // clears the mark that the table was used
+	z.s.sweep() // drops it
+	if p := z.s.index.named(scaledName(7)); z.tables() != 0 || p.recordSets != nil || p.newest.Load() != nil {
+		t.Errorf("an unused service keeps its answers: %d tables, %d record sets", z.tables(), len(p.recordSets))
 	}
 }
 
+// The budget allows two tables of prepared answers, and five services are queried.
 func TestQueriesAreAnsweredWhenNoMoreTablesFit(t *testing.T) {
 	z := newScaleFixture(t, 1, 5)
 	z.s.tables.left.Store(2)
 	for i := range z.queries {
-		if r := unpack(t, z.query(i)); len(r.Answer) != 4 {
+		if r := unpack(t, z.query(i)); len(r.Answer) != 4 { // four of the ten endpoints are in the client's zone
 			t.Errorf("service %d: %v", i, r)
 		}
 	}
@@ -143,11 +145,11 @@ func TestQueriesAreAnsweredWhenNoMoreTablesFit(t *testing.T) {
 func TestChangeDiscardsOnlyTheAnswersThatItAffects(t *testing.T) {
 	for name, change := range map[string]func(*scaleFixture){
 		"a policy": func(z *scaleFixture) {
-			z.upsert(ownPlace.Region, object(catalog.KindPolicy, scaledName(0).String(), `{"overprovisioningPercent":200}`))
+			z.upsert(ownLocality.Region, object(catalog.KindPolicy, scaledName(0).String(), `{"overprovisioningPercent":200}`))
 			z.update()
 		},
 		"an mTLS policy": func(z *scaleFixture) {
-			z.upsert(ownPlace.Region, object(catalog.KindMTLS, scaledName(0).String(), `{}`))
+			z.upsert(ownLocality.Region, object(catalog.KindMTLS, scaledName(0).String(), `{}`))
 			z.update()
 		},
 		"too many services to list": func(z *scaleFixture) { z.s.apply(catalog.Changes{All: true}, epoch) },
@@ -212,7 +214,7 @@ func BenchmarkLoad(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				f := &fixture{t: b, cat: catalog.New(ownPlace.Region, ownPlace.Region), seq: map[string]uint64{}}
+				f := &fixture{t: b, cat: catalog.New(ownLocality.Region, ownLocality.Region), seq: map[string]uint64{}}
 				s := f.server()
 				apply := f.follow(s)
 				for region, records := range regions {

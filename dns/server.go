@@ -38,10 +38,10 @@ type Server struct {
 	ttl        uint32      // seconds
 	public     *publicZone // nil unless the zone is the public one
 
-	shares  atomic.Pointer[resolverSets]
-	cookies cookies
-	limit   *limiter
-	seed    uint64 // the limiter's hash seed
+	resolverSets atomic.Pointer[resolverSets]
+	cookies      cookies
+	limit        *limiter
+	seed         uint64 // the limiter's hash seed
 
 	index      *index
 	tables     *budget
@@ -93,7 +93,7 @@ func newServer(cfg Config, cat Catalog, public *publicZone) (*Server, error) {
 	s.stats.Store(new([]*stats))
 	s.shared = s.newStats()
 	s.serial.Store(uint32(s.clock().Unix()))
-	s.turn()
+	s.nextDrawPeriod()
 	if cfg.Registerer != nil {
 		var metrics prometheus.Collector = newCollector(s)
 		if public != nil {
@@ -148,7 +148,7 @@ func (s *Server) Ramp(service catalog.ServiceName) locality.Factors {
 
 // SetResolvers replaces Config.TrustedECS and Config.Resolvers.
 func (s *Server) SetResolvers(trustedECS, resolvers []netip.Prefix) {
-	s.shares.Store(&resolverSets{newSenders(trustedECS...), newSenders(resolvers...)})
+	s.resolverSets.Store(&resolverSets{newSenders(trustedECS...), newSenders(resolvers...)})
 }
 
 // resolverSets lists the senders that query on behalf of many clients.
@@ -174,8 +174,8 @@ func (s *Server) random() uint64 {
 	return s.rand.Uint64()
 }
 
-// turn starts the next [drawPeriod].
-func (s *Server) turn() {
+// nextDrawPeriod renews the random choice of addresses, and the rate limits.
+func (s *Server) nextDrawPeriod() {
 	s.salt.Store(s.random())
 	s.second.Add(1)
 }

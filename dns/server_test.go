@@ -31,6 +31,8 @@ func exchange(t *testing.T, network, name string, qtype uint16, to netip.AddrPor
 	return r
 }
 
+// A loopback client counts as being in us-west/a, which has two IPv4 endpoints. The wildcard sockets are queried at several loopback
+// addresses.
 func TestAnswersOverRealSockets(t *testing.T) {
 	f := newFixture(t)
 	s := f.run(func(c *Config) { c.Listen = []string{"127.0.0.1:0", "[::]:0", "0.0.0.0:0"} })
@@ -61,9 +63,9 @@ func TestListenAcceptsIPv4MappedAddress(t *testing.T) {
 		}
 		to := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), a.Port())
 		for _, network := range []string{"udp", "tcp"} {
-			same(t, network+" A", exchange(t, network, ns, mdns.TypeA, to).Answer, []string{ns + " A 127.0.0.1"})
-			same(t, network+" AAAA", exchange(t, network, ns, mdns.TypeAAAA, to).Answer, nil)
-			same(t, network+" glue", exchange(t, network, "clusterset.local.", mdns.TypeNS, to).Extra, []string{ns + " A 127.0.0.1"})
+			checkRecords(t, network+" A", exchange(t, network, ns, mdns.TypeA, to).Answer, []string{ns + " A 127.0.0.1"})
+			checkRecords(t, network+" AAAA", exchange(t, network, ns, mdns.TypeAAAA, to).Answer, nil)
+			checkRecords(t, network+" glue", exchange(t, network, "clusterset.local.", mdns.TypeNS, to).Extra, []string{ns + " A 127.0.0.1"})
 		}
 	}
 }
@@ -181,6 +183,7 @@ func TestMetricsCountQueries(t *testing.T) {
 	}
 }
 
+// While a goroutine changes reachability, health and services, no answer may be empty or lack most of its SRV records.
 func TestAnswersStayCompleteDuringConcurrentChanges(t *testing.T) {
 	f := newFixture(t)
 	s := f.run(func(c *Config) { c.Clock = time.Now })

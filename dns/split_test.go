@@ -92,6 +92,7 @@ func TestAddressRecordsFollowASplit(t *testing.T) {
 	}
 }
 
+// The service listens on port 8080 and its canary on 9090. An A record cannot tell the client which port to use.
 func TestSplitToAnotherPortAppliesOnlyToSRV(t *testing.T) {
 	s := splitFixture(t, 9090).server()
 	for i := range 100 {
@@ -122,10 +123,10 @@ func TestAnswersPreferTheClusterOfTheClient(t *testing.T) {
 		webPolicy(traffic.Settings{LoadBalancer: &traffic.LoadBalancer{PreferLocalCluster: true}}))
 	s := f.server(func(c *Config) { c.LocalCluster = "us-west-3" })
 	for client, want := range map[string]string{
-		"10.1.0.9":   "10.1.5.1",
-		"10.4.0.9":   "10.4.5.1",
-		"172.16.0.9": "10.4.5.1",
-		"10.2.0.9":   "10.1.5.1 10.4.5.1",
+		"10.1.0.9":   "10.1.5.1",          // in us-west-1
+		"10.4.0.9":   "10.4.5.1",          // in us-west-3
+		"172.16.0.9": "10.4.5.1",          // in no known network, so in LocalCluster
+		"10.2.0.9":   "10.1.5.1 10.4.5.1", // in another region
 	} {
 		if got := strings.Join(addressesIn(ask(t, s, new(mdns.Msg).SetQuestion(webName, mdns.TypeA), client)), " "); got != want {
 			t.Errorf("client %s got %s, want %s", client, got, want)

@@ -8,7 +8,7 @@ import (
 const (
 	// priorityWeight is the approximate sum of the weights of one SRV priority.
 	priorityWeight = 10_000
-	// HAProxy divides an SRV weight by 256 and rounds up. The weights of an active name
+	// HAProxy divides an SRV weight by 256 and rounds up. The weights of a name below active.ZONE
 	// are therefore multiples of weightStep, and the largest has maxWeightSteps of them.
 	weightStep     = 256
 	maxWeightSteps = 255

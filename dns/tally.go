@@ -50,8 +50,7 @@ func subtractOrZero(n, by uint64) uint64 { return n - min(n, by) }
 // Histogram counts durations. Bucket i covers [2^(i-1), 2^i) nanoseconds, and the last bucket also counts all longer ones.
 type Histogram [36]uint64
 
-// Quantile returns the upper bound of the bucket that holds the q-quantile, q from
-// 0 to 1; 0 for an empty histogram.
+// Quantile returns the upper bound of the bucket that holds the q-quantile, for q from 0 to 1. It is 0 for an empty histogram.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	var all, sum uint64
 	for _, n := range h {
@@ -75,7 +74,7 @@ func (s *Server) Tally() Tally {
 	all := *s.stats.Load()
 	sets := s.tallyIndex.listRegionSets()
 	for _, st := range all {
-		t.Lookups += st.unnamed.Load() + st.withEndpoints.Load()
+		t.Lookups += st.withoutEndpoints.Load() + st.withEndpoints.Load()
 		t.Failed += st.failed.Load()
 		t.Explicit += st.explicit.Load()
 		for i := range st.durations {
@@ -98,18 +97,18 @@ func (s *Server) Tally() Tally {
 // locality that several clusters share counts for each of them. A scope that a drill has removed completely is in no answer,
 // so its count does not grow.
 func (s *Server) Named(scope catalog.Scope) uint64 {
-	var n, twice uint64
+	var n, duplicates uint64
 	all := *s.stats.Load()
 	for id, c := range s.tallyIndex.list() {
 		switch {
 		case !c.within(&scope):
 		case c.whole:
-			twice += sum(all, id)
+			duplicates += sum(all, id)
 		default:
 			n += sum(all, id)
 		}
 	}
-	return subtractOrZero(n, twice)
+	return subtractOrZero(n, duplicates)
 }
 
 // maxCounters limits the counters. Beyond it, services share counters.
@@ -130,7 +129,7 @@ type tallyIndex struct {
 	ids   map[tallyEntry]uint32
 	known []tallyEntry // by id; only appended to
 
-	// The entries share their parts, because a service has several, and most services are in the same places.
+	// The entries share their parts, because a service has several, and most services are in the same localities.
 	services map[catalog.ServiceName]*catalog.ServiceName
 	areas    map[areaKey]*tallyArea
 
@@ -186,7 +185,7 @@ func (c *tallyArea) key() areaKey {
 }
 
 // counterIDs holds the counter IDs of a locality and of its region, and the ID of its set of regions.
-type counterIDs struct{ place, region, regionSet uint32 }
+type counterIDs struct{ area, region, regionSet uint32 }
 
 // counterIDs returns the ids for the endpoints that serve in a locality.
 func (c *tallyIndex) counterIDs(service catalog.ServiceName, l *locality.Locality) counterIDs {
@@ -201,8 +200,8 @@ func (c *tallyIndex) counterIDs(service catalog.ServiceName, l *locality.Localit
 	defer c.mu.Unlock()
 	region := catalog.Locality{Region: l.Region}
 	whole := c.id(service, tallyArea{localities: []tallyLocality{{region, nil}}, whole: true})
-	place := c.id(service, tallyArea{localities: []tallyLocality{{l.Locality, clusters}}})
-	return counterIDs{place: place, region: whole, regionSet: c.known[place].regionSet}
+	area := c.id(service, tallyArea{localities: []tallyLocality{{l.Locality, clusters}}})
+	return counterIDs{area: area, region: whole, regionSet: c.known[area].regionSet}
 }
 
 // together returns the counters for answers that always contain all localities of a list. That is a
@@ -213,10 +212,10 @@ func (c *tallyIndex) together(list []counterIDs) []counterIDs {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	service := c.known[list[0].place].service
+	service := c.known[list[0].area].service
 	var made tallyArea
 	for _, n := range list {
-		made.localities = append(made.localities, c.known[n.place].localities...)
+		made.localities = append(made.localities, c.known[n.area].localities...)
 	}
 	slices.SortFunc(made.localities, func(a, b tallyLocality) int {
 		return cmp.Or(a.Locality.Compare(b.Locality), slices.Compare(a.clusters, b.clusters))
@@ -224,8 +223,8 @@ func (c *tallyIndex) together(list []counterIDs) []counterIDs {
 	if _, known := c.ids[tallyEntry{service, c.areas[made.key()]}]; !known && len(c.known) >= maxCounters-maxShared {
 		return list
 	}
-	place := c.id(*service, made)
-	return []counterIDs{{place: place, regionSet: c.known[place].regionSet}}
+	area := c.id(*service, made)
+	return []counterIDs{{area: area, regionSet: c.known[area].regionSet}}
 }
 
 // id returns the ID of a counter. If too many exist, it returns one that all services share.
@@ -273,7 +272,8 @@ func (c *tallyIndex) regionSetID(localities []tallyLocality) uint32 {
 	id, ok := c.regionSetIDs[key]
 	if !ok {
 		id = uint32(len(c.regionSets))
-		c.regionSetIDs[key], c.regionSets = id, append(c.regionSets, regions)
+		c.regionSetIDs[key] = id
+		c.regionSets = append(c.regionSets, regions)
 	}
 	return id
 }
@@ -331,25 +331,25 @@ func (w *worker) tally(d node, t *table) {
 		st.explicit.Add(1)
 		return
 	}
-	wanted := true
+	expectsRecords := true
 	switch qtype := w.q.qtype; {
 	case qtype == typeSRV:
-		wanted = len(d.service.service.Ports) > 0
+		expectsRecords = len(d.service.service.Ports) > 0
 	case d.kind != nodeService || qtype != typeA && qtype != typeAAAA:
 		return
 	default:
-		wanted = w.an > 0 || d.service.expects(qtype)
+		expectsRecords = w.an > 0 || d.service.expects(qtype)
 	}
 	switch {
 	case w.an > 0 && (w.q.qtype == typeSRV || d.active):
 		st.countAnswer(w.listed)
 	case w.an > 0 && t.all != nil:
-		st.countAnswer(t.named[familyIndex(w.q.qtype)])
+		st.countAnswer(t.counters[familyIndex(w.q.qtype)])
 	case w.an > 0:
-		st.countAnswer(w.picks.names[:w.picks.places])
+		st.countAnswer(w.picks.counters[:w.picks.counterCount])
 	default:
-		st.unnamed.Add(1)
-		if wanted && w.flags&flagTC == 0 {
+		st.withoutEndpoints.Add(1)
+		if expectsRecords && w.flags&flagTC == 0 {
 			st.failed.Add(1)
 		}
 	}
@@ -361,7 +361,7 @@ func (st *stats) countAnswer(list []counterIDs) {
 		st.withEndpoints.Add(1)
 	}
 	for i, ids := range list {
-		st.named.add(ids.place)
+		st.named.add(ids.area)
 		if slices.ContainsFunc(list[:i], func(earlier counterIDs) bool { return earlier.region == ids.region }) {
 			st.named.add(ids.region)
 		} else {
@@ -377,8 +377,7 @@ func familyIndex(qtype uint16) int {
 	return 0
 }
 
-// expects reports whether a query for an address of the service should find
-// one: it has endpoints of that family, or none of either.
+// expects reports whether an address query should find a record: the service has endpoints of that family, or none at all.
 func (p *prepared) expects(qtype uint16) bool {
 	return p.families[familyIndex(qtype)] || p.families == [2]bool{}
 }

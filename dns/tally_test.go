@@ -59,7 +59,7 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 	}{
 		{what: "a known client", name: svc, client: west, qtype: mdns.TypeA, want: Tally{Lookups: 1, Named: named("us-west")}},
 		{
-			what:   "one elsewhere",
+			what:   "a client in another region",
 			name:   svc,
 			client: "10.2.0.9",
 			qtype:  mdns.TypeA,
@@ -67,21 +67,21 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 		},
 		{what: "AAAA", name: svc, client: west, qtype: mdns.TypeAAAA, want: Tally{Lookups: 1, Named: named("us-west")}},
 		{
-			what:   "no AAAA where there is none is no failure",
+			what:   "an empty AAAA answer for an IPv4 service is no failure",
 			name:   "catalog.shop.svc.clusterset.local.",
 			client: west,
 			qtype:  mdns.TypeAAAA,
 			want:   Tally{Lookups: 1},
 		},
 		{
-			what:   "nobody to answer for a service that exists is one",
+			what:   "an empty answer for an unhealthy service is a failure",
 			name:   "dead.shop.svc.clusterset.local.",
 			client: west,
 			qtype:  mdns.TypeA,
 			want:   Tally{Lookups: 1, Failed: 1},
 		},
 		{
-			what:   "but not for a family that it has not",
+			what:   "an empty AAAA answer for an unhealthy IPv4 service is no failure",
 			name:   "dead.shop.svc.clusterset.local.",
 			client: west,
 			qtype:  mdns.TypeAAAA,
@@ -102,14 +102,14 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 			want:   Tally{Lookups: 1, Named: all},
 		},
 		{
-			what:   "as does SRV at the service's own name",
+			what:   "SRV at the service's own name names all tiers",
 			name:   svc,
 			client: west,
 			qtype:  mdns.TypeSRV,
 			want:   Tally{Lookups: 1, Named: all},
 		},
 		{
-			what:   "SRV for nobody",
+			what:   "an empty SRV answer is a failure",
 			name:   "_http._tcp.dead.shop.svc.clusterset.local.",
 			client: west,
 			qtype:  mdns.TypeSRV,
@@ -123,42 +123,42 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 			want:   Tally{Lookups: 1, Named: named("us-west")},
 		},
 		{
-			what:   "a pinned name counts apart",
+			what:   "a pinned name is explicit",
 			name:   "checkout.shop.svc.asia-east.region.clusterset.local.",
 			client: west,
 			qtype:  mdns.TypeA,
 			want:   Tally{Explicit: 1},
 		},
 		{
-			what:   "as does a pinned port",
+			what:   "a pinned port is explicit",
 			name:   "_http._tcp.checkout.shop.svc.asia-east.region.clusterset.local.",
 			client: west,
 			qtype:  mdns.TypeSRV,
 			want:   Tally{Explicit: 1},
 		},
 		{
-			what:   "as does an endpoint's own name",
+			what:   "an endpoint's name is explicit",
 			name:   "10-1-0-1." + svc,
 			client: west,
 			qtype:  mdns.TypeA,
 			want:   Tally{Explicit: 1},
 		},
 		{
-			what:   "as does a headless one's",
+			what:   "a headless endpoint's name is explicit",
 			name:   "db-0.us-west-1." + db,
 			client: west,
 			qtype:  mdns.TypeA,
 			want:   Tally{Explicit: 1},
 		},
-		{what: "another type is no question for a service", name: svc, client: west, qtype: mdns.TypeTXT, want: Tally{}},
+		{what: "a TXT query is not counted", name: svc, client: west, qtype: mdns.TypeTXT, want: Tally{}},
 		{
-			what:   "nor is one for what does not exist",
+			what:   "an unknown name is not counted",
 			name:   "x.shop.svc.clusterset.local.",
 			client: west,
 			qtype:  mdns.TypeA,
 			want:   Tally{},
 		},
-		{what: "nor one for the zone", name: "clusterset.local.", client: west, qtype: mdns.TypeSOA, want: Tally{}},
+		{what: "the apex is not counted", name: "clusterset.local.", client: west, qtype: mdns.TypeSOA, want: Tally{}},
 	} {
 		t.Run(tt.what, func(t *testing.T) {
 			c := f.counted(func(c *Config) { c.Rate = -1 })
@@ -213,7 +213,7 @@ func TestTallyCountsByScope(t *testing.T) {
 		{catalog.Scope{Region: "us-west", Cluster: "us-west-1"}, 5},
 		{catalog.Scope{Region: "us-west", Cluster: "us-west.two"}, 2},
 		{catalog.Scope{Region: "us-west", Zone: "a", Cluster: "us-west-1", Service: shared}, 2},
-		{catalog.Scope{Region: "us-west", Zone: "a", Cluster: "us-west-1", Service: peers}, 0},
+		{catalog.Scope{Region: "us-west", Zone: "a", Cluster: "us-west-1", Service: dbService}, 0},
 		{catalog.Scope{Region: "eu-central"}, 1},
 		{catalog.Scope{Region: "mars"}, 0},
 	} {
@@ -223,9 +223,10 @@ func TestTallyCountsByScope(t *testing.T) {
 	}
 }
 
+// Each of the ten answers has addresses of both zones of us-west, and of eu-central.
 func TestTallyCountsEachRegionOncePerAnswer(t *testing.T) {
 	f := newFixture(t)
-	weights(f, `{"weights":{"us-west/a":1,"us-west/b":1,"eu-central":1}}`)
+	setCheckoutPolicy(f, `{"weights":{"us-west/a":1,"us-west/b":1,"eu-central":1}}`)
 	c := f.counted()
 	for range 10 {
 		c.ask(t, svc, mdns.TypeA, "10.2.9.1") // a shared resolver
@@ -290,18 +291,20 @@ func TestLatencyIsSampledUnderLoad(t *testing.T) {
 	for range 10 * sampleEvery {
 		c.ask(t, svc, mdns.TypeA, "10.1.0.9")
 	}
-	c.turn()
+	c.nextDrawPeriod()
 	c.ask(t, svc, mdns.TypeA, "10.1.0.9")
 	got := c.Tally()
+	// The first sampleEvery queries are timed, then one in each of the other nine groups, and the first of the next second.
 	if n := got.Latency.total(); n != sampleEvery+9+1 {
 		t.Errorf("%d of %d were timed", n, got.Lookups)
 	}
 }
 
+// A quantile is reported as the next power of two in nanoseconds. The last bucket ends at 2^35, and also takes the hour.
 func TestQuantilesAreUpperBounds(t *testing.T) {
 	var h Histogram
 	if h.Quantile(0.5) != 0 {
-		t.Error("nothing has a median")
+		t.Error("the median of an empty histogram must be 0")
 	}
 	for _, d := range []time.Duration{-1, 0, 1, 700, 900, 1000, 5000, time.Hour} {
 		h[bucketOf(d)]++
@@ -324,13 +327,13 @@ func TestTallyCountersAreBounded(t *testing.T) {
 		}
 	}
 	if n := len(c.list()); n != maxCounters-maxShared+2 {
-		t.Errorf("%d cells", n)
+		t.Errorf("got %d counters, want all unreserved ones, and a shared one for each of the two zones", n)
 	}
 	for i := range 2 * maxShared {
 		one.add(c.id(catalog.ServiceName{}, tallyArea{localities: []tallyLocality{{catalog.Locality{Region: fmt.Sprint(i)}, nil}}, whole: true}))
 	}
 	if n := len(c.list()); n != maxCounters {
-		t.Errorf("%d cells", n)
+		t.Errorf("got %d counters after filling the reserve, want %d", n, maxCounters)
 	}
 }
 
@@ -418,6 +421,7 @@ func BenchmarkTally(b *testing.B) {
 	}
 }
 
+// Tally must be right without the list of the services' counters, which shows that it does not read them.
 func TestTallyCostIsIndependentOfServiceCount(t *testing.T) {
 	f := newFixture(t)
 	const services = 200

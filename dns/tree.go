@@ -78,7 +78,7 @@ func (s *Server) findActive(w *snapshot, n names) (d node) {
 		return node{kind: nodeEmpty}
 	case n.is(k-1, "region"):
 		d = s.findPinned(w, n)
-	case n.is(k-1, "svc") && (k <= 3 || n.label(k - 4)[0] == '_'):
+	case n.is(k-1, "svc") && (k <= 3 || n.label(k - 4)[0] == '_'): // SERVICE.NS.svc or less, or a port below it
 		d = s.findBelow(n, k-1, 0)
 	}
 	d.active = true
@@ -144,7 +144,7 @@ func (d node) withPort(n names, r int) node {
 		switch {
 		case r == 1 && matchesProto(p, n.label(0)):
 			return node{kind: nodeEmpty}
-		case r == 2 && matches(p, n.label(0), n.label(1)):
+		case r == 2 && matchesPort(p, n.label(0), n.label(1)):
 			d.kind, d.port = nodePort, p
 			return d
 		}

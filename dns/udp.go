@@ -66,7 +66,8 @@ func (u *udpSocket) serve(ctx context.Context, w *worker) error {
 // timed calls [worker.answer], and measures the duration of some of the calls; see [sampleEvery].
 func (w *worker) timed(packet []byte, p peer, out []byte) []byte {
 	if turn := w.s.second.Load(); w.turn != turn {
-		w.turn, w.count, w.unusual = turn, 0, 0
+		w.turn = turn
+		w.count, w.unusual = 0, 0
 	}
 	if w.count++; w.count > sampleEvery && w.count%sampleEvery != 0 {
 		return w.answer(packet, p, out)

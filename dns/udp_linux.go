@@ -40,7 +40,7 @@ func replyFrom(control []byte) netip.Addr {
 	if len(control) < unix.SizeofCmsghdr {
 		return netip.Addr{}
 	}
-	level := binary.NativeEndian.Uint32(control[unix.SizeofCmsghdr-8:])
+	level := binary.NativeEndian.Uint32(control[unix.SizeofCmsghdr-8:]) // the header ends with cmsg_level and cmsg_type
 	kind := binary.NativeEndian.Uint32(control[unix.SizeofCmsghdr-4:])
 	data := control[unix.SizeofCmsghdr:]
 	switch {
@@ -50,7 +50,7 @@ func replyFrom(control []byte) netip.Addr {
 	case level == unix.IPPROTO_IPV6 && kind == unix.IPV6_PKTINFO && len(data) >= unix.SizeofInet6Pktinfo:
 		a := netip.AddrFrom16([16]byte(data[:16])).Unmap()
 		if !a.IsLinkLocalUnicast() {
-			clear(data[16:20])
+			clear(data[16:20]) // ipi6_ifindex
 		}
 		return a
 	}

@@ -93,7 +93,7 @@ func TestLoneQueryIsAnsweredAtOnceWithTwoSystemCallsAndNoAllocation(t *testing.T
 	var allocations float64
 	f.conn.Control(func(fd uintptr) {
 		readable := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
-		allocations = testing.AllocsPerRun(runs-1, func() {
+		allocations = testing.AllocsPerRun(runs-1, func() { // it adds one run to warm up
 			f.client.Conn.Write(query)
 			for n := 0; n < 1; {
 				n, _ = unix.Poll(readable, -1)
@@ -111,6 +111,7 @@ func TestLoneQueryIsAnsweredAtOnceWithTwoSystemCallsAndNoAllocation(t *testing.T
 	}
 }
 
+// The first send finds the socket's buffer full, and every third response cannot be sent. All other responses must arrive.
 func TestFailedSendDoesNotLoseTheRestOfItsBatch(t *testing.T) {
 	f := newBatchFixture(t)
 	fails := func(id int) bool { return id%3 == 0 }
@@ -122,7 +123,7 @@ func TestFailedSendDoesNotLoseTheRestOfItsBatch(t *testing.T) {
 		}
 		n, errno := callBatch(trap, fd, messages)
 		for i := 0; trap == unix.SYS_RECVMMSG && i < n; i++ {
-			if s := &f.slots[i]; fails(int(s.in[1])) {
+			if s := &f.slots[i]; fails(int(s.in[1])) { // the low byte of the query's ID
 				s.from.Port = 0 // the kernel refuses to send to this port
 			}
 		}

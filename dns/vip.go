@@ -82,7 +82,7 @@ func (s *Server) newVIP(service *catalog.Service, ips []netip.Addr) *vip {
 	for _, ip := range ips {
 		builder.add(ip, 1)
 	}
-	a, aaaa := builder.family(true), builder.family(false)
+	a, aaaa := builder.family(typeA), builder.family(typeAAAA)
 	v.a, v.aaaa, v.n = a.records, aaaa.records, builder.count()
 	name := packLabel(packLabel(nil, service.Name.Name), service.Name.Namespace)
 	name = append(packLabel(name, "svc"), s.zone...)
@@ -120,7 +120,7 @@ func (w *worker) answerWithVIP(d node) bool {
 		v = w.s.newVIP(d.service.service, d.service.clustersetIPs)
 		d.service.vip.Store(v)
 	}
-	counts := false
+	isLookup := false
 	switch qtype := w.q.qtype; {
 	case qtype == typeSRV:
 		for _, l := range v.srv {
@@ -128,7 +128,7 @@ func (w *worker) answerWithVIP(d node) bool {
 				w.list(l)
 			}
 		}
-		counts = true
+		isLookup = true
 	case d.kind == nodeService && (qtype == typeA || qtype == typeAAAA):
 		records := v.a
 		if qtype == typeAAAA {
@@ -136,10 +136,10 @@ func (w *worker) answerWithVIP(d node) bool {
 		}
 		w.out = append(w.out, records...)
 		w.an = v.n[familyIndex(qtype)]
-		counts = true
+		isLookup = true
 	}
-	if counts {
-		w.stats.unnamed.Add(1) // DNS does not know which endpoints a clusterset IP leads to
+	if isLookup {
+		w.stats.withoutEndpoints.Add(1) // DNS does not know which endpoints a clusterset IP leads to
 	}
 	return true
 }

@@ -74,7 +74,7 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 		Name:     "asia-east-1",
 		Prefixes: []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.3.0.0/16")}, {Prefix: netip.MustParsePrefix("10.1.0.0/16")}},
 	}})
-	v := newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7", peers: "10.96.0.8"})
+	v := newVIPs(map[catalog.ServiceName]string{shop: "10.96.0.7", dbService: "10.96.0.8"})
 	s := f.server(inCluster(v))
 	vip := []string{svc + " A 10.96.0.7"}
 	const srv, pinned = "_http._tcp." + svc, "checkout.shop.svc.asia-east.region.clusterset.local."
@@ -84,7 +84,7 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 		{Name: "a node gets it", Qname: svc, Qtype: mdns.TypeA, Client: "172.18.0.5", Answer: vip},
 		{Name: "a resolver in the cluster gets the IP too", Qname: svc, Qtype: mdns.TypeA, Client: "10.2.9.1", Answer: vip},
 		{
-			Name:   "a network that another cluster announces, too, is the own one for those who ask here",
+			Name:   "a network that both this cluster and another announce counts as inside",
 			Qname:  svc,
 			Qtype:  mdns.TypeA,
 			Client: "10.1.3.3",
@@ -131,8 +131,8 @@ func TestClientsInTheClusterGetItsClustersetIPs(t *testing.T) {
 		{Name: "MCS 2.3.2 SRV names the service", Qname: srv, Qtype: mdns.TypeSRV, Change: edns(1232), Answer: one, Extra: vip},
 		{Name: "SRV of a port that is not exported", Qname: "_nope._tcp." + svc, Qtype: mdns.TypeSRV, Rcode: mdns.RcodeNameError, Ns: []string{soa}},
 		{Name: "SRV without a port is empty", Qname: "_tcp." + svc, Qtype: mdns.TypeSRV, Ns: []string{soa}},
-		{Name: "a region that is named is what is answered", Qname: pinned, Qtype: mdns.TypeA, Answer: []string{pinned + " A 10.3.0.1"}},
-		{Name: "so is an endpoint", Qname: "10-3-0-1." + svc, Qtype: mdns.TypeA, Answer: []string{"10-3-0-1." + svc + " A 10.3.0.1"}},
+		{Name: "a pinned name gets endpoints", Qname: pinned, Qtype: mdns.TypeA, Answer: []string{pinned + " A 10.3.0.1"}},
+		{Name: "an endpoint's name gets its own address", Qname: "10-3-0-1." + svc, Qtype: mdns.TypeA, Answer: []string{"10-3-0-1." + svc + " A 10.3.0.1"}},
 		{
 			Name:   "a headless service has no IP, whatever an import says",
 			Qname:  "db.shop.svc.clusterset.local.",
@@ -156,6 +156,7 @@ func TestClustersetIPChangesApplyAtOnce(t *testing.T) {
 	f := newFixture(t)
 	v := newVIPs(nil)
 	s := f.run(inCluster(v))
+	// An empty want stands for no clusterset IP, so that the answer has the endpoints in 10.1.0.0/24.
 	until := func(client, want string) {
 		t.Helper()
 		await.Until(t, 10*time.Second, "the answer", func() error {
@@ -187,6 +188,8 @@ func TestClustersetIPChangesApplyAtOnce(t *testing.T) {
 	answers("10.96.0.7")
 }
 
+// Clients in the cluster get empty answers for a new service until its clusterset IP arrives or vipGracePeriod ends. A change of the
+// service does not restart that period, and nor does the removal of the IP.
 func TestClientsInTheClusterWaitForTheClustersetIPOfANewService(t *testing.T) {
 	const (
 		name              = "fresh.shop.svc.clusterset.local."
@@ -241,7 +244,7 @@ func TestClustersetIPAnswersCountWithoutRegion(t *testing.T) {
 		w.answer(packet, peer{from: netip.MustParseAddr("10.1.0.9")}, nil)
 	}
 	if got := s.Tally(); got.Lookups != 3 || got.Failed != 0 || got.Explicit != 1 || len(got.Named) != 0 {
-		t.Errorf("counted %+v", got)
+		t.Errorf("got %+v, want 3 lookups (A, AAAA and SRV), 1 explicit query (the endpoint's name), no failure and no region", got)
 	}
 }
 

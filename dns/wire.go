@@ -42,14 +42,14 @@ const (
 	optCookie = 10 // RFC 7873
 	optEDE    = 15 // RFC 8914
 
-	headerLen     = 12
-	minUDP        = 512
-	maxUDP        = 1232 // fits every path without fragments
-	maxMessage    = 65535
-	maxQueryBytes = 4096
-	maxName       = 255
-	pointerMark   = 0xc000
-	ownerAtQ      = pointerMark | headerLen // the name of the question
+	headerLen         = 12
+	minUDP            = 512
+	maxUDP            = 1232 // fits every path without fragments
+	maxMessage        = 65535
+	maxQueryBytes     = 4096
+	maxName           = 255
+	pointerMark       = 0xc000
+	pointerToQuestion = pointerMark | headerLen // the name of the question
 )
 
 // Extended errors (RFC 8914).
@@ -79,8 +79,8 @@ func packLabel(b []byte, label string) []byte {
 	return append(append(b, byte(len(label))), label...)
 }
 
-// head appends type, class, TTL and data length of a record.
-func head(b []byte, rrtype int, ttl uint32, length int) []byte {
+// appendRecordHeader appends type, class, TTL and data length of a record.
+func appendRecordHeader(b []byte, rrtype int, ttl uint32, length int) []byte {
 	b = put16(b, rrtype)
 	b = put16(b, classIN)
 	b = put32(b, ttl)
@@ -91,13 +91,12 @@ func head(b []byte, rrtype int, ttl uint32, length int) []byte {
 func appendAddress(b []byte, a netip.Addr, ttl uint32) []byte {
 	raw := a.AsSlice()
 	if len(raw) == 4 {
-		return append(head(b, typeA, ttl, 4), raw...)
+		return append(appendRecordHeader(b, typeA, ttl, 4), raw...)
 	}
-	return append(head(b, typeAAAA, ttl, 16), raw...)
+	return append(appendRecordHeader(b, typeAAAA, ttl, 16), raw...)
 }
 
-// addressLabel is the label of an endpoint without a hostname; see the package
-// documentation.
+// addressLabel is the label of an endpoint without a hostname, such as 10-1-2-3 or fd00--12.
 func addressLabel(a netip.Addr) string {
 	if a.Is4() {
 		return strings.ReplaceAll(a.String(), ".", "-")
@@ -114,7 +113,7 @@ func addressLabel(a netip.Addr) string {
 
 // labelAddress is the inverse of addressLabel.
 func labelAddress(label []byte) (netip.Addr, bool) {
-	if len(label) > 45 || bytes.IndexByte(label, '-') < 0 {
+	if len(label) > 45 || bytes.IndexByte(label, '-') < 0 { // no address has more than 45 characters
 		return netip.Addr{}, false
 	}
 	a, err := netip.ParseAddr(strings.ReplaceAll(string(label), "-", "."))

@@ -26,13 +26,9 @@ func parseChain(raw [][]byte) (*chain, error) {
 	if err := checkChainLength(len(raw)); err != nil {
 		return nil, err
 	}
-	certs := make([]*x509.Certificate, 0, len(raw))
-	for _, der := range raw {
-		c, err := ParseCertificate(der)
-		if err != nil {
-			return nil, err
-		}
-		certs = append(certs, c)
+	certs, err := ParseCertificates(raw)
+	if err != nil {
+		return nil, err
 	}
 	return newChain(certs)
 }

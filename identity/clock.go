@@ -26,7 +26,7 @@ func (e *TimeError) Apart() time.Duration {
 
 func (e *TimeError) Error() string {
 	valid := fmt.Sprintf("%s is valid from %s to %s, but this clock reads %s",
-		e.Subject, stamp(e.NotBefore), stamp(e.NotAfter), stamp(e.Now))
+		e.Subject, formatTime(e.NotBefore), formatTime(e.NotAfter), formatTime(e.Now))
 	apart := fmt.Sprintf("the two clocks are at least %s apart; check NTP on both machines", e.Apart())
 	if e.Now.Before(e.NotBefore) {
 		return valid + ": " + apart
@@ -34,7 +34,7 @@ func (e *TimeError) Error() string {
 	return fmt.Sprintf("%s: it expired %s ago: either it was not renewed, or %s", valid, e.Apart(), apart)
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 func checkTime(subject string, c *x509.Certificate, now time.Time) error {
 	return window{c.NotBefore, c.NotAfter}.check(subject, now)

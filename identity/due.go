@@ -13,14 +13,14 @@ type dueTime struct {
 
 func (d *dueTime) of(leaf *x509.Certificate, jitter func() float64) time.Time {
 	if d.leaf != leaf {
-		d.leaf, d.at = leaf, RenewAt(leaf, jitter())
+		d.leaf = leaf
+		d.at = RenewAt(leaf, jitter())
 	}
 	return d.at
 }
 
-// RenewAt is half-way through the life that a certificate had when it was
-// issued, or up to a tenth of that life earlier, so that replicas that started
-// together do not renew together. jitter is in [0, 1).
+// RenewAt is half-way through the life that a certificate had when it was issued, or up to a tenth of that life earlier, so that
+// replicas that started together do not renew together. jitter is in [0, 1).
 func RenewAt(leaf *x509.Certificate, jitter float64) time.Time {
 	life := Life(leaf)
 	return leaf.NotAfter.Add(-life/2 - time.Duration(float64(life)/10*jitter))

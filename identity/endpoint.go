@@ -16,6 +16,7 @@ func BundleEndpointID(trustDomain string) *url.URL {
 func (i *Intermediate) SignBundleEndpoint(pub crypto.PublicKey, now time.Time) ([][]byte, error) {
 	id := AuthorityID(i.trustDomain)
 	template := leafTemplate(id, nil, nil, now, WorkloadTTL)
-	template.Subject.CommonName, template.URIs = "federator bundle endpoint", []*url.URL{BundleEndpointID(i.trustDomain)}
+	template.Subject.CommonName = "federator bundle endpoint"
+	template.URIs = []*url.URL{BundleEndpointID(i.trustDomain)}
 	return i.signLeaf(template, id, pub, now)
 }

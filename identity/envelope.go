@@ -8,12 +8,12 @@ import (
 	"io"
 )
 
-// envelope is a list or a lineage on the wire and on disk.
+// envelope is a signed [List] or [Lineage] on the wire and on disk.
 type envelope struct {
 	Format int    `json:"format"`
 	List   []byte `json:"list"` // the exact bytes that are signed
 	Signer KeyID  `json:"signer"`
-	// Signature is ECDSA over SHA-256 of the domain and List, in ASN.1.
+	// Signature is ECDSA over SHA-256 of a domain separator, such as [domainList], and List, in ASN.1.
 	Signature []byte `json:"signature"`
 }
 

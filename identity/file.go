@@ -28,7 +28,6 @@ func WriteFile(path string, content []byte, mode fs.FileMode) (err error) {
 	return syncDir(filepath.Dir(path))
 }
 
-// writeAndClose writes, syncs and closes the file.
 func writeAndClose(f *os.File, content []byte, mode fs.FileMode) error {
 	err := f.Chmod(mode)
 	if err == nil {

@@ -111,6 +111,7 @@ func FuzzList(f *testing.F) {
 	})
 }
 
+// The pinned root's intermediate has signed no leaf, so no input may verify.
 func FuzzVerifyChain(f *testing.F) {
 	root, err := NewRoot(td, start)
 	if err != nil {

@@ -16,8 +16,7 @@ type Guard struct {
 	conns map[io.Closer]guarded
 }
 
-// NewGuard returns a guard that verifies its connections again whenever the trust
-// list changes. Close ends it.
+// NewGuard returns a guard that verifies its connections again whenever the trust list changes. Close ends it.
 func NewGuard(v *Verifier) *Guard {
 	g := &Guard{verifier: v, conns: map[io.Closer]guarded{}}
 	g.cancel = v.OnChange(g.sweep)
@@ -70,10 +69,10 @@ func revocationsOf(l List, c *chain) (n int) {
 // Close stops watching; the connections stay as they are.
 func (g *Guard) Close() { g.cancel() }
 
-// sweep closes the connections that the trust list no longer allows. Expiry is ignored, so a peer
-// that has renewed keeps its older connections. A peer also keeps them when its CA or root is
-// rotated, until something in its region is revoked. A revocation names current keys, and not the
-// keys that an old connection used.
+// sweep closes the connections that the trust list no longer allows. An open connection still has the chain of its handshake, whose
+// certificate may since have expired and whose CA may have been rotated out of the list. That alone is no reason to close it. But if
+// the peer is revoked later, the revocation names its current key and does not match the old chain. So after any revocation in the
+// peer's region, or the region's removal, the old chain must pass verification again, apart from its expiry.
 func (g *Guard) sweep() {
 	for _, conn := range g.distrusted() {
 		_ = conn.Close() // Close may call release, so the lock must not be held

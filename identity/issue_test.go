@@ -17,6 +17,7 @@ import (
 	"filippo.io/age"
 )
 
+// A certificate that is signed an hour before its signer expires must expire with the signer.
 func TestCertificateNeverOutlivesItsSigner(t *testing.T) {
 	w := newWorld(t, start)
 	late := w.west.Certificate.NotAfter.Add(-time.Hour)
@@ -46,7 +47,7 @@ func TestLeavesFollowTheSPIFFEProfile(t *testing.T) {
 	leaf := must(ParseCertificate(raw[0]))(t)
 	must(checkLeaf(leaf))(t)
 	if leaf.KeyUsage != x509.KeyUsageDigitalSignature || len(leaf.ExtKeyUsage) != 2 || len(leaf.DNSNames) != 1 || len(leaf.IPAddresses) != 1 {
-		t.Fatalf("found %+v", leaf)
+		t.Fatalf("expected digitalSignature, two extended key usages, one DNS name and one address, found %+v", leaf)
 	}
 	if !leaf.NotBefore.Equal(start.Add(-Backdate)) || !leaf.NotAfter.Equal(start.Add(7*time.Second)) {
 		t.Fatalf("valid from %s to %s", leaf.NotBefore, leaf.NotAfter)
@@ -69,7 +70,7 @@ func TestIssuerRefusesBadRequests(t *testing.T) {
 		"a bad DNS name":  {Name: "a", PublicKey: p256, DNSNames: []string{"*.example"}},
 		"a bad address":   {Name: "a", PublicKey: p256, IPs: []net.IP{{1}}},
 		"too many names":  {Name: "a", PublicKey: p256, DNSNames: slices.Repeat([]string{"a"}, 17)},
-		"a very long one": {Name: "a", PublicKey: p256, DNSNames: []string{strings.Repeat("a.", 127) + "a"}},
+		"a long DNS name": {Name: "a", PublicKey: p256, DNSNames: []string{strings.Repeat("a.", 127) + "a"}},
 	} {
 		if _, err := w.west.SignReplica(r, start); err == nil {
 			t.Errorf("%s: signed", name)
@@ -160,7 +161,8 @@ func TestUnsealRequiresARecipientKey(t *testing.T) {
 	if bytes.Contains(blob, secret) {
 		t.Fatal("the secret is in the clear")
 	}
-	for _, k := range []*SealKey{a, must(ParseSealKey(" " + strings.ToLower(b.Secret())[:20] + "\n" + b.Secret()[20:] + "\n"))(t)} {
+	typedByHand := " " + strings.ToLower(b.Secret())[:20] + "\n" + b.Secret()[20:] + "\n" // case and white space do not matter
+	for _, k := range []*SealKey{a, must(ParseSealKey(typedByHand))(t)} {
 		if got := must(Unseal(blob, k))(t); !bytes.Equal(got, secret) {
 			t.Fatalf("found %q", got)
 		}
@@ -181,18 +183,19 @@ func TestSealingIsBounded(t *testing.T) {
 	large := must(encrypt(make([]byte, maxSecret+1), []age.Recipient{must(parseRecipient(k.Recipient()))(t)}))(t)
 	for name, err := range map[string]error{
 		"a large secret":      errorOf(Seal(make([]byte, maxSecret+1), k.Recipient())),
-		"nobody":              errorOf(Seal(nil)),
+		"no recipient":        errorOf(Seal(nil)),
 		"a bad recipient":     errorOf(Seal(nil, "age1x")),
 		"a large blob":        errorOf(Unseal(make([]byte, maxSealed+1), k)),
-		"a large secret out":  errorOf(Unseal(large, k)),
+		"a large plaintext":   errorOf(Unseal(large, k)),
 		"a mistyped key":      errorOf(ParseSealKey(k.Secret()[:40])),
-		"an endless key":      errorOf(ParseSealKey(strings.Repeat("A", 2000))),
+		"an oversized key":    errorOf(ParseSealKey(strings.Repeat("A", 2000))),
 		"a recipient for key": errorOf(ParseSealKey(k.Recipient())),
 	} {
 		if err == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}
+	// A secret of exactly the limit is accepted.
 	must(Unseal(must(Seal(make([]byte, maxSecret), k.Recipient()))(t), k))(t)
 }
 
@@ -203,11 +206,11 @@ func TestUnsealProofRequiresTheKey(t *testing.T) {
 	nonce := bytes.Repeat([]byte{7}, 32)
 	proof := must(ProveUnseal(nonce, w.west.Signer()))(t)
 	check(t, CheckProof(nonce, proof, w.west.Certificate))
-	undomained := must(signDomain(domainList, nonce, w.west.Signer()))(t)
+	forOtherPurpose := must(signDomain(domainList, nonce, w.west.Signer()))(t)
 	for name, err := range map[string]error{
 		"another nonce":        CheckProof(bytes.Repeat([]byte{8}, 32), proof, w.west.Certificate),
 		"another intermediate": CheckProof(nonce, proof, w.east.Certificate),
-		"another purpose":      CheckProof(nonce, undomained, w.west.Certificate),
+		"another purpose":      CheckProof(nonce, forOtherPurpose, w.west.Certificate),
 		"no proof":             CheckProof(nonce, nil, w.west.Certificate),
 		"a short nonce":        CheckProof(nonce[:4], proof, w.west.Certificate),
 		"a long nonce":         errorOf(ProveUnseal(make([]byte, 300), w.west.Signer())),

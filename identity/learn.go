@@ -40,8 +40,8 @@ func (v *Verifier) updateLineage(signed []byte) (bool, error) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	// Two regions that take over at once sign the same version. Comparing the bytes makes every replica choose the same
-	// lineage.
+	// Two regions that take over as the authority at once sign different lineages with the same version. Comparing the bytes
+	// makes every replica choose the same one.
 	if cmp.Or(cmp.Compare(l.Version, v.lineage.Version), bytes.Compare(l.signed, v.lineage.signed)) <= 0 {
 		return false, nil
 	}
@@ -90,8 +90,7 @@ func (v *Verifier) Roots() []*x509.Certificate {
 	return v.activeRoots()
 }
 
-// Bundle returns the trust anchors for programs that do not read the trust list: the roots and the
-// bridges.
+// Bundle returns the trust anchors for programs that do not read the trust list: the roots and [Lineage.Bridges].
 func (v *Verifier) Bundle() []*x509.Certificate {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -104,9 +103,9 @@ func (v *Verifier) activeRoots() []*x509.Certificate {
 	})
 }
 
-// Prolong uses a certificate of a listed root with a longer validity, until the next list arrives.
-// If the listed certificate is not valid now, the replicas that hold the root key need this to
-// connect and agree on a new list.
+// Prolong replaces the certificate of a listed root by one with a longer validity, until the next list arrives. If the listed
+// certificate has expired, no handshake succeeds. The replicas that hold the root key then need this in order to connect to each
+// other and agree on a new list.
 func (v *Verifier) Prolong(root *Root) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

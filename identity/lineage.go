@@ -24,8 +24,8 @@ type Lineage struct {
 	// Retired lists the roots that may no longer sign a list or a lineage.
 	Retired []KeyID `json:"retired,omitempty"`
 	// Withdrawn roots were stolen, or certified a stolen CA. They are in no bundle, and a pin of
-	// one does not lead to a successor. The list may still contain them, because it also names the
-	// valid CAs.
+	// one does not lead to a successor. They may stay in the trust list, because replicas accept only
+	// the CAs that the list names, whatever else such a root has signed.
 	Withdrawn []KeyID `json:"withdrawn,omitempty"`
 	// Bridges are the uncompromised CAs of a withdrawn root, cross-signed by the active root. In a
 	// bundle they keep earlier leaf certificates valid.
@@ -106,8 +106,7 @@ func (l Lineage) Leads(pins []KeyID, root KeyID) bool {
 	return follow(pins, l.Successions, l.Withdrawn)[root]
 }
 
-// follow returns the known roots and all of their successors. Barred roots are excluded, and their
-// successions are ignored.
+// follow returns the known roots and all of their successors. Barred roots are excluded, and their successions are ignored.
 func follow(known []KeyID, successions []Succession, barred []KeyID) map[KeyID]bool {
 	reached := map[KeyID]bool{}
 	for _, id := range known {
@@ -117,8 +116,7 @@ func follow(known []KeyID, successions []Succession, barred []KeyID) map[KeyID]b
 		if !reached[SPKIKeyID(s.From)] || reached[s.To] || slices.Contains(barred, s.To) {
 			continue
 		}
-		// Stop at the first invalid signature, so that a peer cannot force hundreds of
-		// verifications.
+		// Stop at the first invalid signature, so that a peer cannot force hundreds of verifications.
 		if !Statement(domainSuccession).SignedBy(s.To[:], s.Signature, s.From) {
 			break
 		}

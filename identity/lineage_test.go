@@ -18,7 +18,8 @@ import (
 func successors(t *testing.T, first *Root, n int) (roots []*Root, chain []Succession) {
 	for roots = []*Root{first}; len(chain) < n; {
 		next := must(NewRoot(td, start))(t)
-		chain, roots = append(chain, must(roots[len(chain)].NameSuccessor(next.KeyID()))(t)), append(roots, next)
+		chain = append(chain, must(roots[len(chain)].NameSuccessor(next.KeyID()))(t))
+		roots = append(roots, next)
 	}
 	return roots, chain
 }
@@ -31,13 +32,17 @@ func TestOldPinLeadsToTheNewestRoot(t *testing.T) {
 		Lineage
 		leads bool
 	}{
-		"by each root's word":       {Lineage{Successions: chain}, true},
-		"a missing succession":      {Lineage{Successions: []Succession{chain[0], chain[2]}}, false},
-		"a forged succession":       {Lineage{Successions: forged}, false},
-		"a tainted root in between": {Lineage{Successions: chain, Withdrawn: []KeyID{roots[1].KeyID()}}, false},
+		"all successions":             {Lineage{Successions: chain}, true},
+		"a missing succession":        {Lineage{Successions: []Succession{chain[0], chain[2]}}, false},
+		"a forged succession":         {Lineage{Successions: forged}, false},
+		"a withdrawn root in between": {Lineage{Successions: chain, Withdrawn: []KeyID{roots[1].KeyID()}}, false},
 	} {
-		if c.Leads([]KeyID{roots[0].KeyID()}, roots[3].KeyID()) != c.leads || c.Leads([]KeyID{roots[3].KeyID()}, roots[0].KeyID()) {
-			t.Errorf("expected it to lead %s, and never back", name)
+		oldest, newest := roots[0].KeyID(), roots[3].KeyID()
+		if got := c.Leads([]KeyID{oldest}, newest); got != c.leads {
+			t.Errorf("%s: the oldest pin leads to the newest root: got %v, want %v", name, got, c.leads)
+		}
+		if c.Leads([]KeyID{newest}, oldest) {
+			t.Errorf("%s: the newest pin must not lead back to the oldest root", name)
 		}
 	}
 	if bytes.Equal(roots[0].Certificate.RawSubject, roots[1].Certificate.RawSubject) {
@@ -45,14 +50,20 @@ func TestOldPinLeadsToTheNewestRoot(t *testing.T) {
 	}
 }
 
+// The verifier knows only roots[0], and gets a list that roots[3] has signed three rotations later.
 func TestVerifierFollowsTheRootsItMissed(t *testing.T) {
 	w := newWorld(t, start)
 	roots, chain := successors(t, w.root, 3)
-	w.list.Sequence, w.list.Roots = 9, [][]byte{roots[2].Certificate.Raw, roots[3].Certificate.Raw}
+	w.list.Sequence = 9 // any higher sequence
+	w.list.Roots = [][]byte{roots[2].Certificate.Raw, roots[3].Certificate.Raw}
 	list := must(roots[3].SignList(w.list))(t)
+	// Without the successions, nothing connects the signer with the known root.
 	_, err := w.trust.Learn(list, must(roots[3].SignLineage(Lineage{Version: 1}))(t))
 	wantIs(t, err, ErrUntrustedList)
-	must(w.trust.Learn(list, must(roots[3].SignLineage(Lineage{Version: 1, Successions: chain, Retired: []KeyID{roots[2].KeyID()}}))(t)))(t)
+	lineage := must(roots[3].SignLineage(Lineage{Version: 1, Successions: chain, Retired: []KeyID{roots[2].KeyID()}}))(t)
+	if _, err := w.trust.Learn(list, lineage); err != nil {
+		t.Fatalf("expected the list to be accepted with the successions, found %v", err)
+	}
 
 	file := filepath.Join(t.TempDir(), "list")
 	check(t, w.trust.SaveList(file))
@@ -61,17 +72,22 @@ func TestVerifierFollowsTheRootsItMissed(t *testing.T) {
 	wantIs(t, err, ErrUntrustedList) // the signer is still in the list, but is retired
 }
 
+// A new root that lives for one hour certifies an existing CA for two. A leaf that the CA issued earlier must verify under it.
 func TestLeavesStayValidUnderARecertifiedCA(t *testing.T) {
 	w := newWorld(t, start)
-	leaf, next := w.replica(w.west, "a", time.Hour).Chain()[0], must(NewRootFor(td, time.Hour, start))(t)
+	leaf := w.replica(w.west, "a", time.Hour).Chain()[0]
+	next := must(NewRootFor(td, time.Hour, start))(t)
 	ca := must(next.Recertify(w.west.Certificate, 2*time.Hour, start))(t)
-	must(Pins{TrustDomain: td, Roots: []KeyID{next.KeyID()}}.VerifyChain([][]byte{
-		leaf,
-		ca.Raw,
-		must(next.Prolong(RootTTL, start))(t).Certificate.Raw,
-	}))(t)
-	if ca.NotAfter.After(next.Certificate.NotAfter) || !bytes.Equal(ca.SubjectKeyId, w.west.Certificate.SubjectKeyId) {
-		t.Error("the CA outlives its root, or has another key identifier")
+	prolonged := must(next.Prolong(RootTTL, start))(t)
+	pins := Pins{TrustDomain: td, Roots: []KeyID{next.KeyID()}}
+	if _, err := pins.VerifyChain([][]byte{leaf, ca.Raw, prolonged.Certificate.Raw}); err != nil {
+		t.Fatalf("expected the old leaf to be valid under the new root, found %v", err)
+	}
+	if ca.NotAfter.After(next.Certificate.NotAfter) {
+		t.Error("the CA must not outlive its root")
+	}
+	if !bytes.Equal(ca.SubjectKeyId, w.west.Certificate.SubjectKeyId) {
+		t.Error("the CA must keep its key identifier")
 	}
 }
 
@@ -83,6 +99,8 @@ func peerOf(t *testing.T, s *Source) tls.ConnectionState {
 	return tls.ConnectionState{PeerCertificates: must(ParseCertificates(s.Chain()))(t)}
 }
 
+// A connection from us-west stays open when that region's CA is replaced. Any later revocation in us-west closes it, even of an
+// unrelated key, because that might be the peer's new key. A revocation in another region does not.
 func TestConnectionOutlivesItsCAUntilARevocation(t *testing.T) {
 	w := newWorld(t, start)
 	guard, conn := NewGuard(w.trust), &watchedConn{}
@@ -109,21 +127,23 @@ func TestHandshakeNamesTheMeasuredSkew(t *testing.T) {
 	}
 }
 
+// Replacing a key has three steps: store the next key, store its certificate, and rename the key. The test reopens the directory
+// after each of the first two, as after a crash. OpenSource must find the key that fits the stored certificate.
 func TestKeyReplacementSurvivesCrashes(t *testing.T) {
 	w, dir := newWorld(t, start), t.TempDir()
 	s := must(OpenSource(dir))(t)
 	w.certify(s, w.west, "a", time.Hour, start)
 	next := must(s.NextKey())(t)
-	has := func(when string, key crypto.Signer) {
+	checkReopensWith := func(when string, key crypto.Signer) {
 		if s := must(OpenSource(dir))(t); checkPair(s.Leaf(), key) != nil || checkPair(s.Leaf(), s.Signer()) != nil {
-			t.Errorf("%s it has another key", when)
+			t.Errorf("%s: the reopened source has the wrong key", when)
 		}
 	}
-	has("before the certificate", s.Signer())
+	checkReopensWith("before the certificate", s.Signer())
 	chain := must(w.west.SignReplica(ReplicaRequest{Name: "a", PublicKey: next.Public()}, start))(t)
 	check(t, WriteFile(filepath.Join(dir, svidFile), PEM(chain...), 0o600))
-	has("after the certificate", next)
-	has("at the start after that", next)
+	checkReopensWith("after the certificate", next)
+	checkReopensWith("at the start after that", next)
 	_, err := os.Stat(filepath.Join(dir, nextKeyFile))
 	wantIs(t, err, fs.ErrNotExist)
 }

@@ -13,16 +13,16 @@ func TestSignListIsCanonical(t *testing.T) {
 	w := newWorld(t, start)
 	l := w.list
 	l.Revoked = []Revocation{{Region: "b", At: start}, {Region: "a", At: start}}
-	turned := l
-	turned.Revoked = slices.Clone(l.Revoked)
-	slices.Reverse(turned.Revoked)
-	turned.Intermediates = slices.Clone(l.Intermediates)
-	slices.Reverse(turned.Intermediates)
-	turned.IssuedAt = l.IssuedAt.In(time.FixedZone("elsewhere", 3600))
+	reordered := l
+	reordered.Revoked = slices.Clone(l.Revoked)
+	slices.Reverse(reordered.Revoked)
+	reordered.Intermediates = slices.Clone(l.Intermediates)
+	slices.Reverse(reordered.Intermediates)
+	reordered.IssuedAt = l.IssuedAt.In(time.FixedZone("elsewhere", 3600))
 	a := must(openList(must(w.root.SignList(l))(t)))(t)
-	b := must(openList(must(w.root.SignList(turned))(t)))(t)
+	b := must(openList(must(w.root.SignList(reordered))(t)))(t)
 	if !bytes.Equal(a.payload, b.payload) {
-		t.Fatalf("%s\n%s", a.payload, b.payload)
+		t.Fatalf("expected equal payloads whatever the order and the time zone, found\n%s\n%s", a.payload, b.payload)
 	}
 	if l.Revoked[0].Region != "b" {
 		t.Fatal("signing reordered the caller's list")

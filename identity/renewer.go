@@ -23,8 +23,8 @@ const (
 	// attemptTimeout limits one renewal.
 	attemptTimeout = 30 * time.Second
 
-	firstRetry = 500 * time.Millisecond
-	lastRetry  = time.Minute
+	minRetryDelay = 500 * time.Millisecond
+	maxRetryDelay = time.Minute
 )
 
 // RenewFunc gets a certificate request signed, and returns the leaf, the intermediate and the root in DER. A voter signs
@@ -90,9 +90,8 @@ func NewRenewerMetrics(reg prometheus.Registerer) *RenewerMetrics {
 	return m
 }
 
-// Run renews at about half of each certificate's life until ctx ends, and at
-// once if there is none or it is not valid now. Failures are retried with growing
-// pauses. It always returns nil.
+// Run renews at about half of each certificate's life until ctx ends, and at once if there is none or it is not valid now. Failures
+// are retried with growing pauses. It always returns nil.
 func (r *Renewer) Run(ctx context.Context) error {
 	pause := newBackoff()
 	for {
@@ -117,7 +116,9 @@ func (r *Renewer) Run(ctx context.Context) error {
 // newBackoff returns the backoff between failed attempts. [Renewer.retryIn] adds the jitter.
 func newBackoff() *backoff.ExponentialBackOff {
 	b := backoff.NewExponentialBackOff()
-	b.InitialInterval, b.MaxInterval, b.Multiplier, b.RandomizationFactor = firstRetry, lastRetry, 2, 0
+	b.InitialInterval, b.MaxInterval = minRetryDelay, maxRetryDelay
+	b.Multiplier = 2
+	b.RandomizationFactor = 0
 	b.Reset()
 	return b
 }
@@ -125,13 +126,12 @@ func newBackoff() *backoff.ExponentialBackOff {
 // retryIn limits a pause to an eighth of the certificate's lifetime, and subtracts up to 25 % of jitter.
 func (r *Renewer) retryIn(pause time.Duration) time.Duration {
 	if leaf := r.Source.Leaf(); leaf != nil {
-		pause = min(pause, max(firstRetry, Life(leaf)/8))
+		pause = min(pause, max(minRetryDelay, Life(leaf)/8))
 	}
 	return pause - time.Duration(float64(pause)/4*r.Jitter())
 }
 
-// RenewNow makes one attempt, whether due or not: a voter whose certificate has
-// expired calls it before it listens.
+// RenewNow makes one attempt, whether due or not. A voter whose certificate has expired calls it before it listens.
 func (r *Renewer) RenewNow(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
@@ -176,7 +176,7 @@ func (r *Renewer) accept(raw [][]byte) error {
 		return checkTime("new certificate of "+id.String(), leaf, now)
 	}
 	if unsaved := r.Source.Replace(raw); unsaved != nil {
-		if r.Source.use(raw) != nil {
+		if r.Source.installInMemory(raw) != nil {
 			return unsaved // the chain itself is unusable, for example because it is for another key
 		}
 		// The disk may be full. Use the certificate anyway, because peers would reject this replica
@@ -202,7 +202,8 @@ func (r *Renewer) record(err error) {
 		r.Logger.Warn("certificate not renewed, will retry", "replica", r.ID.Name, "notAfter", r.Source.NotAfter(), "failures", r.state.Failures, "err", err)
 		return
 	}
-	r.state.Failures, r.state.LastError, r.state.LastSuccess = 0, nil, r.Now()
+	r.state.Failures, r.state.LastError = 0, nil
+	r.state.LastSuccess = r.Now()
 	r.Metrics.renewals.WithLabelValues("ok").Inc()
 	r.Logger.Info("certificate renewed", "replica", r.ID.Name, "notAfter", r.Source.NotAfter())
 }
@@ -213,7 +214,9 @@ func (r *Renewer) State() RenewerState {
 	defer r.mu.Unlock()
 	s := r.state
 	if leaf := r.Source.Leaf(); leaf != nil {
-		s.NotBefore, s.NotAfter, s.Life, s.RenewAt = leaf.NotBefore, leaf.NotAfter, Life(leaf), r.due.of(leaf, r.Jitter)
+		s.NotBefore, s.NotAfter = leaf.NotBefore, leaf.NotAfter
+		s.Life = Life(leaf)
+		s.RenewAt = r.due.of(leaf, r.Jitter)
 	}
 	return s
 }

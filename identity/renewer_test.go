@@ -82,7 +82,7 @@ func TestRenewerRenewsAtHalfLife(t *testing.T) {
 			t.Fatal("renewed too early")
 		}
 		time.Sleep(time.Minute)
-		if i.count() != 1 || !s.NotAfter().After(w.now.Add(35*time.Hour)) {
+		if i.count() != 1 || !s.NotAfter().After(w.now.Add(35*time.Hour)) { // renewed after 12 hours, for another 24
 			t.Fatalf("%d renewals, valid to %s", i.count(), s.NotAfter())
 		}
 		time.Sleep(10 * 24 * time.Hour)
@@ -116,21 +116,22 @@ func TestRenewerBacksOffAfterFailures(t *testing.T) {
 		reg := prometheus.NewRegistry()
 		r.Metrics = NewRenewerMetrics(reg)
 		run(t, r)
-		time.Sleep(40 * time.Minute)
+		time.Sleep(40 * time.Minute) // renewal is due after 30 minutes, and then fails for ten
 		n := i.count()
 		if n < 10 || n > 40 {
-			t.Fatalf("%d attempts in ten minutes", n)
+			t.Fatalf("expected 10 to 40 attempts in ten minutes, with pauses that grow to 30 s; found %d", n)
 		}
 		st := r.State()
 		if st.Failures != n || !strings.Contains(fmt.Sprint(st.LastError), "no voter answers") {
 			t.Fatalf("state %+v", st)
 		}
 		i.set(nil)
-		time.Sleep(wakeEvery + lastRetry)
+		time.Sleep(wakeEvery + maxRetryDelay)
 		if st := r.State(); st.Failures != 0 || st.LastError != nil || !s.Valid(time.Now().Add(50*time.Minute)) {
 			t.Fatalf("not recovered: %+v", st)
 		}
 		families := must(reg.Gather())(t)
+		// The first family is renewals_total, with the results "error" and "ok" in that order.
 		if got := families[0].GetMetric(); len(got) != 2 || got[0].GetCounter().GetValue() < float64(n) || got[1].GetCounter().GetValue() != 1 {
 			t.Fatalf("found metrics %s", families)
 		}
@@ -150,11 +151,12 @@ func TestRenewerRenewsShortCertificatesInTime(t *testing.T) {
 			}
 		}
 		if n := i.count(); n < 100 || n > 150 {
-			t.Fatalf("%d renewals in ten minutes", n)
+			t.Fatalf("expected about 120 renewals in ten minutes, one every 5 s; found %d", n)
 		}
 	})
 }
 
+// Pauses between attempts are at most an eighth of the certificate's lifetime, here 1.25 s, even after an hour of failures.
 func TestRenewerRetriesShortCertificatesSooner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
@@ -170,6 +172,8 @@ func TestRenewerRetriesShortCertificatesSooner(t *testing.T) {
 	})
 }
 
+// With a clock that is 20 hours ahead, each new certificate is past half of its 24 hours, and so due at once. The renewer must back
+// off to about one attempt every 30 s (wakeEvery), which is 120 in an hour.
 func TestRenewerDoesNotLoopWhenClockIsAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, time.Now())
@@ -218,6 +222,7 @@ func TestRenewerRejectsInvalidResponse(t *testing.T) {
 	}
 }
 
+// Renewal is due after half of the ten hours. Full jitter subtracts a tenth of the lifetime.
 func TestJitterOnlyRenewsEarlier(t *testing.T) {
 	w := newWorld(t, start)
 	leaf := w.replica(w.west, "a", 10*time.Hour).Leaf()

@@ -105,12 +105,12 @@ func (r *Root) Prolong(ttl time.Duration, now time.Time) (*Root, error) {
 	return &Root{Certificate: cert, trustDomain: r.trustDomain, key: r.key}, nil
 }
 
-// sameAuthority returns a template with the same subject, by which Go finds an issuer, and the same
-// key identifier, by which OpenSSL does. It also keeps NotBefore, so that a clock that is far ahead
-// does not lock peers out.
+// sameAuthority returns a template with the same subject, by which Go finds an issuer, and the same key identifier, by which OpenSSL
+// does. NotBefore never moves forward: if this clock is far ahead, peers would reject the certificate as not yet valid.
 func (r *Root) sameAuthority(old *x509.Certificate, ttl time.Duration, now time.Time) *x509.Certificate {
 	template := authorityTemplate(r.trustDomain, old.Subject, old.MaxPathLen, now, ttl)
-	template.RawSubject, template.SubjectKeyId, template.NotBefore = old.RawSubject, old.SubjectKeyId, earlier(old.NotBefore, template.NotBefore)
+	template.RawSubject, template.SubjectKeyId = old.RawSubject, old.SubjectKeyId
+	template.NotBefore = earlier(old.NotBefore, template.NotBefore)
 	return template
 }
 

@@ -41,11 +41,11 @@ type Source struct {
 
 // svid is one certificate of the source, immutable.
 type svid struct {
-	id    ID
-	leaf  *x509.Certificate
-	short tls.Certificate // leaf and intermediate
-	full  tls.Certificate // with the root, for enrolment
-	raw   [][]byte
+	id          ID
+	leaf        *x509.Certificate
+	withoutRoot tls.Certificate // leaf and intermediate
+	full        tls.Certificate // with the root, for enrolment
+	raw         [][]byte
 }
 
 // NewSource makes a source with a new key, in memory only.
@@ -79,7 +79,7 @@ func OpenSource(dir string) (*Source, error) {
 		return s, nil
 	}
 	if err == nil {
-		err = s.use(raw)
+		err = s.installInMemory(raw)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open identity: %s: %w; remove the file: the replica then renews with its recorded key", path, err)
@@ -172,7 +172,7 @@ func (s *Source) Request(id ID, dnsNames []string, ips []net.IP) ([]byte, error)
 // key or its next key, and uses it for every handshake from now on. It does not verify trust.
 func (s *Source) Replace(raw [][]byte) error { return s.install(raw, s.dir != "") }
 
-func (s *Source) use(raw [][]byte) error { return s.install(raw, false) }
+func (s *Source) installInMemory(raw [][]byte) error { return s.install(raw, false) }
 
 // install installs a chain. It writes the certificate before it renames the next key, so that [OpenSource] can complete the
 // change after a crash between the two steps.
@@ -183,8 +183,8 @@ func (s *Source) install(raw [][]byte, store bool) error {
 	if err == nil && store {
 		err = WriteFile(filepath.Join(s.dir, svidFile), PEM(raw...), 0o644)
 	}
-	if err == nil && !s.key.Equal(v.short.PrivateKey) {
-		err = s.promote()
+	if err == nil && !s.key.Equal(v.withoutRoot.PrivateKey) {
+		err = s.promoteNextKey()
 	}
 	if err == nil {
 		s.current.Store(v)
@@ -192,7 +192,7 @@ func (s *Source) install(raw [][]byte, store bool) error {
 	return err
 }
 
-func (s *Source) promote() error {
+func (s *Source) promoteNextKey() error {
 	if s.dir != "" {
 		if err := os.Rename(filepath.Join(s.dir, nextKeyFile), filepath.Join(s.dir, keyFile)); err != nil {
 			return err
@@ -218,7 +218,7 @@ func (s *Source) newSVID(raw [][]byte) (*svid, error) {
 		return nil, err
 	}
 	v := &svid{id: c.id, leaf: c.leaf, raw: raw}
-	v.short = tls.Certificate{Certificate: raw[:2], PrivateKey: key, Leaf: c.leaf}
+	v.withoutRoot = tls.Certificate{Certificate: raw[:2], PrivateKey: key, Leaf: c.leaf}
 	v.full = tls.Certificate{Certificate: raw, PrivateKey: key, Leaf: c.leaf}
 	return v, nil
 }
@@ -270,5 +270,5 @@ func (s *Source) certificate(withRoot bool) (*tls.Certificate, error) {
 	case withRoot:
 		return &v.full, nil
 	}
-	return &v.short, nil
+	return &v.withoutRoot, nil
 }

@@ -28,14 +28,14 @@ func TestSourceSurvivesARestart(t *testing.T) {
 		t.Fatalf("found %s", id)
 	}
 	if !again.Valid(start) || again.Valid(start.Add(2*time.Hour)) {
-		t.Fatal("validity is wrong")
+		t.Fatal("expected the certificate to be valid now, and expired in two hours")
 	}
 	info := must(os.Stat(filepath.Join(dir, keyFile)))(t)
 	if info.Mode().Perm() != 0o600 {
 		t.Fatalf("the key has mode %v", info.Mode())
 	}
 	if left := must(os.ReadDir(dir))(t); len(left) != 2 {
-		t.Fatalf("files left over: %v", left)
+		t.Fatalf("expected only the key and the certificate, found %v", left)
 	}
 }
 

@@ -106,15 +106,15 @@ func TestTLSRejectsWrongPeer(t *testing.T) {
 	w.now = start
 	server, client := w.replica(w.west, "a", 0), w.replica(w.east, "b", 0)
 	expired := must(NewSource())(t)
-	w.certify(expired, w.west, "late", time.Hour, w.now.Add(-100*time.Minute))
+	w.certify(expired, w.west, "late", time.Hour, w.now.Add(-100*time.Minute)) // so it expired 40 minutes ago
 	rogue := w.intermediate(w.root, "us-west", 8)
 	s := serveEcho(t, w.tls(server).Server(map[string]Authoriser{mTLS: AllowReplica(td), "fed-raft": AllowRegion(td, "us-west")}, enrol), nil)
-	bare := w.tls(client).Client(mTLS, AllowReplica(td))
-	bare.GetClientCertificate = nil
-	old := w.tls(client).Client(mTLS, AllowReplica(td))
-	old.MinVersion, old.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
-	silent := w.tls(client).Client(mTLS, AllowReplica(td))
-	silent.NextProtos = nil
+	withoutCertificate := w.tls(client).Client(mTLS, AllowReplica(td))
+	withoutCertificate.GetClientCertificate = nil
+	tls12 := w.tls(client).Client(mTLS, AllowReplica(td))
+	tls12.MinVersion, tls12.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
+	withoutALPN := w.tls(client).Client(mTLS, AllowReplica(td))
+	withoutALPN.NextProtos = nil
 	cases := map[string]struct {
 		conf *tls.Config
 		want string
@@ -122,9 +122,9 @@ func TestTLSRejectsWrongPeer(t *testing.T) {
 		"a server of another region":    {w.tls(client).Client(mTLS, AllowRegion(td, "asia-east")), "expected a replica of region asia-east"},
 		"a client of another region":    {w.tls(client).Client("fed-raft", AllowReplica(td)), "expected a replica of region us-west"},
 		"an unknown protocol":           {w.tls(client).Client("http/1.1", AllowReplica(td)), "no common ALPN"},
-		"no protocol":                   {silent, "no common ALPN"},
-		"TLS 1.2":                       {old, "protocol version"},
-		"no client certificate":         {bare, "didn't provide a certificate"},
+		"no protocol":                   {withoutALPN, "no common ALPN"},
+		"TLS 1.2":                       {tls12, "protocol version"},
+		"no client certificate":         {withoutCertificate, "didn't provide a certificate"},
 		"an expired client":             {w.tls(expired).Client(mTLS, AllowReplica(td)), "at least 40m"},
 		"an unlisted intermediate":      {w.tls(w.replica(rogue, "c", 0)).Client(mTLS, AllowReplica(td)), "not in the trust list"},
 		"enrolment by list, not by pin": {w.tls(client).Client(enrol, AllowOperator(td)), "expected an operator"},
@@ -217,7 +217,8 @@ func TestConnectionTrackedAfterItsRevocationIsClosed(t *testing.T) {
 	for _, der := range s.Chain() {
 		cs.PeerCertificates = append(cs.PeerCertificates, must(ParseCertificate(der))(t))
 	}
-	guard.Track(near, cs)()
+	release := guard.Track(near, cs)
+	release()
 	if _, err := far.Write([]byte("x")); !errors.Is(err, io.ErrClosedPipe) {
 		t.Fatalf("expected a closed connection, found %v", err)
 	}

@@ -30,27 +30,31 @@ func TestUpstreamChainIsOnlyForWorkloadsAndMustOutlastTheLeaf(t *testing.T) {
 	replica, err := ca.SignReplica(identity.ReplicaRequest{Name: "a", PublicKey: ca.Signer().Public()}, now)
 	check(err)
 
-	v, above := identity.NewVerifier("acme.example", root.Certificate), [][]byte{root.Certificate.Raw, root.Certificate.Raw}
+	v := identity.NewVerifier("acme.example", root.Certificate)
+	// The verifier does not check the upstream certificates, so any two will do.
+	upstreamChain := [][]byte{root.Certificate.Raw, root.Certificate.Raw}
 	for i, c := range []struct {
 		identity.Upstream
 		sent int
 	}{
-		{identity.Upstream{Root: root.KeyID(), Chain: above, NotAfter: now.Add(time.Hour)}, 2},
-		{identity.Upstream{Root: root.KeyID(), Chain: above, NotAfter: now.Add(time.Second)}, 0},
-		{identity.Upstream{Root: ca.KeyID(), Chain: above, NotAfter: now.Add(time.Hour)}, 0},
+		{identity.Upstream{Root: root.KeyID(), Chain: upstreamChain, NotAfter: now.Add(time.Hour)}, 2},
+		{identity.Upstream{Root: root.KeyID(), Chain: upstreamChain, NotAfter: now.Add(time.Second)}, 0}, // expires before the leaf
+		{identity.Upstream{Root: ca.KeyID(), Chain: upstreamChain, NotAfter: now.Add(time.Hour)}, 0},     // for another root
 	} {
 		lineage, err := root.SignLineage(identity.Lineage{Version: uint64(i + 1), Upstreams: []identity.Upstream{c.Upstream}})
 		check(err)
 		_, err = v.Learn(list, lineage)
-		if check(err); len(v.Upstream(workload)) != c.sent {
+		check(err)
+		if len(v.Upstream(workload)) != c.sent {
 			t.Errorf("case %d: expected %d certificates, found %d", i, c.sent, len(v.Upstream(workload)))
 		}
 	}
-	_, err = v.VerifyChain(slices.Concat(workload[:2], above), now)
+	// A workload may send upstream certificates, up to MaxUpstream. A replica may not.
+	_, err = v.VerifyChain(slices.Concat(workload[:2], upstreamChain), now)
 	check(err)
 	for name, chain := range map[string][][]byte{
-		"a replica's": slices.Concat(replica[:2], above),
-		"too long a":  slices.Concat(workload[:2], above, above, above),
+		"a replica's": slices.Concat(replica[:2], upstreamChain),
+		"too long a":  slices.Concat(workload[:2], upstreamChain, upstreamChain, upstreamChain),
 	} {
 		if _, err := v.VerifyChain(chain, now); err == nil {
 			t.Errorf("expected %s chain to be refused", name)

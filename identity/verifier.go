@@ -258,7 +258,7 @@ func (v *Verifier) trust(c *chain) (window, error) {
 	for _, revoked := range [...][]Revocation{v.current.list.Revoked, v.extraRevocations} {
 		for i := range revoked {
 			if r := &revoked[i]; r.matches(c) {
-				return window{}, fmt.Errorf("certificate of %s: %w on %s: %s", c.id, ErrRevoked, stamp(r.At), r.Reason)
+				return window{}, fmt.Errorf("certificate of %s: %w on %s: %s", c.id, ErrRevoked, formatTime(r.At), r.Reason)
 			}
 		}
 	}

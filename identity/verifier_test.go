@@ -201,7 +201,7 @@ func TestTimeErrorNamesBothClocks(t *testing.T) {
 	}{
 		"our clock is behind": {
 			now:   start.Add(-time.Hour),
-			apart: 55 * time.Minute,
+			apart: 55 * time.Minute, // an hour, less the backdating
 			want: "certificate of spiffe://acme.example/federator/us-west/a is valid from 2030-01-02T02:59:05Z to 2030-01-02T04:04:05Z, " +
 				"but this clock reads 2030-01-02T02:04:05Z: the two clocks are at least 55m0s apart; check NTP on both machines",
 		},
@@ -218,6 +218,7 @@ func TestTimeErrorNamesBothClocks(t *testing.T) {
 			if !errors.As(err, &te) || te.Apart() != c.apart || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("expected %q, found %v", c.want, err)
 			}
+			// Only the time is wrong, so the chain is still trusted.
 			must(w.trust.VerifyTrust(raw))(t)
 		})
 	}
@@ -270,14 +271,18 @@ func TestRootRotationRejectsNoPeer(t *testing.T) {
 	})
 	renewed := w.replica(nextWest, "a", 0).Chain()
 	for _, raw := range [][][]byte{old, renewed} {
-		must(w.trust.VerifyChain(raw, start))(t)
+		if _, err := w.trust.VerifyChain(raw, start); err != nil {
+			t.Fatalf("expected both chains to be valid while both roots are listed, found %v", err)
+		}
 	}
 	w.root = next
 	w.revise(func(l *List) {
 		l.Roots = [][]byte{next.Certificate.Raw}
 		l.Intermediates = []ListedIntermediate{listed(nextWest)}
 	})
-	must(w.trust.VerifyChain(renewed, start))(t)
+	if _, err := w.trust.VerifyChain(renewed, start); err != nil {
+		t.Fatalf("expected the renewed chain to stay valid, found %v", err)
+	}
 	if _, err := w.trust.VerifyChain(old, start); err == nil {
 		t.Fatal("a chain to the dropped root was accepted")
 	}
@@ -288,7 +293,9 @@ func TestListSurvivesARestart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "trust.json")
 	check(t, w.trust.SaveList(path))
 	v := must(LoadVerifier(td, path))(t)
-	must(v.VerifyChain(w.replica(w.west, "a", 0).Chain(), start))(t)
+	if _, err := v.VerifyChain(w.replica(w.west, "a", 0).Chain(), start); err != nil {
+		t.Fatalf("expected the loaded verifier to accept a replica, found %v", err)
+	}
 	if _, err := LoadVerifier("other.example", path); err == nil {
 		t.Fatal("the list of another trust domain was loaded")
 	}

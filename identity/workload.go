@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// Lifetimes of a workload's certificate. They are short, because expiry is the only way to revoke
-// one.
+// Lifetimes of a workload's certificate. They are short, because expiry is the only way to revoke one.
 const (
 	WorkloadTTL    = time.Hour
 	MinWorkloadTTL = 5 * time.Minute
@@ -70,16 +69,18 @@ func (i *Intermediate) SignPod(r WorkloadRequest, now time.Time) ([][]byte, erro
 		return nil, fmt.Errorf("certificate of a pod: expected a lifetime of %s to %s, found %s", minPodTTL, PodTTL, r.TTL)
 	}
 	id := WorkloadID(i.trustDomain, r.Namespace, r.ServiceAccount)
-	template := leafTemplate(id, nil, nil, now, max(minPodTTL, min(r.TTL, ttlOr(i.workloadLimit, r.TTL)))-podBackdate)
-	if template.NotBefore = now.Add(-podBackdate); i.Certificate.NotAfter.Sub(template.NotBefore) < minPodTTL {
-		return nil, fmt.Errorf("certificate of a pod: expected a CA with an hour left, found that the CA of %s expires at %s", i.Region, stamp(i.Certificate.NotAfter))
+	ttl := max(minPodTTL, min(r.TTL, ttlOr(i.workloadLimit, r.TTL)))
+	template := leafTemplate(id, nil, nil, now, ttl-podBackdate)
+	template.NotBefore = now.Add(-podBackdate)
+	if i.Certificate.NotAfter.Sub(template.NotBefore) < minPodTTL {
+		return nil, fmt.Errorf("certificate of a pod: expected a CA with an hour left, found that the CA of %s expires at %s", i.Region, formatTime(i.Certificate.NotAfter))
 	}
 	return i.signLeaf(template, id, r.PublicKey, now)
 }
 
-// leafName returns the common name of a leaf. PostgreSQL and nginx cannot read a SPIFFE ID, so the
-// common name of a workload is ACCOUNT.NAMESPACE. Some clients compare it with host names. It has
-// only one dot, so that an account cannot impersonate a host.
+// leafName returns the common name of a leaf. PostgreSQL and nginx cannot read a SPIFFE ID, so the common name of a workload is
+// ACCOUNT.NAMESPACE. Some clients compare it with host names, so dots in the account become underscores. Otherwise the account
+// "www.example" in the namespace "com" could impersonate www.example.com.
 func leafName(id ID) string {
 	const longest = 64 // RFC 5280, ub-common-name
 	if id.Kind != Workload {
@@ -110,8 +111,7 @@ func (r *Request) CheckWorkload(id ID) error {
 	return nil
 }
 
-// validateWorkload checks the names as Kubernetes does: a label and a subdomain
-// (RFC 1123).
+// validateWorkload checks the names as Kubernetes does: a label and a subdomain (RFC 1123).
 func validateWorkload(namespace, account string) error {
 	if !isLabel(namespace) {
 		return fmt.Errorf("namespace %.80q: expected a DNS label", namespace)

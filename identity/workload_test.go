@@ -69,31 +69,32 @@ func TestIssuerRefusesBadWorkloads(t *testing.T) {
 		key                crypto.PublicKey
 		ttl                time.Duration
 	}{
-		"no namespace":      {account: "web", key: p256, ttl: 0},
-		"no account":        {namespace: "shop", key: p256, ttl: 0},
-		"a path":            {namespace: "shop", account: "web/../../operator", key: p256, ttl: 0},
-		"another namespace": {namespace: "shop/sa/web/ns/x", account: "web", key: p256, ttl: 0},
-		"dots in the place": {namespace: "shop.x", account: "web", key: p256, ttl: 0},
-		"upper case":        {namespace: "shop", account: "Web", key: p256, ttl: 0},
-		"an empty part":     {namespace: "shop", account: "web..x", key: p256, ttl: 0},
-		"a hyphen in front": {namespace: "shop", account: "-web", key: p256, ttl: 0},
-		"a colon":           {namespace: "shop", account: "web:x", key: p256, ttl: 0},
-		"a long account":    {namespace: "shop", account: strings.Repeat("a", 254), key: p256, ttl: 0},
-		"a long namespace":  {namespace: strings.Repeat("a", 64), account: "web", key: p256, ttl: 0},
-		"no key":            {namespace: "shop", account: "web", ttl: 0},
+		"no namespace":       {account: "web", key: p256, ttl: 0},
+		"no account":         {namespace: "shop", key: p256, ttl: 0},
+		"a path":             {namespace: "shop", account: "web/../../operator", key: p256, ttl: 0},
+		"another namespace":  {namespace: "shop/sa/web/ns/x", account: "web", key: p256, ttl: 0},
+		"a dotted namespace": {namespace: "shop.x", account: "web", key: p256, ttl: 0},
+		"upper case":         {namespace: "shop", account: "Web", key: p256, ttl: 0},
+		"an empty part":      {namespace: "shop", account: "web..x", key: p256, ttl: 0},
+		"a hyphen in front":  {namespace: "shop", account: "-web", key: p256, ttl: 0},
+		"a colon":            {namespace: "shop", account: "web:x", key: p256, ttl: 0},
+		"a long account":     {namespace: "shop", account: strings.Repeat("a", 254), key: p256, ttl: 0},
+		"a long namespace":   {namespace: strings.Repeat("a", 64), account: "web", key: p256, ttl: 0},
+		"no key":             {namespace: "shop", account: "web", ttl: 0},
 		"another curve": {
 			namespace: "shop",
 			account:   "web",
 			key:       must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t).Public(),
 			ttl:       0,
 		},
-		"a life too short":   {namespace: "shop", account: "web", key: p256, ttl: time.Minute},
-		"a life of too long": {namespace: "shop", account: "web", key: p256, ttl: 25 * time.Hour},
+		"a life too short": {namespace: "shop", account: "web", key: p256, ttl: time.Minute},
+		"a life too long":  {namespace: "shop", account: "web", key: p256, ttl: 25 * time.Hour},
 	} {
 		if _, err := w.west.SignWorkload(WorkloadRequest{tt.namespace, tt.account, tt.key, tt.ttl}, start); err == nil {
 			t.Errorf("%s: signed", name)
 		}
 	}
+	// The longest account name and the shortest lifetime are accepted.
 	must(w.west.SignWorkload(WorkloadRequest{"shop", strings.Repeat("a", 253), p256, MinWorkloadTTL}, start))(t)
 }
 
@@ -128,7 +129,7 @@ func TestCheckWorkloadRejectsOtherIdentities(t *testing.T) {
 }
 
 func TestCommonNameTellsWorkloadsApart(t *testing.T) {
-	long := strings.Repeat("a", 59)
+	long := strings.Repeat("a", 59) // with ".shop" it has the limit of 64 characters; a longer name is replaced by its SHA-256
 	for account, want := range map[string]string{
 		"web":       "web.shop",
 		"www.other": "www_other.shop",

@@ -10,12 +10,10 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// addressPort returns the port whose splits apply to clients that get only addresses. If such
-// clients cannot follow the service's splits, it returns 0 and the reason.
-//
-// An address serves all ports, and the client connects to the number on which the parent's
-// endpoints listen. All ports must therefore be split alike, among backends that listen on those
-// numbers.
+// addressPort returns the port whose splits apply to clients that get only addresses, as from a DNS A record. If such clients cannot
+// follow the splits, it returns 0 and the reason. A client may use the address for any port, and connects to the port number of the
+// parent, which is the service that is split. So all ports must be split alike, among backends that listen on the same port numbers
+// as the parent.
 func addressPort(s *catalog.Service, clientRegion string) (port uint16, reason string) {
 	splitsOf := func(p catalog.Port) []*traffic.Split {
 		if p.Protocol != catalog.TCP {
@@ -36,7 +34,7 @@ func addressPort(s *catalog.Service, clientRegion string) (port uint16, reason s
 		if !SameShares(splits, splitsOf(first)) {
 			return 0, fmt.Sprintf("an address serves all ports, but port %d/%s is not split like port %d/%s", p.Number, p.Protocol, first.Number, first.Protocol)
 		}
-		if reason := otherNumber(s, p, splits); reason != "" {
+		if reason := portMismatch(s, p, splits); reason != "" {
 			return 0, reason
 		}
 	}
@@ -52,9 +50,9 @@ func SameShares(a, b []*traffic.Split) bool {
 	})
 }
 
-// otherNumber describes a backend that listens on another number than the parent's endpoints do.
+// portMismatch describes a backend that listens on another number than the parent's endpoints do.
 // The result is empty if there is none, or if the parent has no endpoints to fall back to.
-func otherNumber(s *catalog.Service, p catalog.Port, splits []*traffic.Split) string {
+func portMismatch(s *catalog.Service, p catalog.Port, splits []*traffic.Split) string {
 	own := listeningOn(s, p)
 	if len(own) == 0 {
 		return ""

@@ -103,7 +103,7 @@ func checkInvariants(t *rapid.T, in Input, res Resolution) {
 		t.Errorf("shares sum to %d: %s", share, formatPriorities(res))
 	}
 	if refReachesAny(in) && len(policy.FailoverRegions) == 0 && !panicOff && res.Empty() {
-		t.Error("empty by mistake")
+		t.Error("the resolution is empty, although the client can reach an endpoint and panic mode is on")
 	}
 	if again := Resolve(in); !reflect.DeepEqual(res, again) || !reflect.DeepEqual(Explain(res), Explain(again)) {
 		t.Errorf("resolved again: %s, was %s", formatPriorities(again), formatPriorities(res))

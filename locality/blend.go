@@ -28,12 +28,13 @@ func (p *plan) withoutDrilledScope() *plan {
 	return &rest
 }
 
-// blend mixes the shares of p, which ignore the drill, with those of rest, which lack the drill's whole scope.
+// blend mixes the shares of p, which ignore the drill, with those of rest, which lack the drill's whole scope. Each [place] is one
+// zone of a region.
 func (p *plan) blend(rest *plan, levels []level) {
 	after := rest.levels(rest.rank())
 	spread(after, p.overprovisioning(), p.thresholdAfter(levels, after))
 	rest.load(after)
-	places, others := p.places[p.ranked():], rest.places[rest.ranked():]
+	places, placesAfter := p.places[p.ranked():], rest.places[rest.ranked():]
 	share := min(uint64(p.drill.Share), Unit)
 	var whole, kept uint64
 	// parts holds the shares of the endpoints outside the scope, in units of 1/Unit². Each place has two entries, for its
@@ -42,17 +43,17 @@ func (p *plan) blend(rest *plan, levels []level) {
 	for i := range places {
 		at := &places[i]
 		whole += at.share.sum()
-		mine, then := at.drilledShare(), shares{}
-		if j := find(others, 0, at.Region, at.Zone, at.own); j >= 0 {
-			then = others[j].share
-			at.panic = at.panic || others[j].panic && then.sum() > 0
+		inDrill, afterDrill := at.drilledShare(), shares{}
+		if j := find(placesAfter, 0, at.Region, at.Zone, at.own); j >= 0 {
+			afterDrill = placesAfter[j].share
+			at.panic = at.panic || placesAfter[j].panic && afterDrill.sum() > 0
 		}
 		if at.panic { // in panic mode every endpoint serves, whatever its health
-			at.share, mine, then = at.share.asOne(), mine.asOne(), then.asOne()
+			at.share, inDrill, afterDrill = at.share.allAsHealthy(), inDrill.allAsHealthy(), afterDrill.allAsHealthy()
 		}
-		parts[2*i] = (at.share.healthy-mine.healthy)*(Unit-share) + then.healthy*share
-		parts[2*i+1] = (at.share.degraded-mine.degraded)*(Unit-share) + then.degraded*share
-		at.kept = shares{mine.healthy * (Unit - share) / Unit, mine.degraded * (Unit - share) / Unit}
+		parts[2*i] = (at.share.healthy-inDrill.healthy)*(Unit-share) + afterDrill.healthy*share
+		parts[2*i+1] = (at.share.degraded-inDrill.degraded)*(Unit-share) + afterDrill.degraded*share
+		at.kept = shares{inDrill.healthy * (Unit - share) / Unit, inDrill.degraded * (Unit - share) / Unit}
 		at.share = at.kept
 		kept += at.kept.sum()
 	}
@@ -67,7 +68,7 @@ func (p *plan) blend(rest *plan, levels []level) {
 	recomputeLoads(levels, places)
 }
 
-// thresholdAfter is the panic threshold for the levels without the scope.
+// thresholdAfter returns the panic threshold for the resolution without the drill's scope. 0 turns panic mode off.
 func (p *plan) thresholdAfter(before, after []level) uint64 {
 	available := uint64(0)
 	for i := range after {
@@ -79,8 +80,8 @@ func (p *plan) thresholdAfter(before, after []level) uint64 {
 	return 0
 }
 
-// asOne merges the degraded share into the healthy one, as panic mode requires.
-func (s shares) asOne() shares { return shares{healthy: s.sum()} }
+// allAsHealthy merges the degraded share into the healthy one, as panic mode requires.
+func (s shares) allAsHealthy() shares { return shares{healthy: s.sum()} }
 
 // drilledShare returns the part of the place's share that goes to endpoints in the drill's scope.
 func (at *place) drilledShare() shares {

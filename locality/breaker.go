@@ -24,8 +24,8 @@ func breakersOf(in Input) []catalog.Breaker {
 	return nil
 }
 
-// moved returns the part of a locality's traffic that its breaker moves, in parts per million.
-func moved(b *catalog.Breaker, reporting bool) uint64 {
+// movedShare returns the part of a locality's traffic that its breaker moves, in parts per million.
+func movedShare(b *catalog.Breaker, reporting bool) uint64 {
 	trial := uint64(min(b.TrialPercent, 100)) * (Unit / 100)
 	switch {
 	case b.State == catalog.BreakerProbing:
@@ -39,7 +39,7 @@ func moved(b *catalog.Breaker, reporting bool) uint64 {
 // failingAt returns the localities whose breakers move at least a given part of their traffic.
 func failingAt(breakers []catalog.Breaker, part uint64, reporting bool) (failing []catalog.Locality) {
 	for i := range breakers {
-		if moved(&breakers[i], reporting) >= part {
+		if movedShare(&breakers[i], reporting) >= part {
 			failing = append(failing, breakers[i].Locality)
 		}
 	}
@@ -51,7 +51,8 @@ func failingAt(breakers []catalog.Breaker, part uint64, reporting bool) (failing
 //
 // A breaker that moves only part of a locality's traffic works like a partial drill: the service
 // is resolved with and without the locality, and the results are mixed. With several breakers
-// there is one resolution for each distinct part.
+// there is one resolution for each distinct part. If A moves 10 % and B 90 %, then 10 % of the traffic avoids both localities,
+// 80 % avoids only B, and 10 % avoids neither.
 func resolveUnderBreakers(in Input, options setOptions) Resolution {
 	breakers := breakersOf(in)
 	if len(breakers) == 0 {
@@ -64,7 +65,7 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 	}
 	parts := []uint64{Unit}
 	for i := range breakers {
-		parts = appendNew(parts, moved(&breakers[i], in.Reporting))
+		parts = appendNew(parts, movedShare(&breakers[i], in.Reporting))
 	}
 	slices.Sort(parts)
 	m, below := newMixer(in), uint64(0)
@@ -74,9 +75,10 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 		if len(parts) == 1 {
 			return res
 		}
-		m.add(&res, origin{}, portion{part - below, part - below}, nil)
+		m.add(&res, origin{}, portion{share: part - below, standby: part - below}, nil)
 		m.addExclusions(&res, "")
-		m.res.Omitted, below = res.Omitted, part // the last resolution omits only what all of them omit
+		below = part
+		m.res.Omitted = res.Omitted // the last resolution omits only what all of them omit
 	}
 	return m.finish()
 }
@@ -85,20 +87,18 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 // leave no available endpoint, or break a safety rule.
 func (p *plan) excludeFailing() {
 	for _, scope := range p.failing {
-		covers := func(at *place) bool {
-			return p.isIncluded(at) && at.Region == scope.Region && (scope.Zone == "" || at.Zone == scope.Zone)
-		}
-		touched, left := false, false
+		covers := func(at *place) bool { return p.isIncluded(at) && isWithin(at.Locality, scope) }
+		hasEndpoints, othersAvailable := false, false
 		for i := range p.places {
 			at := &p.places[i]
-			touched = touched || covers(at)
-			left = left || !covers(at) && p.isIncluded(at) && at.available() > 0
+			hasEndpoints = hasEndpoints || covers(at)
+			othersAvailable = othersAvailable || !covers(at) && p.isIncluded(at) && at.available() > 0
 		}
-		if !touched {
+		if !hasEndpoints {
 			continue
 		}
 		o := Omission{Locality: scope, Cause: Failing}
-		if left {
+		if othersAvailable {
 			o.Rule = p.brokenRule(o, func(at *place) endpointCounts {
 				if covers(at) {
 					return endpointCounts{}
@@ -106,7 +106,7 @@ func (p *plan) excludeFailing() {
 				return at.endpointCounts
 			})
 		}
-		if !left || o.Rule != "" {
+		if !othersAvailable || o.Rule != "" {
 			p.ignored = append(p.ignored, o)
 			continue
 		}

@@ -27,6 +27,8 @@ func (in Input) reporting() Input {
 	return in
 }
 
+// The client is in us-west/a. An open breaker moves all traffic, and a probing one its trial share of 10 %. A half-open one moves
+// all but the trial share. canaryIn gives 10 % of the traffic to v2.
 func TestBreakerMovesTheShareOfALocalityToTheNext(t *testing.T) {
 	const open, probing, halfOpen = catalog.BreakerOpen, catalog.BreakerProbing, catalog.BreakerHalfOpen
 	three := func() Input { return world("asia-east/a h", "eu-central/a h", "us-west/a h /b h") }
@@ -126,6 +128,7 @@ func TestBreakerThatWouldLeaveTooLittleIsIgnored(t *testing.T) {
 	}
 }
 
+// The cases are consecutive steps, a minute apart. The ramp starts at 10 %, which the overprovisioning of 140 % turns into 14 %.
 func TestTrafficReturnsOverTheRampWhenABreakerCloses(t *testing.T) {
 	var ramps Ramps
 	for i, tt := range []destinationCase{
@@ -158,7 +161,9 @@ func TestTrafficReturnsOverTheRampWhenABreakerCloses(t *testing.T) {
 func TestRemarksGiveTheNumbersBehindABreaker(t *testing.T) {
 	in := twoRegions().breaker("us-west", catalog.BreakerOpen)
 	b := &in.Service.Breakers["us-west"].Breakers[0]
-	b.Observed, b.Elsewhere, b.RetryAt = catalog.ErrorRate{Requests: 200, PerMillion: 980_000}, catalog.ErrorRate{Requests: 400, PerMillion: 2500}, epoch.Add(time.Minute)
+	b.Observed = catalog.ErrorRate{Requests: 200, PerMillion: 980_000}
+	b.Elsewhere = catalog.ErrorRate{Requests: 400, PerMillion: 2500}
+	b.RetryAt = epoch.Add(time.Minute)
 	want := []string{"the breaker for us-west is open since 2026-03-01T12:00:00Z: 98 % of 200 requests failed there, and 0.25 % of 400 requests elsewhere; clients in us-west try it again at 2026-03-01T12:01:00Z"}
 	if got := Remarks(Resolve(in)); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -6,11 +6,10 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// This file applies the capacity of a policy to a plan whose shares follow health alone.
-//
-// It repeats the ranking for the clients of every locality with demand, on the places that this plan has chosen. So an
-// exclusion needs no code here: an evacuated, drilled or failing place has no capacity, and a partial exclusion is a
-// blend of plans that each respect the capacities.
+// This file moves traffic away from places (zones of a region) that would get more requests than the policy's capacity.
+// Capacity is counted in pools: each place has one of its healthy endpoints, and one of its degraded endpoints. The clients of
+// all localities compete for the pools, so the ranking is repeated for each locality with demand, which gives its [claim].
+// Exclusions need no code here, because an evacuated, drilled or failing place is not ranked and so has no pools.
 
 const (
 	// rateUnit is one request per second in [divide].
@@ -44,8 +43,8 @@ func (p *plan) limitToCapacity(levels []level) {
 	}
 	divide(capacity, claims)
 
-	// A client of unknown zone may be in any zone of its region, and stands for their clients.
-	standsFor := func(i int) uint64 {
+	// A client follows the claim of its own zone. If that is unknown, it follows those of its region, weighted by their demand.
+	demandInClientRegion := func(i int) uint64 {
 		if demand[i].Client.Region == p.client.Region {
 			return uint64(demand[i].RequestsPerSecond)
 		}
@@ -53,16 +52,16 @@ func (p *plan) limitToCapacity(levels []level) {
 	}
 	parts := make([]uint64, len(claims))
 	if p.client.Zone == "" && demand[own].RequestsPerSecond == 0 {
-		split(Unit, len(claims), standsFor, func(i int, part uint64) { parts[i] = part })
+		split(Unit, len(claims), demandInClientRegion, func(i int, part uint64) { parts[i] = part })
 	}
 	if slices.Max(parts) == 0 {
 		parts[own] = Unit
 	}
-	p.follow(claims, parts, levels)
+	p.applyClaims(claims, parts, levels)
 }
 
-// follow gives the places the weighted mean of the claims' shares, unless those are the usual ones.
-func (p *plan) follow(claims []claim, parts []uint64, levels []level) {
+// applyClaims gives the places the weighted mean of the claims' shares, unless the capacity has changed none of them.
+func (p *plan) applyClaims(claims []claim, parts []uint64, levels []level) {
 	places := p.places[p.ranked():]
 	mean, moved := make([]uint64, 2*len(places)), false
 	for i := range claims {

@@ -62,6 +62,7 @@ func percentages(res Resolution) rates {
 
 var nearly = cmpopts.EquateApprox(0, 0.05)
 
+// Each letter is one endpoint (h healthy, d degraded, u unhealthy), and an available one serves 100 requests per second.
 func TestCapacityDividesDemand(t *testing.T) {
 	three := func(west string) Input {
 		return world("asia-east/a hhhh", "eu-central/a hhhh", west).
@@ -187,6 +188,7 @@ func TestCapacityDividesDemand(t *testing.T) {
 	}
 }
 
+// Two failed regions send 400 requests per second to eu-central, whose two endpoints serve 200. It accepts half from each.
 func TestCapacityIsSharedInProportionByCompetingRegions(t *testing.T) {
 	in := world("af-south/a hhhhhhhh", "asia-east/a u", "eu-central/a hh", "us-west/a u").
 		policy(catalog.Policy{RegionOrder: []string{"eu-central", "af-south"}}).
@@ -198,6 +200,7 @@ func TestCapacityIsSharedInProportionByCompetingRegions(t *testing.T) {
 	}
 }
 
+// Each zone of us-west has two endpoints, which serve 200 of its 250 requests per second. The other 20 % overflow.
 func TestCapacityAppliesToAClientOfUnknownZone(t *testing.T) {
 	in := world("eu-central/a hhhh", "us-west/a hh /b hh").withDemand(rates{"us-west/a": 250, "us-west/b": 250}).from("us-west")
 	if diff := cmp.Diff(rates{"us-west/a": 40, "us-west/b": 40, "eu-central/a": 20}, percentages(Resolve(in)), nearly); diff != "" {
@@ -205,6 +208,8 @@ func TestCapacityAppliesToAClientOfUnknownZone(t *testing.T) {
 	}
 }
 
+// Each version gets 300 requests per second, and an endpoint serves 100. In us-west, the service itself has four endpoints and
+// checkout-v2 has one, so only checkout-v2 overflows.
 func TestCapacityIsSeparateForEachVersion(t *testing.T) {
 	v2 := catalog.ServiceName{Namespace: "shop", Name: "checkout-v2"}
 	split := func(canary ...string) Input {
@@ -214,6 +219,7 @@ func TestCapacityIsSeparateForEachVersion(t *testing.T) {
 		version := &catalog.Service{Name: v2, Ports: in.Service.Ports, Backends: world(canary...).Service.Backends}
 		for _, b := range version.Backends {
 			for i := range b.Set.Endpoints {
+				// Skip the up to eight addresses that the service itself uses.
 				b.Set.Endpoints[i].Address = b.Set.Endpoints[i].Address.Next().Next().Next().Next().Next().Next().Next().Next()
 			}
 		}
@@ -356,6 +362,7 @@ func served(in Input, real rates) rates {
 	return out
 }
 
+// The real demand is 50 % to 90 % of all capacity, and some clients report far more. See divide for the limit of 90 %.
 func TestCapacityOverloadsNothingWhenReportsAreTooHigh(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawSteadyInput(t).withDemand(nil)
@@ -379,6 +386,7 @@ func TestCapacityOverloadsNothingWhenReportsAreTooHigh(t *testing.T) {
 	})
 }
 
+// Only some clients report their demand. The requests above capacity must not exceed those without any report.
 func TestCapacityRefusesNoMoreRequestsWhenReportsAreMissing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawSteadyInput(t).withDemand(nil)
@@ -409,6 +417,7 @@ func TestCapacityRefusesNoMoreRequestsWhenReportsAreMissing(t *testing.T) {
 	})
 }
 
+// The regions of a group share traffic by their healthy endpoints: eu-central has 1, asia-east 3 and af-south 4.
 func TestGroupsShareAFailover(t *testing.T) {
 	within := func(d time.Duration) catalog.Policy { return catalog.Policy{SpreadWithin: new(catalog.Duration(d))} }
 	group := func(regions ...string) catalog.Policy { return catalog.Policy{RegionGroups: [][]string{regions}} }
@@ -448,6 +457,7 @@ func TestGroupsShareAFailover(t *testing.T) {
 	}
 }
 
+// eu-central is 80 ms away and the spread is 30 ms, so asia-east is in its group up to 110 ms.
 func TestEquivalentNoticesAChangeOfGroups(t *testing.T) {
 	at := func(asia string) *catalog.Conditions {
 		c := world().distances("us-west", "eu-central 80, asia-east "+asia).Conditions
@@ -483,6 +493,7 @@ func TestValidatePolicyChecksGroupsCapacityAndFailback(t *testing.T) {
 	}
 }
 
+// Protocol 19 introduced these fields. In the last case, "capacity" is only the name of a region, and requires nothing.
 func TestLaterFieldsOfAPolicyRequireTheirProtocol(t *testing.T) {
 	for spec, want := range map[string]int{
 		`{"regionGroups":[["a","b"]]}`:           19,

@@ -6,9 +6,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// choose excludes the regions and localities that must not serve, and decides which drill applies.
-// The order matters for safety: if the exclusions together would
-// leave nothing, the later ones are ignored. [excludesNothing] must know every cause.
+// choose excludes the regions and places (zones of a region) that must not serve, and decides which drill applies. If the exclusions
+// together would leave no endpoint, the later ones are ignored. Add any new cause to [excludesNothing] too.
 func (p *plan) choose() {
 	p.excludeForbidden()
 	p.excludeUnreachable()
@@ -36,14 +35,14 @@ func (p *plan) excludeForbidden() {
 
 // excludeOutRegions leaves out the regions that are out or whose path is down, unless nothing else exists.
 func (p *plan) excludeOutRegions() {
-	elsewhere := p.any(func(r *region) bool { return !p.isOut(r) && !p.pathDown(r) })
+	anyReachable := p.any(func(r *region) bool { return !p.isOut(r) && !p.pathDown(r) })
 	for i := range p.regions {
 		switch r := &p.regions[i]; {
 		case r.out:
 		case p.isOut(r):
-			p.omitIf(elsewhere, r, RegionOut)
+			p.omitIf(anyReachable, r, RegionOut)
 		case p.pathDown(r):
-			p.omitIf(elsewhere, r, NoPath)
+			p.omitIf(anyReachable, r, NoPath)
 		}
 	}
 }
@@ -52,17 +51,16 @@ func (p *plan) isOut(r *region) bool {
 	return p.in.Conditions.Reach[r.name] == catalog.Out && !probesGateways(p.in.Service, r.name)
 }
 
-// dropOthersIfIsolated excludes all other regions while this region is isolated, if it has usable
-// endpoints.
+// dropOthersIfIsolated excludes all other regions while this region is isolated, if it has usable endpoints.
 func (p *plan) dropOthersIfIsolated() {
 	if !p.in.Conditions.Isolated {
 		return
 	}
 	own := p.in.Conditions.Region
-	home := p.any(func(r *region) bool { return r.name == own && r.serving > 0 })
+	usableLocally := p.any(func(r *region) bool { return r.name == own && r.serving > 0 })
 	for i := range p.regions {
 		if r := &p.regions[i]; !r.out && r.name != own && !probesGateways(p.in.Service, r.name) {
-			p.omitIf(home, r, WeIsolated)
+			p.omitIf(usableLocally, r, WeIsolated)
 		}
 	}
 }
@@ -73,44 +71,43 @@ func (p *plan) dropZeroWeights() {
 	if len(p.policy.Weights) == 0 {
 		return
 	}
-	keep := p.weightsCount(func(at *place) endpointCounts { return at.endpointCounts })
+	applies := p.canApplyZeroWeights(func(at *place) endpointCounts { return at.endpointCounts })
 	for i := range p.places {
 		at := &p.places[i]
 		if !p.isIncluded(at) || at.weight > 0 {
 			continue
 		}
 		o := (Omission{Locality: at.Locality, Cause: ZeroWeight})
-		if keep {
+		if applies {
 			at.level = dropped
 			p.omitted = append(p.omitted, o)
 		} else {
 			p.ignored = append(p.ignored, o)
 		}
 	}
-	if !keep {
+	if !applies {
 		p.policy.Weights = nil
 		p.weigh()
 	}
 }
 
-// weightsCount reports whether the weights of 0 can be applied to the remaining endpoints. That
-// requires a locality with a positive weight, which must have a usable endpoint if any locality has
-// one.
-func (p *plan) weightsCount(remains func(*place) endpointCounts) bool {
-	left, serving, lost := false, false, false
+// canApplyZeroWeights reports whether the places with weight 0 can be excluded. That requires a remaining place with a positive
+// weight, which must have a usable endpoint if any place has one.
+func (p *plan) canApplyZeroWeights(remains func(*place) endpointCounts) bool {
+	weightedExist, weightedAlive, zeroWeightAlive := false, false, false
 	for i := range p.places {
 		at := &p.places[i]
 		t := remains(at)
 		switch {
-		case p.regions[at.region].out || at.level == dropped || t.total == 0:
+		case !p.isIncluded(at) || t.total == 0:
 		case at.weight > 0:
-			left = true
-			serving = serving || t.alive() > 0
+			weightedExist = true
+			weightedAlive = weightedAlive || t.alive() > 0
 		default:
-			lost = lost || t.alive() > 0
+			zeroWeightAlive = zeroWeightAlive || t.alive() > 0
 		}
 	}
-	return left && (serving || !lost)
+	return weightedExist && (weightedAlive || !zeroWeightAlive)
 }
 
 // any reports whether ok is true for a region that is not excluded.
@@ -123,9 +120,9 @@ func (p *plan) any(ok func(*region) bool) bool {
 	return false
 }
 
-// omitIf excludes a region if left is true. Otherwise it records that the exclusion was ignored.
-func (p *plan) omitIf(left bool, r *region, why Cause) {
-	if left {
+// omitIf excludes a region if applies is true. Otherwise it records that the exclusion was ignored.
+func (p *plan) omitIf(applies bool, r *region, why Cause) {
+	if applies {
 		p.omit(r, why)
 		return
 	}

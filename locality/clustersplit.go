@@ -7,18 +7,18 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// byCluster resolves splits that each divide the share of one cluster. The parent is resolved
-// first, which gives each cluster its share. The backends are then resolved within their cluster.
+// byCluster resolves splits that each divide the share of one cluster. The parent, which is the service that is split, is resolved
+// first, and that gives each cluster its share. The backends are then resolved within their cluster.
 func (s *splitter) byCluster(splits []*traffic.Split) Resolution {
 	backends := s.backendsByCluster(splits)
 	options := setOptions{demandPart: demandPart{everyVersion: true}}
-	outer := resolveSet(s.withStandIns(backends, false), options)
+	outer := resolveSet(s.withShareEndpoints(backends, false), options)
 	if !outer.ready() {
-		outer = resolveSet(s.withStandIns(backends, true), options)
+		outer = resolveSet(s.withShareEndpoints(backends, true), options) // as a last resort, count clusters with only a canary
 	}
 	m := newMixer(s.in)
 	m.addExclusions(&outer, "")
-	m.add(&outer, origin{}, portion{Unit, Unit}, func(e *Endpoint) bool { return backends[e.Cluster] != nil })
+	m.add(&outer, origin{}, portion{share: Unit, standby: Unit}, func(e *Endpoint) bool { return backends[e.Cluster] != nil })
 	for _, split := range splits {
 		whole, panics := outer.portionOf(split.Cluster)
 		s.divide(m, split, backends[split.Cluster], setOptions{outer: &outer, noPanic: !panics}, whole)
@@ -34,12 +34,12 @@ func (s *splitter) backendsByCluster(splits []*traffic.Split) map[string][]*back
 	return backends
 }
 
-// withStandIns returns the input for the parent, with a [standIn] for each cluster that has a split.
-func (s *splitter) withStandIns(backends map[string][]*backend, lastResort bool) Input {
+// withShareEndpoints returns the input for the parent, in which each cluster with a split has its [shareEndpoints].
+func (s *splitter) withShareEndpoints(backends map[string][]*backend, lastResort bool) Input {
 	var clusters []catalog.Backend
 	for _, b := range s.in.Service.Backends {
 		if b.Set != nil && backends[b.Set.Cluster] != nil {
-			clusters = append(clusters, standIn(b, backends[b.Set.Cluster], lastResort)...)
+			clusters = append(clusters, shareEndpoints(b, backends[b.Set.Cluster], lastResort)...)
 		} else {
 			clusters = append(clusters, b)
 		}
@@ -49,12 +49,12 @@ func (s *splitter) withStandIns(backends map[string][]*backend, lastResort bool)
 	return in
 }
 
-// standIn returns the endpoints that determine the share of a cluster with a split.
+// shareEndpoints returns the endpoints that determine the share of a cluster with a split.
 //
 // These are the parent's own, so that a change of weights moves no traffic between clusters. If
 // the parent or all backends have no available endpoint, they are those of the heaviest backend.
 // A cluster in which only a canary is left therefore fails over, except as a last resort.
-func standIn(parent catalog.Backend, backends []*backend, lastResort bool) []catalog.Backend {
+func shareEndpoints(parent catalog.Backend, backends []*backend, lastResort bool) []catalog.Backend {
 	available := heaviest(backends, func(b *backend) bool { return slices.ContainsFunc(b.in.Service.Backends, hasAvailable) })
 	switch {
 	case available != nil && hasAvailable(parent):

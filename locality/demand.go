@@ -15,8 +15,8 @@ type demandPart struct {
 	// version is the backend whose measured demand counts, unless everyVersion is set.
 	version      catalog.ServiceName
 	everyVersion bool
-	// elsewhere is the share of the declared demand that goes to other versions, in parts per million.
-	elsewhere uint64
+	// otherVersionsShare is the share of the declared demand that goes to other versions, in parts per million.
+	otherVersionsShare uint64
 	// none is set where another resolution has already applied the capacity.
 	none bool
 }
@@ -28,7 +28,7 @@ func (p *plan) demand() []catalog.Demand {
 	}
 	all := declaredDemand(p.policy.Capacity, p.in.Service.Backends)
 	for i := range all {
-		all[i].RequestsPerSecond = uint32(uint64(all[i].RequestsPerSecond) * (Unit - p.demandPart.elsewhere) / Unit)
+		all[i].RequestsPerSecond = uint32(uint64(all[i].RequestsPerSecond) * (Unit - p.demandPart.otherVersionsShare) / Unit)
 	}
 	for _, d := range p.in.Service.Demand {
 		if p.demandPart.everyVersion || d.Version == p.demandPart.version {
@@ -38,8 +38,8 @@ func (p *plan) demand() []catalog.Demand {
 	return sumDemand(slices.DeleteFunc(all, func(d catalog.Demand) bool { return p.isCutOff(d.Client.Region) }))
 }
 
-// isCutOff reports whether the clients in a region use other endpoints than this client. The demand of a region that is
-// out does count, because its users are about to arrive in the others.
+// isCutOff reports whether isolation or a network boundary keeps a region's clients from competing with this client for endpoints. A
+// region that is out is not cut off: its users are about to arrive in the other regions, so its demand counts.
 func (p *plan) isCutOff(region string) bool {
 	if c := p.in.Conditions; c.Isolated && region != c.Region && region != p.client.Region {
 		return true
@@ -141,7 +141,7 @@ func Loads(in Input) []Load {
 		for i := range res.Priorities {
 			for j := range res.Priorities[i].Localities {
 				l := &res.Priorities[i].Localities[j]
-				at := slices.IndexFunc(loads, l.hasLoad)
+				at := slices.IndexFunc(loads, l.matchesLoad)
 				if at < 0 {
 					at = len(loads)
 					loads = append(loads, l.emptyLoad(p.policy.Capacity))
@@ -163,8 +163,8 @@ func (r *Resolution) divides(version catalog.ServiceName) bool {
 	return version == catalog.ServiceName{} || slices.ContainsFunc(r.Versions, func(v Version) bool { return v.Service == version })
 }
 
-// hasLoad reports whether a load is that of the locality.
-func (l *Locality) hasLoad(load Load) bool {
+// matchesLoad reports whether a load is that of the locality.
+func (l *Locality) matchesLoad(load Load) bool {
 	sameVersion := l.Version == load.Version || l.Version != nil && load.Version != nil && *l.Version == *load.Version
 	return l.Locality == load.Locality && sameVersion
 }

@@ -3,7 +3,7 @@ package locality
 // This file divides the demand of all clients among limited capacities. It knows nothing about endpoints; capacity.go
 // prepares its input. All arithmetic uses integers, so replicas with the same input get the same result.
 
-// closeness says how near a pool is to a client. A pool serves its nearer clients first.
+// closeness says how near a pool, which is a group of endpoints with one capacity, is to a client. Nearer clients are served first.
 type closeness uint8
 
 const (

@@ -70,8 +70,8 @@
 // A client reaches the regions of other networks through gateways (network.go). Such a region is
 // excluded if the client cannot use gateways ([Input.DirectOnly]). If the path to it is not up, it is
 // treated like a region that is out, but it is no last resort if there is no gateway to try. An endpoint
-// without an open lane is left out as if it did not exist. All this happens before evacuations, breakers
-// and drills, which therefore never take away the last endpoints that a client can reach.
+// without an open lane (a gateway port that forwards to it) is left out as if it did not exist. All this happens before
+// evacuations, breakers and drills, which therefore never take away the last endpoints that a client can reach.
 //
 // The addresses of a host name in the public zone are valid in every network.
 //

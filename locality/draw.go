@@ -129,8 +129,7 @@ func (e *Endpoint) eligible(keep func(*catalog.Endpoint) bool) bool {
 	return e.Weight > 0 && (keep == nil || keep(e.Endpoint))
 }
 
-// slots sets the number of endpoints of every bin. A result of size 1 always fits, because it goes
-// to the largest share.
+// slots sets the number of endpoints of every bin, for the largest total up to n that fits. A total of 1 always fits.
 func slots(bins []bin, n int) {
 	var all uint64
 	for i := range bins {
@@ -147,17 +146,17 @@ func slots(bins []bin, n int) {
 
 // fits gives one slot to each bin that has none and a share of at least 1/n. It reports whether all
 // slots can be filled and add up to at most n.
-func fits(bins []bin, n int, all uint64) bool {
-	total, short := 0, false
+func fits(bins []bin, n int, totalWeight uint64) bool {
+	total, lacksEndpoints := 0, false
 	for i := range bins {
 		b := &bins[i]
-		if b.slots == 0 && uint64(b.of.Weight)*uint64(n) >= all {
+		if b.slots == 0 && uint64(b.of.Weight)*uint64(n) >= totalWeight {
 			b.slots = 1
 		}
 		total += b.slots
-		short = short || b.slots > b.serving
+		lacksEndpoints = lacksEndpoints || b.slots > b.serving
 	}
-	return !short && total <= n
+	return !lacksEndpoints && total <= n
 }
 
 // draw appends the bin's endpoints to out, by weight without replacement.
@@ -191,8 +190,7 @@ func contains(drawn []Endpoint, e *catalog.Endpoint) bool {
 	return false
 }
 
-// splitmix is the SplitMix64 generator (Steele, Lea and Flood, 2014): small,
-// seedable with any value, and the same everywhere.
+// splitmix is the SplitMix64 generator (Steele, Lea and Flood, 2014). It accepts any seed, and is the same on every platform.
 type splitmix uint64
 
 func (s *splitmix) next() uint64 {

@@ -14,12 +14,12 @@ import (
 func TestTablePicksByWeight(t *testing.T) {
 	table := NewTable(Resolve(world("eu-central/a hh", "us-west/a hu /b hu")))
 	if got := fmt.Sprint(table.Localities); got != "[us-west/a us-west/b]" {
-		t.Fatalf("localities %s", got)
+		t.Fatalf("got the localities %s, want both zones of us-west", got)
 	}
 	const draws = 1 << 16
 	count := make([]float64, len(table.Localities))
 	for i := range uint32(draws) {
-		count[table.Pick(i<<16)]++
+		count[table.Pick(i<<16)]++ // evenly spaced over all 32-bit numbers
 	}
 	for i := range count {
 		if got, want := count[i]/draws, float64(table.Weight(i))/Unit; math.Abs(got-want) > 1e-4 {
@@ -109,7 +109,8 @@ func TestApportionInvariants(t *testing.T) {
 		picked := Apportion(res, n, seed)
 		again := Apportion(res, n, seed)
 		if len(picked) > n || len(again) != len(picked) || (len(picked) == 0) != res.Empty() {
-			t.Fatalf("%d endpoints of %s", len(picked), formatPriorities(res))
+			t.Fatalf("picked %d endpoints, want at most n, as many again, and none only for an empty resolution: %s",
+				len(picked), formatPriorities(res))
 		}
 		seen := map[*catalog.Endpoint]bool{}
 		for i, e := range picked {
@@ -120,11 +121,11 @@ func TestApportionInvariants(t *testing.T) {
 		}
 		for _, p := range res.Priorities {
 			for _, l := range p.Localities {
-				any := false
+				anyPicked := false
 				for _, e := range l.Endpoints {
-					any = any || seen[e.Endpoint]
+					anyPicked = anyPicked || seen[e.Endpoint]
 				}
-				if !any && int(l.Weight)*n >= Unit {
+				if !anyPicked && int(l.Weight)*n >= Unit {
 					t.Errorf("%s has none of %d in %s", l, n, formatPriorities(res))
 				}
 			}
@@ -145,6 +146,7 @@ func TestApportionSpreadsLoadByEndpointWeight(t *testing.T) {
 	}
 }
 
+// A filter for odd addresses takes the role of one for an address family. Two of the four endpoints pass it.
 func TestApportionCanKeepToOneAddressFamily(t *testing.T) {
 	res := Resolve(world("us-west/a hhhh"))
 	odd := func(e *catalog.Endpoint) bool { return e.Address.As4()[3]%2 == 1 }

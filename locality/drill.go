@@ -6,9 +6,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// actingDrill returns the drill that applies to a service, or nil. It is the first drill whose
-// scope includes the service's name. Endpoints are not considered, so that every replica chooses
-// the same drill.
+// actingDrill returns the drill that applies to a service, or nil. It is the first drill whose scope includes the service's name.
+// Endpoints are not considered, so that every replica chooses the same drill.
 func actingDrill(drills []catalog.DrillInForce, service catalog.ServiceName) *catalog.DrillInForce {
 	var first *catalog.DrillInForce
 	for i := range drills {
@@ -20,8 +19,7 @@ func actingDrill(drills []catalog.DrillInForce, service catalog.ServiceName) *ca
 	return first
 }
 
-// inScope reports whether an endpoint of a cluster is in the scope of a drill of
-// its service.
+// inScope reports whether an endpoint is in the region, zone and cluster of a scope.
 func inScope(s *catalog.Scope, b *catalog.Backend, ep *catalog.Endpoint) bool {
 	return s.Region == b.Region && (s.Zone == "" || s.Zone == ep.Zone) &&
 		(s.Cluster == "" || s.Cluster == b.Set.Cluster)
@@ -45,7 +43,9 @@ func (p *plan) admitDrill() {
 			scope.add(at.drilled)
 		}
 	}
-	left := rest.total > 0 && (rest.available() > 0 || scope.available() == 0 && (rest.alive() > 0 || scope.alive() == 0))
+	takesLastAvailable := rest.available() == 0 && scope.available() > 0
+	takesLastAlive := rest.alive() == 0 && scope.alive() > 0
+	leavesEnough := rest.total > 0 && !takesLastAvailable && !takesLastAlive
 	rule := ""
 	switch {
 	case scope.total == 0:
@@ -53,10 +53,10 @@ func (p *plan) admitDrill() {
 		return
 	case p.in.Pin != "":
 		rule = "does not apply to a name that asks for region " + p.in.Pin
-	case left && !p.drill.Forced:
+	case leavesEnough && !p.drill.Forced:
 		rule = p.brokenRule(drilled(p.drill, ""), p.undrilled)
 	}
-	if !left || rule != "" {
+	if !leavesEnough || rule != "" {
 		p.ignored = append(p.ignored, drilled(p.drill, rule))
 		p.ignoreDrill()
 	}
@@ -100,7 +100,7 @@ func (p *plan) touches(s *catalog.Scope) bool {
 	return false
 }
 
-// isIncluded reports whether a place has not been left out.
+// isIncluded reports whether a place (one zone of a region) is still in the plan.
 func (p *plan) isIncluded(at *place) bool { return !p.regions[at.region].out && at.level != dropped }
 
 // undrilled counts the endpoints of a place that are outside the drill's scope.

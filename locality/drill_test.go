@@ -127,7 +127,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
 		},
 		{
-			name:    "where nothing serves it may",
+			name:    "applies if no endpoint is available anyway",
 			in:      world("eu-central/a uu", "us-west/a uu").drill("d", "us-west", 100),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
@@ -155,7 +155,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would be the second drill on the service, beside d1"}},
 		},
 		{
-			name: "a drill that takes nothing is none",
+			name: "a drill with share 0 does not block another",
 			in:   three().drill("d1", "us-west", 0).drill("d2", "eu-central", 100),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
@@ -196,6 +196,8 @@ func TestDrillExcludesItsScope(t *testing.T) {
 	}
 }
 
+// The three endpoints of us-west-2 stay listed, but no longer count. One of the other two is healthy, so with an overprovisioning of
+// 140 % the zone keeps 70 % of the traffic.
 func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
 	in := world("eu-central/a h", "us-west/a hu", "us-west/a hhh").clusterNamed("us-west-2").drill("d", "us-west cluster us-west-2", 100)
 	l := Resolve(in).Priorities[0].Localities[0]
@@ -210,7 +212,8 @@ func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
 	}
 }
 
-// The overprovisioning of 140 % must not swallow the first 29 % of a drill.
+// A drill of 25 % leaves its scope 75 % of what it had. Removing 25 % of the capacity instead would move nothing, because of the
+// overprovisioning of 140 %.
 func TestDrillMovesExactlyItsShare(t *testing.T) {
 	for _, tt := range []struct {
 		name, scope string
@@ -291,7 +294,9 @@ func TestDrillTrafficIsMonotonicInShare(t *testing.T) {
 		in := drawInput(t)
 		in.Conditions.Drills = nil
 		in.drill("d", drawScope(t), 100)
-		scope, last, slack := in.Conditions.Drills[0].Scope, -1.0, 0.0
+		scope := in.Conditions.Drills[0].Scope
+		last := -1.0 // the scope's traffic under the previous, larger share
+		slack := 0.0
 		if scope.Cluster != "" {
 			slack = 20 // the weights of endpoints are whole, so a cluster's part of a place is not exact
 		}
@@ -300,7 +305,7 @@ func TestDrillTrafficIsMonotonicInShare(t *testing.T) {
 			res := Resolve(in)
 			got := scopeShare(res, scope)
 			if got < last-slack {
-				t.Fatalf("at %d %% the scope gets %v, more was %v: %s", share, got, last, formatPriorities(res))
+				t.Fatalf("at %d %% the scope gets %v, want at least the %v under a larger drill: %s", share, got, last, formatPriorities(res))
 			}
 			if share == 100 && res.Drill != nil && got != 0 {
 				t.Fatalf("at 100 %% the scope still gets %v", got)
@@ -328,13 +333,13 @@ func TestConcurrentExclusionsNeverDrainAService(t *testing.T) {
 			c.Drills = rapid.SliceOfNDistinct(rapid.SampledFrom(drills), 0, len(drills), func(d catalog.DrillInForce) string { return d.ID }).Draw(t, "drills of "+region)
 			c.Evacuations = maps.Clone(evacuations)
 			maps.DeleteFunc(c.Evacuations, func(string, catalog.Evacuation) bool { return rapid.Bool().Draw(t, "unheard") })
-			safely(t, heard, plain)
+			checkExclusionsAreSafe(t, heard, plain)
 			checkInvariants(t, heard, Resolve(heard))
 		}
 	})
 }
 
-func safely(t *rapid.T, in Input, plain Resolution) {
+func checkExclusionsAreSafe(t *rapid.T, in Input, plain Resolution) {
 	res := Resolve(in)
 	if res.Empty() && !plain.Empty() && (res.Drill != nil || len(in.Conditions.Evacuations) == 0) {
 		t.Fatalf("%s became %s", formatPriorities(plain), formatPriorities(res))
@@ -364,6 +369,7 @@ func safely(t *rapid.T, in Input, plain Resolution) {
 	}
 }
 
+// Only the first drill may apply. Removing the ignored drills and evacuations from the input must not change the result.
 func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := drawInput(t)
@@ -378,9 +384,9 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 		if res.Drill != nil && (res.Drill.ID != first.ID || slices.ContainsFunc(res.Omitted, func(o Omission) bool { return o.Cause == Drilled && o.Drill != first.ID })) {
 			t.Fatalf("%v acts and %+v; the first is %v", res.Drill, exclusionsOf(res.Omitted), first)
 		}
-		unheard := in
+		withoutIgnored := in
 		c := *in.Conditions
-		unheard.Conditions = &c
+		withoutIgnored.Conditions = &c
 		c.Evacuations = maps.Clone(c.Evacuations)
 		if res.Drill == nil {
 			c.Drills = nil
@@ -392,7 +398,7 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 				delete(c.Evacuations, o.Region)
 			}
 		}
-		other := Resolve(unheard)
+		other := Resolve(withoutIgnored)
 		res.in, other.in, res.Ignored, other.Ignored = Input{}, Input{}, nil, nil
 		if !reflect.DeepEqual(res, other) {
 			t.Fatalf("got %s, but %s without the ignored drill", formatPriorities(res), formatPriorities(other))
@@ -400,6 +406,7 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 	})
 }
 
+// Ramps follow Availability. A drill must not change it, so that traffic returns at once when the drill is aborted.
 func TestDrillDoesNotRamp(t *testing.T) {
 	in := world("eu-central/a hh", "us-west/a hh")
 	before := Availability(in)

@@ -20,7 +20,7 @@ func Equivalent(a, b *catalog.Conditions) bool {
 	if a == nil || b == nil {
 		return false
 	}
-	x, y := *a, *b
+	x, y := *a, *b // copies, from which the fields that need not be exactly equal are cleared
 	x.RTT, y.RTT, x.Distances, y.Distances = nil, nil, nil, nil
 	x.Prefixes, x.Networks, y.Prefixes, y.Networks = nil, nil, nil, nil // these only locate clients
 	x.Topology, y.Topology = nil, nil
@@ -35,16 +35,16 @@ func sameGroups(a, b map[string]time.Duration, spreads []time.Duration) bool {
 	if len(spreads) == 0 || maps.Equal(a, b) {
 		return true
 	}
-	within := func(d time.Duration) int {
+	spreadsExceeded := func(d time.Duration) int {
 		i, _ := slices.BinarySearch(spreads, d)
 		return i
 	}
 	for r := range a {
-		if within(a[r]) != within(b[r]) { // the measuring region is at distance 0
+		if spreadsExceeded(a[r]) != spreadsExceeded(b[r]) { // the measuring region is at distance 0
 			return false
 		}
 		for o := range a {
-			if within(a[r]-a[o]) != within(b[r]-b[o]) {
+			if spreadsExceeded(a[r]-a[o]) != spreadsExceeded(b[r]-b[o]) {
 				return false
 			}
 		}

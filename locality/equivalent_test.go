@@ -20,7 +20,7 @@ func TestEquivalentComparesOnlyOrderOfDistances(t *testing.T) {
 		"a little further": {func(c *catalog.Conditions) { c.RTT["eu-central"] = 89 * time.Millisecond }, true},
 		"another order":    {func(c *catalog.Conditions) { c.RTT["eu-central"] = 91 * time.Millisecond }, false},
 		"no longer known":  {func(c *catalog.Conditions) { delete(c.RTT, "asia-east") }, false},
-		"other clients have another way": {func(c *catalog.Conditions) {
+		"another region publishes distances": {func(c *catalog.Conditions) {
 			c.Distances = map[string]map[string]time.Duration{"asia-east": {"eu-central": 9 * time.Millisecond}}
 		}, false},
 		"isolated":        {func(c *catalog.Conditions) { c.Isolated = true }, false},

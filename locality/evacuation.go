@@ -40,8 +40,9 @@ func resolveSet(in Input, options setOptions) Resolution {
 			layer.Service = withEvacuationsFrom(in.Service, part)
 			res = resolveUnderBreakers(layer, options)
 		}
-		m.add(&res, origin{}, portion{part - below, part - below}, nil)
-		m.res.Omitted, below = res.Omitted, part // the last resolution omits only what all of them omit
+		m.add(&res, origin{}, portion{share: part - below, standby: part - below}, nil)
+		below = part
+		m.res.Omitted = res.Omitted // the last resolution omits only what all of them omit
 	}
 	m.res.Ignored = whole.Ignored
 	mixed := m.finish()
@@ -74,7 +75,6 @@ func hasEndpointIn(s *catalog.Scope, b *catalog.Backend) bool {
 	return b.Set != nil && slices.ContainsFunc(b.Set.Endpoints, func(ep catalog.Endpoint) bool { return inScope(s, b, &ep) })
 }
 
-// markEvacuating sets [Endpoint.Evacuating].
 func (r *Resolution) markEvacuating(partial []*catalog.ActiveEvacuation) {
 	for _, priority := range r.Priorities {
 		for _, l := range priority.Localities {
@@ -156,14 +156,14 @@ func (p *plan) evacuate() {
 			}
 		}
 		o := e.omission()
-		if after.total == before.total || p.ignoreAsDecided(o) {
+		if after.total == before.total || p.ignoreAsBefore(o) {
 			continue
 		}
-		left := after.total > 0 && (after.alive() > 0 || before.alive() == 0)
-		if left && !e.forced {
+		leavesEnough := after.total > 0 && (after.alive() > 0 || before.alive() == 0)
+		if leavesEnough && !e.forced {
 			o.Rule = p.brokenRule(o, remains)
 		}
-		if !left || o.Rule != "" {
+		if !leavesEnough || o.Rule != "" {
 			p.ignored = append(p.ignored, o)
 			continue
 		}
@@ -172,11 +172,11 @@ func (p *plan) evacuate() {
 	}
 }
 
-// ignoreAsDecided reports whether an earlier resolution ignored an exclusion, and if so records it as ignored here too.
-func (p *plan) ignoreAsDecided(o Omission) bool {
-	i := slices.IndexFunc(p.decided, o.sameExclusion)
+// ignoreAsBefore reports whether an earlier resolution ignored an exclusion, and if so records it as ignored here too.
+func (p *plan) ignoreAsBefore(o Omission) bool {
+	i := slices.IndexFunc(p.ignoredBefore, o.sameExclusion)
 	if i >= 0 {
-		p.ignored = append(p.ignored, p.decided[i])
+		p.ignored = append(p.ignored, p.ignoredBefore[i])
 	}
 	return i >= 0
 }

@@ -33,6 +33,7 @@ func twoClusters() Input {
 	return world("eu-central/a hh", "us-west/a hh", "us-west/a hh").clusterNamed("us-west-2")
 }
 
+// The client is in us-west/a. The scope loses the given percentage of the traffic that it would otherwise get.
 func TestScopedEvacuationMovesItsShare(t *testing.T) {
 	checkDestinations(t, []destinationCase{
 		{
@@ -148,6 +149,7 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 	})
 }
 
+// An evacuation of only 5 % is ignored if moving 100 % of its scope would break a safety rule or leave no endpoint.
 func TestScopedEvacuationIsCheckedAsIfComplete(t *testing.T) {
 	twoNeeded := catalog.Policy{Safety: &catalog.Safety{MinRegions: 2}}
 	const broken = "would leave 1 region serving, the policy asks for 2"
@@ -222,7 +224,7 @@ func TestScopedEvacuationsNeverEmptyAService(t *testing.T) {
 		}
 		for _, e := range in.Service.Evacuations {
 			ignored := slices.ContainsFunc(res.Ignored, scoped(e).omission().sameExclusion)
-			if kept := scopeShare(res, e.Scope); !ignored && kept > float64(Unit-e.Share)+10 {
+			if kept := scopeShare(res, e.Scope); !ignored && kept > float64(Unit-e.Share)+10 { // 10 ppm for rounding
 				t.Fatalf("%s should lose %d parts of its traffic, and keeps %f parts of all traffic", e.Scope, e.Share, kept)
 			}
 		}

@@ -123,7 +123,6 @@ func (e *explainer) context() {
 	}
 }
 
-// pinAndIsolation reports a pinned region and isolation.
 func (e *explainer) pinAndIsolation() {
 	if e.res.in.Pin != "" {
 		e.addStep(StepContext, e.res.in.Pin, "the name asks for region %s only", e.res.in.Pin)
@@ -133,7 +132,6 @@ func (e *explainer) pinAndIsolation() {
 	}
 }
 
-// omissionOf returns the scope of a drill as an omission.
 func omissionOf(d *Drill) Omission {
 	return drilled(&catalog.DrillInForce{ID: d.ID, Scope: d.Scope}, "")
 }
@@ -147,7 +145,6 @@ func (e *explainer) policyOrigin() string {
 	return fmt.Sprintf(" (ResolutionPolicy %s of cluster %s)", o.Name, o.Cluster)
 }
 
-// policyTerms lists what the policy sets.
 func (e *explainer) policyTerms() string {
 	p := e.policy()
 	var terms []string
@@ -258,7 +255,6 @@ func (e *explainer) locality(p *Priority, l *Locality) {
 	e.endpoints(l)
 }
 
-// drillEffect says what the drill does to a locality.
 func (e *explainer) drillEffect(l *Locality) string {
 	d := e.res.Drill
 	switch {
@@ -350,7 +346,6 @@ func (e *explainer) noEndpoints() {
 	}
 }
 
-// shareOfTraffic writes a share of all traffic.
 func shareOfTraffic(ppm uint32) string {
 	if ppm == 0 {
 		return "no traffic"

@@ -37,7 +37,7 @@ func (e *explainer) capacity() {
 		e.addStep(StepContext, "", "the capacity has no effect in panic mode")
 		return
 	}
-	if requests > capacity+0.5 {
+	if requests > capacity+0.5 { // half a request allows for rounding
 		e.addStep(StepContext, "", "demand exceeds all capacity, so traffic is spread in proportion to capacity; add endpoints")
 		return
 	}
@@ -45,7 +45,7 @@ func (e *explainer) capacity() {
 	for i := range usual.Priorities {
 		for j := range usual.Priorities[i].Localities {
 			l := &usual.Priorities[i].Localities[j]
-			if now := e.res.weightOf(l); now+Unit/10_000 <= l.Weight {
+			if now := e.res.weightOf(l); now+Unit/10_000 <= l.Weight { // lower by at least 0.01 %, the smallest step that percent prints
 				e.addStep(StepContext, l.String(), "%s%s is full, so it gets %s of this client's traffic instead of %s; "+
 					"the rest goes to the nearest spare capacity", l, l.qualifier(), percent(now), percent(l.Weight))
 			}
@@ -53,7 +53,6 @@ func (e *explainer) capacity() {
 	}
 }
 
-// withoutCapacity returns the input with a policy that declares no capacity.
 func withoutCapacity(in Input, policyName string) Input {
 	policy := in.Conditions.Policies[policyName]
 	policy.Capacity = nil
@@ -65,7 +64,7 @@ func withoutCapacity(in Input, policyName string) Input {
 // weightOf returns the share of a locality of another resolution, or 0 if this one does not have it.
 func (r *Resolution) weightOf(other *Locality) uint32 {
 	same := func(l Locality) bool {
-		return l.OwnCluster == other.OwnCluster && l.hasLoad(Load{Locality: other.Locality, Version: other.Version})
+		return l.OwnCluster == other.OwnCluster && l.matchesLoad(Load{Locality: other.Locality, Version: other.Version})
 	}
 	for _, p := range r.Priorities {
 		if i := slices.IndexFunc(p.Localities, same); i >= 0 {

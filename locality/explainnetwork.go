@@ -35,16 +35,16 @@ func (e *explainer) noPath(region string) string {
 	return "its network is not known"
 }
 
-// lanelessEndpoints names the endpoints that cannot serve because no lane to them is open. It skips
-// the regions that are omitted as a whole.
+// lanelessEndpoints names the endpoints in other networks that have no open lane, which is a port on the local gateways that
+// forwards to them. It skips the regions that are omitted as a whole.
 func (e *explainer) lanelessEndpoints() {
-	whole := map[string]bool{}
+	omitted := map[string]bool{}
 	for _, o := range e.res.Omitted {
-		whole[o.String()] = true
+		omitted[o.String()] = true
 	}
 	count := 0
 	for _, ep := range e.res.laneless {
-		if whole[ep.region] {
+		if omitted[ep.region] {
 			continue
 		}
 		if count++; count <= maxNamed {

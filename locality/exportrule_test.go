@@ -52,7 +52,7 @@ func TestResolveNeverUsesRefusedExport(t *testing.T) {
 			seq[region]++
 			d.Version = catalog.Version{Epoch: 1, Seq: seq[region]}
 			must(t, c.Apply(d, now))
-			nothingRefused(t, c, catalog.NewExportRules(rules))
+			checkOnlyAllowedExportsResolve(t, c, catalog.NewExportRules(rules))
 		}
 	})
 }
@@ -79,7 +79,7 @@ func setChange(t *rapid.T, region, cluster string) catalog.Delta {
 	return d
 }
 
-func nothingRefused(t *rapid.T, c *catalog.Catalog, rules *catalog.ExportRules) {
+func checkOnlyAllowedExportsResolve(t *rapid.T, c *catalog.Catalog, rules *catalog.ExportRules) {
 	exported := map[string]bool{} // the exports that the rules allow
 	c.Exports(func(region string, k catalog.SetKey) bool {
 		exported[k.Cluster] = !rules.Verdict(region, k.Cluster, k.Service).Refused()

@@ -7,6 +7,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// With less than half of its endpoints available, a service is in panic mode and uses all of them. A headless service still omits
+// those that its source reports as unready (u) or terminating (x).
 func TestHeadlessPanicModeOmitsUnreadyEndpoints(t *testing.T) {
 	for _, tt := range []struct {
 		health  string // one letter for each endpoint; see clusterOf
@@ -22,7 +24,11 @@ func TestHeadlessPanicModeOmitsUnreadyEndpoints(t *testing.T) {
 		{health: "uu", checked: true, wantHeadless: []int{0, 1}, wantOrdinary: []int{0, 1}},
 		{health: "xu", checked: true, wantHeadless: []int{0, 1}, wantOrdinary: []int{0, 1}},
 	} {
-		for headless, want := range map[bool][]int{true: tt.wantHeadless, false: tt.wantOrdinary} {
+		for _, headless := range []bool{true, false} {
+			want := tt.wantOrdinary
+			if headless {
+				want = tt.wantHeadless
+			}
 			in := world("us-west/a " + tt.health)
 			in.Service.Headless = headless
 			if tt.checked {

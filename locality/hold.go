@@ -14,7 +14,7 @@ func (p *plan) excludeHeld() {
 	if len(held) == 0 {
 		return
 	}
-	othersServe := p.servesWithout(held) && p.hasRoomWithout(held)
+	othersServe := p.servesWithout(held) && p.hasCapacityWithout(held)
 	for _, scope := range held {
 		remains := func(at *place) endpointCounts {
 			if isWithin(at.Locality, scope) {
@@ -22,9 +22,9 @@ func (p *plan) excludeHeld() {
 			}
 			return at.endpointCounts
 		}
-		touched := slices.ContainsFunc(p.places, func(at place) bool { return p.isIncluded(&at) && isWithin(at.Locality, scope) })
+		hasEndpoints := slices.ContainsFunc(p.places, func(at place) bool { return p.isIncluded(&at) && isWithin(at.Locality, scope) })
 		o := Omission{Locality: scope, Cause: Held}
-		if !touched || p.ignoreAsDecided(o) {
+		if !hasEndpoints || p.ignoreAsBefore(o) {
 			continue
 		}
 		if othersServe {
@@ -45,7 +45,8 @@ func (p *plan) heldLocalities() (held []catalog.Locality) {
 	for i := range p.in.Service.Holds {
 		h := &p.in.Service.Holds[i]
 		hasBreaker := slices.ContainsFunc(breakersOf(p.in), func(b catalog.Breaker) bool { return b.Locality == h.Locality })
-		// The outage of a region says nothing about the public gateways that were probed meanwhile.
+		// A hold without a service follows the outage of a whole region. Public gateways were probed directly during that
+		// outage, so their own health decides.
 		wasProbed := h.Service == (catalog.ServiceName{}) && probesGateways(p.in.Service, h.Region)
 		if h.AppliesTo(p.client.Region) && !hasBreaker && !wasProbed {
 			held = appendNew(held, h.Locality)
@@ -72,8 +73,8 @@ func (p *plan) servesWithout(held []catalog.Locality) bool {
 	return false
 }
 
-// hasRoomWithout reports whether the other localities can serve all demand, as far as that is known.
-func (p *plan) hasRoomWithout(held []catalog.Locality) bool {
+// hasCapacityWithout reports whether the other localities can serve all demand, as far as that is known.
+func (p *plan) hasCapacityWithout(held []catalog.Locality) bool {
 	if p.policy.Capacity == nil {
 		return true
 	}

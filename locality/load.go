@@ -112,7 +112,7 @@ func loadByHealth(levels []level, overprovisioning, ramped uint64) {
 	}
 	whole := min(100, ramped)
 	left := uint64(100)
-	first := (*uint64)(nil)
+	var first *uint64 // the load that gets the rounding remainder
 	fill := func(load *uint64, available uint64) {
 		*load = min(left, available*100/whole)
 		left -= *load

@@ -120,6 +120,7 @@ func TestLoadsMatchEnvoy(t *testing.T) {
 	}
 }
 
+// One endpoint of 200 is 0.7 % with overprovisioning, which rounds down to 0. A threshold of 0 turns panic mode off.
 func TestLoadGoesToFirstAvailableLevelWhenHealthRoundsToZero(t *testing.T) {
 	levels := []level{{total: 200}, {total: 200, degraded: 1}, {total: 200, healthy: 1, admitted: Unit}}
 	spread(levels, DefaultOverprovisioning, 0)
@@ -129,11 +130,14 @@ func TestLoadGoesToFirstAvailableLevelWhenHealthRoundsToZero(t *testing.T) {
 }
 
 func TestRampMovesLoadButNeverCausesPanic(t *testing.T) {
+	// The first level is admitted at 10 %, and the second is 40 % healthy. With overprovisioning they can take 14 % and 56 %, which are
+	// scaled up to 100 %. Counting the ramp as bad health would put both below the panic threshold of 50 %.
 	levels := []level{{total: 100, healthy: 100, admitted: 100 * Unit / 10}, {total: 100, healthy: 40, admitted: 40 * Unit}}
 	spread(levels, DefaultOverprovisioning, 50)
-	if diff := cmp.Diff([]levelLoad{{Healthy: 20}, {Healthy: 80}}, loadsOf(levels)); diff != "" { // 14 and 56 of 70
+	if diff := cmp.Diff([]levelLoad{{Healthy: 20}, {Healthy: 80}}, loadsOf(levels)); diff != "" {
 		t.Errorf("loads (-want +got):\n%s", diff)
 	}
+	// The admitted capacity rounds down to 0 %, so the ramp is ignored.
 	levels = []level{{total: 200, healthy: 2, admitted: 2 * Unit / 10}}
 	spread(levels, DefaultOverprovisioning, 0)
 	if diff := cmp.Diff([]levelLoad{{Healthy: 100}}, loadsOf(levels)); diff != "" {

@@ -20,26 +20,26 @@ func (s *splitter) rule() Resolution {
 	}
 	in := s.in
 	in.Backends = nil
-	whole := Resolve(in)
+	allClusters := Resolve(in)
 	in.Service = new(*in.Service)
 	in.Service.Backends = slices.DeleteFunc(slices.Clone(in.Service.Backends), func(b catalog.Backend) bool { return b.Set == nil || b.Set.Cluster == cluster })
-	others := Resolve(in)
-	if !others.ready() {
+	otherClusters := Resolve(in)
+	if !otherClusters.ready() {
 		return local
 	}
 	moved, cause := uint64(Unit), "no backend of the rule has a ready endpoint"
 	if local.ready() {
-		moved, cause = local.excluded(&whole)
+		moved, cause = local.excluded(&allClusters)
 	}
 	m := newMixer(s.in)
 	m.backends = slices.Clone(AllBackends(in.Service))
-	s.divide(m, of, s.backends(of), setOptions{}, portion{Unit - moved, Unit - moved})
-	m.add(&others, origin{}, portion{moved, max(1, moved)}, nil)
+	s.divide(m, of, s.backends(of), setOptions{}, portion{share: Unit - moved, standby: Unit - moved})
+	m.add(&otherClusters, origin{}, portion{share: moved, standby: max(1, moved)}, nil)
 	if moved == 0 {
 		m.res.Omitted, m.res.Ignored = local.Omitted, local.Ignored
 		return m.finish()
 	}
-	m.res.Omitted, m.res.Ignored = whole.Omitted, whole.Ignored
+	m.res.Omitted, m.res.Ignored = allClusters.Omitted, allClusters.Ignored
 	for i := range m.res.Versions {
 		v := &m.res.Versions[i]
 		v.Achieved, v.Reason = v.Share, "the rule fails over to the service's other clusters ("+cause+")"
@@ -51,7 +51,7 @@ func (s *splitter) rule() Resolution {
 func onlyCluster(backends []traffic.Backend) (cluster string) {
 	for _, b := range backends {
 		switch {
-		case b.Problem != "" || b.Weight == 0 && len(backends) > 1:
+		case b.Problem != "" || b.Weight == 0 && len(backends) > 1: // unusable; a single backend serves whatever its weight
 		case b.Cluster == "":
 			return ""
 		default:

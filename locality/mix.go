@@ -118,7 +118,6 @@ func (m *mixer) add(res *Resolution, from origin, part portion, skip func(*Endpo
 	}
 }
 
-// addLaneless adds the endpoints that are not listed yet.
 func (m *mixer) addLaneless(more []lanelessEndpoint) {
 	listed := make(map[lanelessEndpoint]bool, len(m.res.laneless))
 	for _, e := range m.res.laneless {
@@ -152,22 +151,22 @@ func (m *mixer) group(l *Locality, from origin) *group {
 	return g
 }
 
-// insert adds an endpoint. If it is there already, the first occurrence gets both portions, unless
-// only the new one serves.
+// insert adds an endpoint. If it is there already, the first occurrence gets both portions, unless only the new one serves.
 func (m *mixer) insert(key endpointKey, next *member) {
 	if old := m.members[key]; old != nil {
 		sum := portion{old.share + next.share, old.standby + next.standby}
-		if old.share > 0 || next.share == 0 && (old.standby > 0 || next.standby == 0) {
+		onlyNextStandsBy := old.standby == 0 && next.standby > 0
+		if old.share > 0 || next.share == 0 && !onlyNextStandsBy {
 			old.portion = sum
 			return
 		}
-		old.group, next.portion = nil, sum
+		old.group = nil // collect drops members without a group
+		next.portion = sum
 	}
 	m.members[key] = next
 	next.group.members = append(next.group.members, next)
 }
 
-// finish returns the merged resolution.
 func (m *mixer) finish() Resolution {
 	for _, g := range m.groups {
 		g.collect()

@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/internal/policy/publiczone"
 )
 
-// Remote says how a client reaches an endpoint in another network: through a lane of the gateways
-// in its own network.
+// Remote says how a client reaches an endpoint in another network: through a lane, which is a port on the gateways of the client's
+// network that forwards to the endpoint. A lane serves one slot, which is a numbered subset of a set's endpoints.
 type Remote struct {
 	Network string `json:"network"`
 	// Address and Port are those of the endpoint inside its own network. They are only for display:
@@ -74,8 +74,7 @@ func (l *Locality) Remote() *Remote {
 	return l.Endpoints[0].Remote
 }
 
-// CanTunnel reports whether gateways can carry the traffic of a service. They cannot if it is headless
-// or has no TCP port.
+// CanTunnel reports whether gateways can carry the traffic of a service. They cannot if it is headless or has no TCP port.
 func CanTunnel(s *catalog.Service) bool {
 	return !s.Headless && slices.ContainsFunc(s.Ports, func(p catalog.Port) bool { return p.Protocol == catalog.TCP })
 }
@@ -155,8 +154,7 @@ type lanelessEndpoint struct {
 	*catalog.Endpoint
 }
 
-// excludeUnreachable excludes the regions in other networks that the client cannot even try. These
-// exclusions are never ignored.
+// excludeUnreachable excludes the regions in other networks that the client cannot even try. These exclusions are never ignored.
 func (p *plan) excludeUnreachable() {
 	if p.view.topology == nil {
 		return
@@ -194,7 +192,7 @@ func (p *plan) pathDown(r *region) bool {
 
 // makeRemote moves the address of an endpoint in another network into [Endpoint.Remote].
 func (e *Endpoint) makeRemote(w *remotePath, servicePort uint16) {
-	parts := &struct {
+	parts := &struct { // one allocation for both; the catalog's endpoint is shared, so it is copied
 		endpoint catalog.Endpoint
 		remote   Remote
 	}{*e.Endpoint, Remote{Network: w.network, Address: e.Address, Port: e.Port, ServicePort: servicePort, State: w.path.State, slot: e.Slot, way: w}}
@@ -202,7 +200,7 @@ func (e *Endpoint) makeRemote(w *remotePath, servicePort uint16) {
 	e.Endpoint, e.Remote, e.Port = &parts.endpoint, &parts.remote, 0
 }
 
-// remotePathTo returns the way to a set, or nil if the client reaches it directly.
+// remotePathTo returns the path to a set, or nil if the client reaches it directly.
 func (p *plan) remotePathTo(b *catalog.Backend) *remotePath {
 	if !p.view.remote(b.Region) {
 		return nil

@@ -215,6 +215,8 @@ func targetsOf(res Resolution) (targets []netip.AddrPort) {
 	return targets
 }
 
+// A route sends port 80 to port 8080 of a canary in another network. The canary's two endpoints are reached through lanes, which are
+// the ports 30002 and 30004 of the gateway 192.0.2.1. 10.7.0.0 is the service's own endpoint.
 func TestRemoteVersionIsReachedByTheLaneOfItsOwnPort(t *testing.T) {
 	in := world("us-west/a h").separate().inNetwork("eu-central", "gcp", pathUp)
 	port, name := catalog.Port{Protocol: catalog.TCP, Number: 8080}, traffic.Name{Namespace: "shop", Name: "checkout-v2"}

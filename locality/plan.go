@@ -28,7 +28,7 @@ type plan struct {
 	// failing are the localities that a breaker excludes.
 	failing []catalog.Locality
 	view    networkView
-	// laneless are the endpoints in other networks that are left out because no lane to them is open.
+	// laneless are the endpoints in other networks that are left out because no lane (gateway port) leads to them.
 	laneless []lanelessEndpoint
 	// flat is the same plan without network boundaries. It is set if there are safety rules and the client cannot use the
 	// service's other networks; see [plan.brokenRule].
@@ -37,8 +37,8 @@ type plan struct {
 	demandPart demandPart
 	// evacuatedClusters are those whose endpoints no longer count in their places.
 	evacuatedClusters []string
-	// decided are the exclusions that an earlier resolution has ignored; see [setOptions.ignored].
-	decided []Omission
+	// ignoredBefore are the exclusions that an earlier resolution has ignored; see [setOptions.ignored].
+	ignoredBefore []Omission
 }
 
 // setOptions adapt the resolution of a set of endpoints to its role in a split.
@@ -77,8 +77,8 @@ func (p *plan) apply(o setOptions) {
 	}
 	p.policy.Safety = nil
 	p.demandPart.none = p.demandPart.none || o.outer != nil
-	p.decided = o.ignored()
-	if p.drill != nil && slices.ContainsFunc(p.decided, drilled(p.drill, "").sameExclusion) {
+	p.ignoredBefore = o.ignored()
+	if p.drill != nil && slices.ContainsFunc(p.ignoredBefore, drilled(p.drill, "").sameExclusion) {
 		p.drill = nil
 	}
 }
@@ -99,9 +99,9 @@ type region struct {
 	rank           int // the index in the final order of regions; set by plan.rank
 	level          int // the priority of the group whose best region this is, or [unranked]
 	// weighted is true if the policy's weights list the region or one of its zones, and zoned if
-	// they list a zone. ownWeight is true if they list the region itself, with weight.
-	weighted, zoned, ownWeight bool
-	weight                     uint64
+	// they list a zone. hasRegionWeight is true if they list the region itself, with weight.
+	weighted, zoned, hasRegionWeight bool
+	weight                           uint64
 }
 
 // place is one (region, zone) that has endpoints of the service.
@@ -197,7 +197,8 @@ func (p *plan) gather() {
 			continue
 		}
 		r := p.regionIndex(b.Region)
-		at, own, needsLanes := -1, p.isPreferred(b), p.view.needsLanes(b.Region)
+		at := -1 // the place of the previous endpoint, which is usually in the same zone
+		own, needsLanes := p.isPreferred(b), p.view.needsLanes(b.Region)
 		for j := range b.Set.Endpoints {
 			ep := &b.Set.Endpoints[j]
 			if needsLanes && !p.hasLane(b, ep) {
@@ -257,7 +258,7 @@ func (p *plan) placeIndex(r int, zone string, own bool) int {
 		}
 	}
 	loc := catalog.Locality{Region: p.regions[r].name, Zone: zone}
-	p.places = append(p.places, place{Locality: loc, region: r, level: -1, factor: Unit, own: own})
+	p.places = append(p.places, place{Locality: loc, region: r, level: unranked, factor: Unit, own: own})
 	loc.Zone += p.rampSuffix
 	if f, ok := p.in.Ramp[loc]; ok {
 		p.places[len(p.places)-1].factor = min(uint64(f), Unit)

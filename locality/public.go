@@ -7,11 +7,11 @@ import (
 	"github.com/federator/federator/internal/policy/publiczone"
 )
 
-// The endpoints of a public host name are ingress gateways. Their clients do not retry at another address after a
-// failed handshake, and the checks are federator's own. So one working gateway is better than any number of others.
+// The endpoints of a public host name are ingress gateways, which federator checks itself. A client on the internet does not try
+// another address after a failed handshake. So while one gateway works, no client is sent to a degraded or failed one.
 
 // probesGateways reports whether a service is a public host name whose gateways this replica probes while the replicas
-// of their region are unreachable. Their health then counts, and not the verdict on the region's other endpoints.
+// of their region are unreachable. The probes then decide which gateways serve, even if the region is out.
 func probesGateways(s *catalog.Service, region string) bool {
 	lacksProbe := func(b catalog.Backend) bool { return b.Region == region && !publiczone.HasProbes(b.Set) }
 	return s != nil && publiczone.IsPublic(s) && !slices.ContainsFunc(s.Backends, lacksProbe)
@@ -19,8 +19,8 @@ func probesGateways(s *catalog.Service, region string) bool {
 
 // preferWorkingGateways gives no traffic to the degraded gateways of a public host name while one is healthy.
 //
-// Unless the policy sets an overprovisioning, the gateways that fail also move no clients away from those that work.
-// Nothing tells a failed gateway from one that has moved to another address, so they say little about capacity.
+// A priority with one healthy and one failed gateway also keeps all its traffic, unless the policy sets overprovisioning.
+// The failed one may only have moved to another address, so it does not show that capacity was lost.
 func (p *plan) preferWorkingGateways(levels []level) {
 	if !publiczone.IsPublic(p.in.Service) || !slices.ContainsFunc(levels, func(l level) bool { return l.healthy > 0 }) {
 		return

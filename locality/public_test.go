@@ -81,6 +81,7 @@ func TestPublicHostNameLeadsToWorkingGateways(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
+	// Only the gateways with the best health get traffic.
 	for letters, want := range map[string]catalog.Health{"hddd": catalog.Healthy, "duuu": catalog.Degraded} {
 		for _, e := range Resolve(world("us-west/a " + letters).public(https)).Priorities[0].Localities[0].Endpoints {
 			if (e.Weight > 0) != (e.Health == want) {
@@ -113,6 +114,7 @@ func TestFixedOrderComesBeforeTheClientsRegion(t *testing.T) {
 	if errs := ValidatePolicy("default", catalog.Policy{FixedOrder: true}); len(errs) != 1 {
 		t.Errorf("without an order: expected one error, found %v", errs)
 	}
+	// Protocol 16 introduced fixedOrder.
 	if protocol := catalog.KindPolicy.ProtocolFor([]byte(`{"fixedOrder":true}`)); protocol != 16 {
 		t.Errorf("expected protocol 16, found %d", protocol)
 	}

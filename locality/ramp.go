@@ -9,11 +9,11 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// A ramp admits rampFloor of an increase at once, and the rest in rampSteps steps that are at least rampPause apart.
+// A ramp admits rampFloor of an increase at once, and the rest in rampSteps steps that are at least minRampInterval apart.
 const (
-	rampFloor = Unit / 10
-	rampSteps = 20
-	rampPause = 100 * time.Millisecond
+	rampFloor       = Unit / 10
+	rampSteps       = 20
+	minRampInterval = 100 * time.Millisecond
 )
 
 // maxRamp limits how many localities one ramp remembers. Further localities are admitted in full.
@@ -30,7 +30,7 @@ const maxRamp = 1024
 // The first Step admits everything, so that nothing ramps when a replica starts. A locality that
 // appears later ramps up from zero.
 type Ramp struct {
-	seen    bool
+	started bool
 	entries []rampState
 }
 
@@ -58,7 +58,7 @@ func (r *Ramp) Step(now time.Time, over time.Duration, target map[catalog.Locali
 	for i := range r.entries {
 		r.entries[i].step(now, over, min(target[r.entries[i].at], Unit))
 	}
-	r.seen = true
+	r.started = true
 	return r.factors(now, over)
 }
 
@@ -82,7 +82,6 @@ func (r *Ramp) factors(now time.Time, over time.Duration) (Factors, time.Time) {
 	return factors, next
 }
 
-// addNew adds the localities that have no state yet.
 func (r *Ramp) addNew(target map[catalog.Locality]uint32) {
 	known := len(r.entries)
 	r.entries = slices.Grow(r.entries, min(len(target), maxRamp)-known)
@@ -91,7 +90,7 @@ func (r *Ramp) addNew(target map[catalog.Locality]uint32) {
 			continue
 		}
 		c := rampState{at: at}
-		if !r.seen {
+		if !r.started {
 			c.admitted = min(t, Unit)
 		}
 		r.entries = append(r.entries, c)
@@ -119,14 +118,13 @@ func (c *rampState) factor() uint32 { return uint32(uint64(c.admitted) * Unit / 
 
 // reached returns the availability that the ramp admits now. It grows linearly, starting at a tenth of the increase.
 func (c *rampState) reached(now time.Time, over time.Duration) uint32 {
-	gone := min(max(now.Sub(c.since), 0), over)
-	part := rampFloor + mulDiv(Unit-rampFloor, uint64(gone), uint64(over))
+	elapsed := min(max(now.Sub(c.since), 0), over)
+	part := rampFloor + mulDiv(Unit-rampFloor, uint64(elapsed), uint64(over))
 	return c.from + uint32(uint64(c.target-c.from)*part/Unit)
 }
 
-// next returns the time of the next step.
 func (c *rampState) next(now time.Time, over time.Duration) time.Time {
-	pause := max(over/rampSteps, rampPause)
+	pause := max(over/rampSteps, minRampInterval)
 	left := c.since.Add(over).Sub(now)
 	return now.Add(max(time.Millisecond, min(pause, left)))
 }
@@ -140,14 +138,15 @@ func Availability(in Input) map[catalog.Locality]uint32 {
 	in = Input{Service: withEvacuationsFrom(in.Service, Unit), Conditions: in.Conditions, DirectOnly: in.DirectOnly}
 	p := newPlan(in)
 	defer p.release(p.borrow())
-	p.drill, p.failing = nil, failingAt(breakersOf(in), Unit, false)
+	p.drill = nil
+	p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
 	p.gather()
 	p.choose()
 	out := make(map[catalog.Locality]uint32, len(p.places))
 	for i := range p.places {
 		at := &p.places[i]
 		out[at.Locality] = 0
-		if !p.regions[at.region].out && at.level != dropped {
+		if p.isIncluded(at) {
 			out[at.Locality] = uint32(at.healthy * Unit / at.total)
 		}
 	}

@@ -38,7 +38,7 @@ func TestReturningCapacityRamps(t *testing.T) {
 				{0, 100, 100}, {1, 0, 0}, {5, 100, 10}, {10, 100, 55}, {14.9, 100, 99}, {15, 100, 100}, {99, 100, 100}},
 		},
 		{
-			name:    "from where it was",
+			name:    "a rise starts at the previous availability",
 			over:    10 * time.Second,
 			moments: []moment{{0, 50, 50}, {1, 100, 55}, {6, 100, 77}, {11, 100, 100}},
 		},
@@ -126,13 +126,13 @@ func TestRampNeverExceedsItsTargetRisesSteadilyAndArrives(t *testing.T) {
 			factors, next := r.Step(now, over, target)
 			if next.IsZero() {
 				if factors != nil {
-					t.Fatalf("arrived, but %v", factors)
+					t.Fatalf("the ramp has ended with the factors %v, want none", factors)
 				}
 				return
 			}
 			now = next
 		}
-		t.Fatal("never arrives")
+		t.Fatal("the ramp has not ended after 1000 steps")
 	})
 }
 
@@ -152,6 +152,8 @@ func TestRampLimitsTrackedLocalities(t *testing.T) {
 	}
 }
 
+// The evacuation ends at 60 s. The default ramp admits 10 % at once, 55 % after 5 s and all after 10 s. The overprovisioning of 140
+// % turns the first two into loads of 14 % and 77 %.
 func TestRampsFollowAServiceThroughAnEvacuation(t *testing.T) {
 	var ramps Ramps
 	in := func() Input { return world("eu-central/a hh", "us-west/a hh") }
@@ -224,6 +226,6 @@ func TestRampsFollowAServiceThroughAnEvacuation(t *testing.T) {
 		t.Error("a dropped service is remembered")
 	}
 	if f, next := ramps.Step(epoch, Input{}); f != nil || !next.IsZero() || ramps.Len() != 0 {
-		t.Error("no service, but a ramp")
+		t.Error("an input without a service must not start a ramp")
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 )
 
+// Endpoints that appear in a new zone normally ramp up. If they belong to another backend, a rollout has replaced all endpoints, and
+// a ramp would only spill traffic into other regions.
 func TestEndpointsOfANewActiveBackendDoNotRamp(t *testing.T) {
 	for backend, ramping := range map[string]bool{"checkout": true, "checkout-v2": false} {
 		var ramps Ramps

@@ -13,8 +13,9 @@ const (
 	dropped  = -2 // the place is excluded, although its region may not be
 )
 
-// rank assigns a priority level to every locality, without gaps. It sorts the localities by level,
-// region rank and zone, and returns the number of levels.
+// rank assigns a priority level to every place (one zone of a region), without gaps, and returns the number of levels. It sorts the
+// places by level, region rank and zone. Each region normally gets the next level, with three exceptions: all regions with weights
+// share the level of the best of them, the client's region gets several levels, and a group shares one.
 func (p *plan) rank() int {
 	p.distances, p.measuredIn = p.in.Conditions.DistancesFrom(p.client.Region)
 	for i := range p.regions {
@@ -26,17 +27,19 @@ func (p *plan) rank() int {
 		order = append(order, &p.regions[i])
 	}
 	slices.SortFunc(order, compareRegions)
-	levels, shared := 0, -1
+	levels := 0
+	weightedLevel := unranked
 	for rank, r := range order {
 		r.rank = rank
 		r.level = unranked
 		switch {
 		case r.out:
-		case r.weighted && shared >= 0:
-			p.assignLevel(r, shared)
+		case r.weighted && weightedLevel != unranked:
+			p.assignLevel(r, weightedLevel)
 		case r.weighted:
 			if p.assignLevel(r, levels) {
-				shared, levels = levels, levels+1
+				weightedLevel = levels
+				levels++
 			}
 		case r.why == SameRegion:
 			levels = p.assignLocalLevels(r, levels)
@@ -56,8 +59,9 @@ func (p *plan) rank() int {
 	return levels
 }
 
-// groupLevel returns the level of a better region that r shares a priority with. Only the best region of a group has a
-// level, so distances are measured from it. A region that the policy's groups list is not grouped by distance.
+// groupLevel returns the level of a better region that r shares a priority with, by regionGroups or else by spreadWithin. Distances
+// count from the best region of a group, which is the only one whose level field is set. With a spreadWithin of 30 ms and regions at
+// 80, 110 and 130 ms, the second joins the first, and the third does not, although it is near the second.
 func (p *plan) groupLevel(r *region, better []*region) (level int, ok bool) {
 	if len(p.policy.RegionGroups) == 0 && p.policy.SpreadWithin == nil {
 		return 0, false
@@ -65,7 +69,7 @@ func (p *plan) groupLevel(r *region, better []*region) (level int, ok bool) {
 	groupOf := func(r *region) int {
 		return slices.IndexFunc(p.policy.RegionGroups, func(group []string) bool { return slices.Contains(group, r.name) })
 	}
-	group := groupOf(r)
+	group := groupOf(r) // -1 if regionGroups does not list the region
 	for _, best := range better {
 		if best.level == unranked || groupOf(best) != group {
 			continue
@@ -120,11 +124,10 @@ func compareRegions(a, b *region) int {
 	return strings.Compare(a.name, b.name)
 }
 
-// assignLocalLevels gives the places of the client's region their levels, and returns the next free level.
-// The order is: the preferred cluster in the client's zone, that cluster in other zones, the
-// client's zone, and the rest.
+// assignLocalLevels gives the places of the client's region their levels, and returns the next free level. The order is: the
+// preferred cluster in the client's zone, that cluster in other zones, the client's zone, and the rest.
 func (p *plan) assignLocalLevels(r *region, level int) int {
-	for _, tier := range [...]struct{ own, zone bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
+	for _, tier := range [...]struct{ own, zone bool }{{own: true, zone: true}, {own: true}, {zone: true}, {}} {
 		if tier.own && p.preferred == "" {
 			continue
 		}
@@ -133,7 +136,8 @@ func (p *plan) assignLocalLevels(r *region, level int) int {
 			at := &p.places[i]
 			inZone := at.Zone != "" && at.Zone == p.client.Zone
 			if &p.regions[at.region] == r && at.level != dropped && at.own == tier.own && inZone == tier.zone {
-				at.level, next = level, level+1
+				at.level = level
+				next = level + 1
 			}
 		}
 		level = next
@@ -142,12 +146,12 @@ func (p *plan) assignLocalLevels(r *region, level int) int {
 }
 
 // assignLevel assigns a level to the places of r that are not excluded, and reports whether there are any.
-func (p *plan) assignLevel(r *region, level int) bool {
-	any := false
+func (p *plan) assignLevel(r *region, level int) (assigned bool) {
 	for i := range p.places {
 		if at := &p.places[i]; &p.regions[at.region] == r && at.level != dropped {
-			at.level, any = level, true
+			at.level = level
+			assigned = true
 		}
 	}
-	return any
+	return assigned
 }

@@ -2,9 +2,8 @@ package locality
 
 import "github.com/federator/federator/federation/catalog"
 
-// Resolve says where the clients of a service at one place are sent; see the
-// package comment for the rules. It changes nothing and can run concurrently.
-// The result points into in.Service and keeps in for [Explain].
+// Resolve says where the clients of a service in one locality are sent; see the package comment for the rules. It changes nothing
+// and can run concurrently. The result points into in.Service and keeps in for [Explain].
 func Resolve(in Input) Resolution {
 	if len(in.Backends) > 0 || in.Service != nil && len(in.Service.Versions) > 0 {
 		return resolveVersions(in)
@@ -12,27 +11,26 @@ func Resolve(in Input) Resolution {
 	return resolveSet(in, setOptions{})
 }
 
-// resolveOnce resolves the endpoints in in.Service.Backends. It applies no split, and only those
-// breakers that the options list.
+// resolveOnce resolves the endpoints in in.Service.Backends. It applies no split, and only the breakers that the options list.
 func resolveOnce(in Input, options setOptions) Resolution {
 	p := newPlan(in)
 	defer p.release(p.borrow())
 	p.apply(options)
 	p.gather()
 	p.choose()
-	var rest *plan
+	var afterDrill *plan
 	switch {
 	case p.drill == nil:
 	case p.drill.Share >= Unit:
 		p.removeDrilledScope()
 	default:
-		rest = p.withoutDrilledScope()
+		afterDrill = p.withoutDrilledScope()
 	}
 	levels := p.levels(p.rank())
 	spread(levels, p.overprovisioning(), p.thresholdFor(levels))
 	p.load(levels)
-	if rest != nil {
-		p.blend(rest, levels)
+	if afterDrill != nil {
+		p.blend(afterDrill, levels)
 	}
 	res := Resolution{
 		Service: p.in.Service.Name, Client: p.client, Policy: p.name, Drill: p.effect(),
@@ -43,7 +41,7 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	return res
 }
 
-// levels sums up the places of each of the n levels that rank made.
+// levels sums up the places (zones of a region) of each of the n levels that rank made.
 func (p *plan) levels(n int) []level {
 	levels := make([]level, n)
 	places := p.places[p.ranked():]
@@ -121,7 +119,7 @@ func (p *plan) share(l *level, places []place) {
 			func(i int, part uint64) { places[i].share.healthy = part })
 		return
 	}
-	if first := places[0].region; first != places[len(places)-1].region && !p.regions[first].weighted {
+	if first := places[0].region; first != places[len(places)-1].region && !p.regions[first].weighted { // a group of regions
 		split(l.healthyLoad*percent, len(places),
 			func(i int) uint64 { return places[i].weightHealthy * max(1, places[i].factor) },
 			func(i int, part uint64) { places[i].share.healthy = part })
@@ -207,7 +205,9 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 		for first < len(places) && places[first].Region != b.Region {
 			first++
 		}
-		at, own, way, needsLanes := -1, p.isPreferred(b), p.remotePathTo(b), p.view.needsLanes(b.Region)
+		at := -1 // the place of the previous endpoint, which is usually in the same zone
+		own := p.isPreferred(b)
+		path, needsLanes := p.remotePathTo(b), p.view.needsLanes(b.Region)
 		var port catalog.Port
 		if p.in.Port != 0 {
 			port, _ = b.Set.Exposes(p.in.Service.TCPPort(p.in.Port))
@@ -228,8 +228,8 @@ func (p *plan) assignEndpoints(places []place, localities []Locality, endpoints 
 			if port.Number != 0 {
 				to.Port = ep.PortNumber(port)
 			}
-			if way != nil {
-				to.makeRemote(way, port.Number)
+			if path != nil {
+				to.makeRemote(path, port.Number)
 			}
 			if !p.in.Service.Headless || !b.Closed(j) {
 				to.Weight = places[at].endpointWeight(ep, h, localities[at].Serving, drilled)
@@ -249,21 +249,19 @@ func find(places []place, first int, region, zone string, own bool) int {
 	return -1
 }
 
-// endpointWeight is the configured weight of an endpoint that serves, else 0.
-// Where endpoints of several kinds share a locality (healthy and degraded,
-// drilled and not), the weights are scaled so that each kind gets its share of
-// the locality's traffic.
+// endpointWeight returns the configured weight of an endpoint that serves, else 0. Where endpoints of several kinds share a locality
+// (healthy and degraded, drilled and not), the weights are scaled so that each kind gets its share of the traffic.
 func (at *place) endpointWeight(ep *catalog.Endpoint, h catalog.Health, s Serving, drilled bool) uint32 {
 	const scale = 1 << 10 // Unit * scale fits 32 bits
-	mixed := at.gone == 0 && at.drilled.total > 0 && at.drilled.total < at.total && at.share.sum() > 0
+	partlyDrilled := at.gone == 0 && at.drilled.total > 0 && at.drilled.total < at.total && at.share.sum() > 0
 	switch {
 	case !s.includes(h) || drilled && at.gone > 0:
 		return 0
-	case s&(ServeHealthy|ServeDegraded) != ServeHealthy|ServeDegraded && !mixed:
+	case s&(ServeHealthy|ServeDegraded) != ServeHealthy|ServeDegraded && !partlyDrilled:
 		return uint32(weightOf(ep))
 	}
 	part, sum := at.share.of(h, s), at.endpointCounts.weightOf(h, s)
-	if mixed {
+	if partlyDrilled {
 		part, sum = at.kept.of(h, s), at.drilled.weightOf(h, s)
 		if !drilled {
 			part, sum = at.share.of(h, s)-part, at.endpointCounts.weightOf(h, s)-sum

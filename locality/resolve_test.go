@@ -37,7 +37,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 			},
 		},
 		{
-			name: "a client in a zone without endpoints too",
+			name: "a client in a zone without endpoints has one own priority",
 			in:   three().from("us-west/c"),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 67}, {At: "us-west/b", Percent: 33}}},
@@ -46,7 +46,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 			},
 		},
 		{
-			name: "a client nowhere is where the replica is",
+			name: "a client without a region is in the replica's region",
 			in:   three().from(""),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 67}, {At: "us-west/b", Percent: 33}}},
@@ -55,7 +55,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 			},
 		},
 		{
-			name: "a client elsewhere comes first there",
+			name: "a client in another region prefers that region",
 			in:   three().from("asia-east"),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}},
@@ -98,7 +98,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 			},
 		},
 		{
-			name: "and never the client's own region",
+			name: "the client's own region beats a policy's order",
 			in:   three().policy(order("asia-east", "us-west")),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
@@ -129,7 +129,7 @@ func TestResolvePriorityOrder(t *testing.T) {
 			},
 		},
 		{
-			name: "traffic spills over the rungs",
+			name: "traffic spills over to the next priority",
 			in:   world("eu-central/a hhh", "us-west/a hu /b hu"),
 			want: []prioritySummary{
 				{Load: 70, Localities: []localityShare{{At: "us-west/a", Percent: 70}}},
@@ -197,7 +197,7 @@ func TestWeightsAndFailoverCompose(t *testing.T) {
 			},
 		},
 		{
-			name: "at the rank of the best of them",
+			name: "weighted regions have the rank of the best of them",
 			in:   three(weights("us-west", 90, "eu-central", 10)).from("asia-east/a"),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}},
@@ -338,21 +338,21 @@ func TestResolveExclusions(t *testing.T) {
 			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
-			name:    "all but the last evacuated to begin with",
+			name:    "if all regions are evacuated, the latest evacuation is ignored",
 			in:      three().evacuate("us-west", 2).evacuate("eu-central", 1).evacuate("asia-east", 3),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Evacuated}},
 			ignored: []exclusion{{At: "asia-east", Cause: Evacuated}},
 		},
 		{
-			name:    "evacuations of one moment go by name",
+			name:    "simultaneous evacuations apply in order of name",
 			in:      two("h", "h").evacuate("us-west", 0).evacuate("eu-central", 0),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}},
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
-			name: "no region that has the last living endpoints",
+			name: "an evacuation of the last healthy endpoints is ignored",
 			in:   two("uu", "hh").evacuate("us-west", 0),
 			want: []prioritySummary{
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
@@ -361,13 +361,13 @@ func TestResolveExclusions(t *testing.T) {
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
-			name:    "undecided endpoints are something to leave",
+			name:    "an evacuation may leave only endpoints of unknown health",
 			in:      two("??", "hh").evacuate("us-west", 0),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
 		{
-			name:    "among the dead an evacuation holds",
+			name:    "an evacuation applies if all endpoints are unhealthy",
 			in:      two("uu", "uu").evacuate("us-west", 0),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
@@ -433,13 +433,13 @@ func TestResolveExclusions(t *testing.T) {
 			omitted: []exclusion{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
 		},
 		{
-			name:    "even if nothing is left",
+			name:    "failoverRegions applies even if no endpoint is left",
 			in:      world("us-west/a h").policy(only("eu-central")),
 			want:    nil,
 			omitted: []exclusion{{At: "us-west", Cause: NotAllowed}},
 		},
 		{
-			name:    "but not by an evacuation on top",
+			name:    "an evacuation of the only allowed region is ignored",
 			in:      three().policy(only("eu-central")).evacuate("eu-central", 0),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
 			omitted: []exclusion{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
@@ -513,6 +513,7 @@ func TestResolutionFlags(t *testing.T) {
 	}
 }
 
+// Two clusters share us-west/a. The healthy endpoints can take all traffic, so the others have weight 0.
 func TestResolveMergesClustersByLocality(t *testing.T) {
 	in := world("us-west/a hu /b h", "us-west/a dh")
 	in.Service.Backends[1].Set.Cluster = "us-west-2"
@@ -542,6 +543,7 @@ func TestResolveMergesClustersByLocality(t *testing.T) {
 	}
 }
 
+// One endpoint of four is healthy. With an overprovisioning of 140 % it takes 35 %, and the degraded ones take the rest.
 func TestHealthyAndDegradedEndpointsShareALocalityByTheirLoads(t *testing.T) {
 	l := Resolve(world("us-west/a hddd")).Priorities[0].Localities[0]
 	var healthy, degraded float64
@@ -557,6 +559,7 @@ func TestHealthyAndDegradedEndpointsShareALocalityByTheirLoads(t *testing.T) {
 	}
 }
 
+// A quarter of us-west is admitted, which is 35 % with overprovisioning. In one priority with eu-central, it gets 35/135 = 26 %.
 func TestRampingLocalityGetsItsShareSlowly(t *testing.T) {
 	in := world("eu-central/a hh", "us-west/a hh")
 	in.Ramp = Factors{{Region: "us-west", Zone: "a"}: Unit / 4}

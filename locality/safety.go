@@ -31,8 +31,7 @@ func (s Standing) Breaks(rule catalog.Safety) string {
 	return ""
 }
 
-// Judgement is the state of one service under all evacuations and drills. A drill is assumed to
-// remove its whole scope.
+// Judgement is the state of one service under all evacuations and drills. A drill is assumed to remove its whole scope.
 type Judgement struct {
 	Standing
 	// Policy is the name of the policy in effect, or "". Rule holds its safety rules.
@@ -57,7 +56,7 @@ func Safety(in Input) Judgement {
 		return evaluateSafety(in)
 	}
 	j := evaluateSafety(versions[0].in)
-	skipsDrill := slices.ContainsFunc(j.Ignored, func(o Omission) bool { return o.Cause == Drilled }) && j.Drill == nil
+	stableIgnoresDrill := slices.ContainsFunc(j.Ignored, func(o Omission) bool { return o.Cause == Drilled }) && j.Drill == nil
 	for _, v := range versions[1:] {
 		other := evaluateSafety(v.in)
 		for _, o := range other.Ignored {
@@ -66,9 +65,11 @@ func Safety(in Input) Judgement {
 				j.Ignored = append(j.Ignored, o)
 			}
 		}
-		if other.Drill == nil || skipsDrill {
+		if other.Drill == nil || stableIgnoresDrill {
 			continue
 		}
+		// The drill applies to this version. Report the counts of the first drilled version that breaks a rule, or else those of the first
+		// drilled version. A drill that touches only a canary is thus judged by the canary's endpoints.
 		if other.Broken != "" && (j.Broken == "" || j.Drill == nil) {
 			j.Standing, j.Broken = other.Standing, other.Broken+forVersion(v.name)
 		} else if j.Drill == nil {
@@ -97,11 +98,13 @@ func servingVersions(in Input) (versions []servingVersion) {
 		switch splits := SplitsOf(in.Service, port.Number, p.client.Region); {
 		case len(splits) == 0 || port.Protocol != catalog.TCP:
 		case splits[0].Cluster != "":
-			versions = append(versions, servingVersion{in: s.withStandIns(s.backendsByCluster(splits), false)})
+			const lastResort = false
+			versions = append(versions, servingVersion{in: s.withShareEndpoints(s.backendsByCluster(splits), lastResort)})
 		default:
 			backends := s.backends(splits[0])
 			for _, b := range append([]*backend{s.stable(splits[0], backends)}, backends...) {
-				if b != nil && b.weight > 0 && !slices.ContainsFunc(versions, func(v servingVersion) bool { return v.name == s.versionName(b) }) {
+				sameName := func(v servingVersion) bool { return v.name == s.versionName(b) }
+				if b != nil && b.weight > 0 && !slices.ContainsFunc(versions, sameName) {
 					versions = append(versions, servingVersion{s.versionName(b), b.in})
 				}
 			}
@@ -125,7 +128,7 @@ func (o Omission) sameExclusion(other Omission) bool {
 // evaluateSafety evaluates the safety rules for the endpoints in in.Service.Backends.
 func evaluateSafety(in Input) Judgement {
 	p := newPlan(in)
-	p.failing = failingAt(breakersOf(in), Unit, false)
+	p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
 	p.gather()
 	p.choose()
 	j := Judgement{Policy: p.name, Drill: p.effect(), Ignored: p.ignored}
@@ -159,17 +162,16 @@ func (o Omission) Reason() string {
 	return "would leave nothing that may serve"
 }
 
-// standing counts the remaining regions and endpoints that can serve. Localities with weight 0 are
-// left out as long as the weights apply.
+// standing counts the remaining regions and endpoints that can serve. Localities with weight 0 are left out if the weights apply.
 func (p *plan) standing(remains func(*place) endpointCounts) Standing {
-	weighed := len(p.policy.Weights) > 0 && p.weightsCount(remains)
+	zeroWeightsApply := len(p.policy.Weights) > 0 && p.canApplyZeroWeights(remains)
 	var s Standing
 	for i := range p.regions {
 		s.Total += int(p.regions[i].total)
 		before := s.Serving
 		for j := range p.places {
 			at := &p.places[j]
-			if at.region == i && !p.regions[i].out && at.level != dropped && !(weighed && at.weight == 0) {
+			if at.region == i && p.isIncluded(at) && !(zeroWeightsApply && at.weight == 0) {
 				s.Serving += int(remains(at).available())
 			}
 		}

@@ -52,7 +52,7 @@ func safetyCases() []safetyCase {
 			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 4 of 8 endpoints serving, the policy asks for 51 %"}},
 		},
 		{
-			name:    "whatever its share",
+			name:    "a partial drill is checked as if it were complete",
 			in:      three(rule(0, 51)).drill("d", "us-west", 5),
 			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 4 of 8 endpoints serving, the policy asks for 51 %"}},
 		},
@@ -62,7 +62,7 @@ func safetyCases() []safetyCase {
 			omitted: []exclusion{{At: "us-west/a", Cause: Drilled}},
 		},
 		{
-			name:    "an evacuation is held up too",
+			name:    "an evacuation that leaves too few regions is ignored",
 			in:      two("h", "h", rule(2, 0)).evacuate("us-west", 0),
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
@@ -73,13 +73,13 @@ func safetyCases() []safetyCase {
 			broken:  "1 region serving, the policy asks for 2",
 		},
 		{
-			name:    "as is a drill",
+			name:    "a forced drill applies",
 			in:      three(rule(3, 0)).drill("d", "us-west", 100, forced),
 			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
 			broken:  "2 regions serving, the policy asks for 3",
 		},
 		{
-			name:    "that nothing may be emptied holds, forced or not",
+			name:    "a forced evacuation of the last healthy endpoint is ignored",
 			in:      forcedEvacuation(two("u", "h", rule(1, 0)), "us-west"),
 			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
 		},
@@ -154,6 +154,8 @@ func TestSafetyRulesOverrideExclusions(t *testing.T) {
 	}
 }
 
+// asia-east is out, and the drill counts as removing all of us-west. Of the nine endpoints, only the healthy and the degraded one in
+// eu-central still serve.
 func TestSafetyCountsServingEndpoints(t *testing.T) {
 	in := world("asia-east/a hh", "eu-central/a hdu", "us-west/a hhx?").
 		policy(catalog.Policy{Safety: &catalog.Safety{MinRegions: 1, Gates: []string{"shop"}}})
@@ -164,6 +166,6 @@ func TestSafetyCountsServingEndpoints(t *testing.T) {
 		t.Errorf("got %+v, want %+v", j, want)
 	}
 	if (Safety(Input{}).Standing != Standing{}) {
-		t.Error("nothing stands as something")
+		t.Error("an empty input must have no regions and no endpoints")
 	}
 }

@@ -8,7 +8,7 @@ type scratch struct {
 	places  []place
 }
 
-// scratchPool saves a third of the memory that a health change would allocate.
+// scratchPool lets resolutions reuse memory. Every health change resolves its service again, and allocates a third less this way.
 var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
 
 // borrow gives the plan memory for [plan.gather]. Pass the result to [plan.release].

@@ -38,7 +38,7 @@ func (r *SparseRamps) Step(now time.Time, before, after Input) (Factors, time.Ti
 	policy, _ := after.Conditions.Policy(name)
 	over := RampOf(policy)
 	var sets []rampingSet
-	forEachLastingSet(before, after, func(suffix string, before, after Input) {
+	forEachExistingSet(before, after, func(suffix string, before, after Input) {
 		set := rampingSet{suffix: suffix}
 		if i := slices.IndexFunc(old, func(s rampingSet) bool { return s.suffix == suffix }); i >= 0 {
 			set = old[i]
@@ -57,9 +57,9 @@ func (r *SparseRamps) Step(now time.Time, before, after Input) (Factors, time.Ti
 	return factorsOf(sets, now, over)
 }
 
-// forEachLastingSet calls f for the service's own endpoints and for those of each version, unless
+// forEachExistingSet calls f for the service's own endpoints and for those of each version, unless
 // they are new. New ones are admitted in full.
-func forEachLastingSet(before, after Input, f func(suffix string, before, after Input)) {
+func forEachExistingSet(before, after Input, f func(suffix string, before, after Input)) {
 	old, next := before.Service, after.Service
 	if len(old.Backends) == 0 || len(next.Backends) == 0 || old.Backends[0].Set.Service == next.Backends[0].Set.Service {
 		f("", before, after)
@@ -77,7 +77,7 @@ func (s *rampingSet) step(now time.Time, over time.Duration, before, after Input
 	for i := range s.entries {
 		c := &s.entries[i]
 		target, listed := is[c.at]
-		if _, existed := was[c.at]; !listed && !existed {
+		if _, existed := was[c.at]; !listed && !existed { // left out by changedAvailability, so unchanged
 			target = c.target
 		}
 		c.step(now, over, target) // a locality that is gone has the target 0, which ends its ramp
@@ -107,8 +107,8 @@ func factorsOf(sets []rampingSet, now time.Time, over time.Duration) (factors Fa
 	return factors, next
 }
 
-// changedAvailability returns the [Availability] of both inputs. It may leave out regions in which
-// nothing has changed.
+// changedAvailability returns the [Availability] of both inputs. To save time, it leaves out the regions whose endpoints are
+// unchanged, but only if nothing is excluded: otherwise a failure in one region can suspend the evacuation of another.
 func changedAvailability(before, after Input) (was, is map[catalog.Locality]uint32) {
 	old, next := withoutEqualRegions(before.Service.Backends, after.Service.Backends)
 	unchanged := len(old)+len(next) == 0

@@ -8,7 +8,7 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// resolveVersions resolves a service that may have a split, or the backends of a rule.
+// resolveVersions resolves a service that may have a split, or the backends of a rule. The service that is split is the parent.
 func resolveVersions(in Input) Resolution {
 	p := newPlan(in)
 	s := splitter{in: p.in, port: in.Port}
@@ -34,6 +34,7 @@ func resolveVersions(in Input) Resolution {
 	if res.ready() {
 		return res
 	}
+	// No backend is ready. Fall back to the service's own endpoints if those are ready, or if only they can serve at all.
 	own := resolveSet(in, setOptions{})
 	if own.Empty() || !own.ready() && !res.Empty() {
 		return res
@@ -74,7 +75,8 @@ func AllBackends(s *catalog.Service) []catalog.Backend {
 	for _, split := range s.Traffic.Splits {
 		for _, b := range split.Backends {
 			if version := s.Versions[b.Target()]; version != nil && version.Name != s.Name && b.Weight > 0 && !seen[b.Target()] {
-				seen[b.Target()], all = true, append(all, version.Backends...)
+				seen[b.Target()] = true
+				all = append(all, version.Backends...)
 			}
 		}
 	}
@@ -173,7 +175,7 @@ func (s *splitter) versionName(b *backend) string {
 func (s *splitter) divide(m *mixer, of *traffic.Split, backends []*backend, options setOptions, whole portion) {
 	resolve := func(b *backend, share uint32) {
 		options.rampSuffix = rampSuffix(s.in.Service.Name, b.target)
-		options.demandPart = demandPart{elsewhere: uint64(Unit - share)}
+		options.demandPart = demandPart{otherVersionsShare: uint64(Unit - share)}
 		if s.versionName(b) != "" {
 			options.demandPart.version = b.Service
 		}
@@ -185,7 +187,7 @@ func (s *splitter) divide(m *mixer, of *traffic.Split, backends []*backend, opti
 		}
 	}
 	stable := s.stable(of, backends)
-	achieve(backends, stable)
+	setAchievedShares(backends, stable)
 	for _, b := range backends {
 		// A backend that takes over another's share also takes over its declared demand.
 		if b.Achieved > b.Configured && s.in.Conditions.Policies[b.res.Policy].Capacity != nil {
@@ -215,20 +217,18 @@ func (s *splitter) divide(m *mixer, of *traffic.Split, backends []*backend, opti
 	}
 }
 
-// stable returns the backend that keeps its share when an exclusion would leave it no endpoint. It
-// is the first backend of a rollout, or else the parent itself, or else the heaviest backend. The
-// result is nil if no backend has weight.
+// stable returns the backend that keeps its share when an exclusion would leave it no endpoint. It is the first backend of a
+// rollout, or else the parent itself, or else the heaviest backend. The result is nil if no backend has weight.
 func (s *splitter) stable(of *traffic.Split, backends []*backend) *backend {
 	for _, b := range backends {
-		if b.weight > 0 && (of.ClientRegion != "" || s.versionName(b) == "") {
+		if b.weight > 0 && (of.ClientRegion != "" || s.versionName(b) == "") { // only a rollout's split has a ClientRegion
 			return b
 		}
 	}
 	return heaviest(backends, func(*backend) bool { return true })
 }
 
-// heaviest returns the first backend with the highest weight among those that have weight and
-// satisfy ok, or nil.
+// heaviest returns the first backend with the highest positive weight among those that satisfy ok, or nil.
 func heaviest(backends []*backend, ok func(*backend) bool) (best *backend) {
 	for _, b := range backends {
 		if b.weight > 0 && (best == nil || b.weight > best.weight) && ok(b) {
@@ -238,13 +238,13 @@ func heaviest(backends []*backend, ok func(*backend) bool) (best *backend) {
 	return best
 }
 
-// achieve sets the achieved shares of the resolved backends of one split.
+// setAchievedShares sets the achieved shares of the resolved backends of one split.
 //
 // A backend without ready endpoints gives its share to the others. So does a backend that exists
 // only where an evacuation, a drill or another exclusion sends no traffic, unless it is the stable
 // one: an exclusion must not raise the share of a canary. If no backend is ready, those that serve
 // in panic mode keep their shares.
-func achieve(backends []*backend, stable *backend) {
+func setAchievedShares(backends []*backend, stable *backend) {
 	anyReady := slices.ContainsFunc(backends, func(b *backend) bool { return b.res.ready() })
 	kept := make([]uint64, len(backends))
 	var given uint64 // the weight that moves to the stable backend
@@ -258,7 +258,8 @@ func achieve(backends []*backend, stable *backend) {
 			}
 		case b != stable && stable.res.ready():
 			lost, cause := b.res.excluded(&stable.res)
-			kept[i], given = b.weight*(Unit-lost), given+b.weight*lost
+			kept[i] = b.weight * (Unit - lost)
+			given += b.weight * lost
 			if lost > 0 {
 				b.Reason = "its only ready endpoints are in an excluded locality (" + cause + ")"
 			}
@@ -272,8 +273,7 @@ func achieve(backends []*backend, stable *backend) {
 	split(Unit, len(backends), func(i int) uint64 { return kept[i] }, func(i int, part uint64) { backends[i].Achieved = uint32(part) })
 }
 
-// ready reports whether some traffic goes to a healthy or degraded endpoint in a region that is not
-// out, and whose path is up.
+// ready reports whether some traffic goes to a healthy or degraded endpoint in a region that is not out, and whose path is up.
 func (r *Resolution) ready() bool {
 	for i := range r.Priorities {
 		for j := range r.Priorities[i].Localities {
@@ -307,7 +307,7 @@ func (r *Resolution) excluded(stable *Resolution) (lost uint64, cause string) {
 			}
 		case Failing:
 			breakers := r.Breakers()
-			part = moved(&breakers[slices.IndexFunc(breakers, func(b catalog.Breaker) bool { return b.Locality == o.Locality })], r.in.Reporting)
+			part = movedShare(&breakers[slices.IndexFunc(breakers, func(b catalog.Breaker) bool { return b.Locality == o.Locality })], r.in.Reporting)
 		}
 		if part > lost {
 			lost, cause = part, o.String()+": "+o.Cause.String()

@@ -142,6 +142,7 @@ func checkDestinations(t *testing.T, cases []destinationCase) {
 
 func twoRegions() Input { return world("eu-central/a hhh", "us-west/a hhh") }
 
+// canaryIn returns [twoRegions] with a split that sends 10 % of the traffic to a version v2 in the given clusters.
 func canaryIn(clusters ...string) Input {
 	return twoRegions().version("v2", clusters...).split("", "checkout", 90, "v2", 10)
 }
@@ -208,6 +209,7 @@ func TestVersionsFailOverByParentPolicy(t *testing.T) {
 	})
 }
 
+// v2 has 10 % of the traffic by weight. Each case names the state of its endpoints.
 func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 	checkDestinations(t, []destinationCase{
 		{
@@ -265,6 +267,7 @@ func TestVersionThatCannotServeGivesItsShareAway(t *testing.T) {
 	})
 }
 
+// A rollout step sends 75 % of the traffic of the clients in us-west to v2. All other clients use only the stable version v1x.
 func TestRolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
 	step := func(stable ...string) Input {
 		return world("us-west/a").version("v1x", stable...).version("v2", "eu-central/a h", "us-west/a h").
@@ -296,6 +299,8 @@ func TestRolloutDependsOnlyOnTheRegionOfTheClient(t *testing.T) {
 	})
 }
 
+// The arguments of flagger and alone are health letters (see clusterOf), and the percentage of us-west-1's traffic for v2. With
+// flagger, us-west-2 has as many endpoints and takes half of all traffic. With alone, there is no us-west-2.
 func TestSplitOfAClusterDividesOnlyItsShare(t *testing.T) {
 	// The parent has the pods of the primary in us-west-1, as Flagger arranges it.
 	flagger := func(primary, canary string, weight int) Input {
@@ -392,7 +397,7 @@ func TestBackendsWithTheSamePodsAreListedOnce(t *testing.T) {
 	if diff := cmp.Diff(want, prioritiesOf(res)); diff != "" {
 		t.Errorf("priorities (-want +got):\n%s", diff)
 	}
-	wantShares := map[string]float64{"10.2.0.0": 0.6, "10.2.0.1": 0.4}
+	wantShares := map[string]float64{"10.2.0.0": 0.6, "10.2.0.1": 0.4} // each has half of v1's 80 %, and the first also v2's 20 %
 	if diff := cmp.Diff(wantShares, shares, cmpopts.EquateApprox(0, 0.005)); diff != "" {
 		t.Errorf("shares by address (-want +got):\n%s", diff)
 	}
@@ -432,6 +437,7 @@ func TestBackendsOfARuleReplaceTheSplit(t *testing.T) {
 	}
 }
 
+// Each key is the expected reason for not following the split. With the empty key, the split is followed.
 func TestAddressesFollowOnlyASplitThatIsRightForEveryPort(t *testing.T) {
 	for want, change := range map[string]func(*catalog.Service){
 		"":                    func(*catalog.Service) {},
@@ -469,6 +475,7 @@ func TestVersionsRampSeparately(t *testing.T) {
 		t.Errorf("a new version must not ramp (-want +got):\n%s", diff)
 	}
 	step(canaryIn("eu-central/a h", "us-west/a u"), 2*time.Second)
+	// The ramp starts by returning 14 % of the canary's 10 % to us-west.
 	ramping := []destination{
 		{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 90},
 		{Version: "v2", Cluster: "eu-central-1", Zone: "a", Percent: 9},
@@ -497,17 +504,18 @@ func TestSafetySeesTheVersions(t *testing.T) {
 	three := []string{"asia-east/a h", "eu-central/a h", "us-west/a h"}
 	retired := world("us-west/a").version("v2", three...).split("", "v2", 1).policy(rule).drill("d", "us-west", 100)
 	if j := Safety(retired); j.Drill == nil || j.Broken != "" || j.Regions != 2 {
-		t.Errorf("the active version of a retired parent: got %+v", j)
+		t.Errorf("the active version of a parent without endpoints: got %+v, want the drill to leave 2 regions", j)
 	}
-	small := func(change ...func(*catalog.DrillInForce)) Judgement {
+	// The parent runs in three regions and v2 in two, so the drill breaks the rule only for v2.
+	withSmallCanary := func(change ...func(*catalog.DrillInForce)) Judgement {
 		return Safety(world(three...).version("v2", three[1:]...).split("", "checkout", 9, "v2", 1).policy(rule).
 			drill("d", "us-west", 100, change...))
 	}
 	const broken = "1 region serving, the policy asks for 2 (backend shop/v2)"
-	if why, _ := small().SetAside("d"); why != "would leave "+broken {
+	if why, _ := withSmallCanary().SetAside("d"); why != "would leave "+broken {
 		t.Errorf("got the reason %q for ignoring the drill", why)
 	}
-	if got := small(forced).Broken; got != broken {
+	if got := withSmallCanary(forced).Broken; got != broken {
 		t.Errorf("got the broken rule %q for a forced drill", got)
 	}
 }

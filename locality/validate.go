@@ -154,16 +154,16 @@ func (v *validator) safety(at field, s catalog.Safety) {
 
 func (v *validator) weights(at field, weights map[string]uint32) {
 	v.size(at, len(weights))
-	any := len(weights) == 0
+	usable := len(weights) == 0
 	for _, place := range slices.Sorted(maps.Keys(weights)) {
 		_, err := catalog.ParseLocality(place)
 		v.add(at.key(place), err)
 		if w := weights[place]; w > MaxWeight {
 			v.expect(at.key(place), "0 to %d; found %d", MaxWeight, w)
 		}
-		any = any || weights[place] > 0
+		usable = usable || weights[place] > 0
 	}
-	if !any {
+	if !usable {
 		v.expect(at, "at least one weight above 0; found only zeros")
 	}
 }

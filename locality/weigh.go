@@ -5,14 +5,14 @@ import "strings"
 // MaxWeight is the largest weight that a policy can give a locality.
 const MaxWeight = 1_000_000
 
-// weigh sets the weights of the regions and places from the policy.
+// weigh sets the weights of the regions and places (zones of a region) from the policy.
 func (p *plan) weigh() {
 	for i := range p.regions {
 		r := &p.regions[i]
 		w, ok := p.policy.Weights[r.name]
-		r.weight, r.ownWeight = uint64(min(w, MaxWeight)), ok
-		r.zoned = p.namesZoneOf(r.name)
-		r.weighted = r.ownWeight || r.zoned
+		r.weight, r.hasRegionWeight = uint64(min(w, MaxWeight)), ok
+		r.zoned = p.hasZoneWeights(r.name)
+		r.weighted = r.hasRegionWeight || r.zoned
 	}
 	for i := range p.places {
 		p.places[i].weight = p.zoneWeight(&p.places[i])
@@ -22,11 +22,11 @@ func (p *plan) weigh() {
 // hasWeights reports whether the policy's weights name a region or one of its zones.
 func (p *plan) hasWeights(region string) bool {
 	_, ok := p.policy.Weights[region]
-	return ok || p.namesZoneOf(region)
+	return ok || p.hasZoneWeights(region)
 }
 
-// namesZoneOf reports whether the policy's weights name a zone of the region.
-func (p *plan) namesZoneOf(name string) bool {
+// hasZoneWeights reports whether the policy's weights name a zone of the region.
+func (p *plan) hasZoneWeights(name string) bool {
 	for key := range p.policy.Weights {
 		if region, _, zone := strings.Cut(key, "/"); zone && region == name {
 			return true
@@ -40,7 +40,7 @@ func (p *plan) namesZoneOf(name string) bool {
 func (p *plan) zoneWeight(at *place) uint64 {
 	r := &p.regions[at.region]
 	switch {
-	case r.ownWeight && r.weight == 0:
+	case r.hasRegionWeight && r.weight == 0:
 		return 0
 	case !r.zoned:
 		return at.weightAll
@@ -57,7 +57,7 @@ func (p *plan) configure(level []place) {
 	raw := func(i int) uint64 {
 		at := &level[i]
 		r := &p.regions[at.region]
-		if !r.ownWeight {
+		if !r.hasRegionWeight {
 			return at.weight * Unit
 		}
 		var sum uint64

@@ -85,7 +85,7 @@ func TestParsePoliciesCoversEveryField(t *testing.T) {
 		for i := range of.NumField() {
 			field := of.Type().Field(i)
 			if of.Field(i).IsZero() {
-				t.Errorf("field %s cannot be written: teach the test about it", field.Name)
+				t.Errorf("field %s is not set: add it to the constant everything", field.Name)
 			}
 		}
 	}
@@ -294,7 +294,7 @@ func TestParsePoliciesLimitsSize(t *testing.T) {
 		"documents": {file: many.String(), want: "expected at most 1000 documents"},
 		"weights": {
 			file: "kind: Policy\nname: default\nspec: {weights: {" + strings.Join(numbers(60_000), "_: 1, ") + "_: 1}}",
-			want: "and 59901 more mistakes",
+			want: "and 59901 more mistakes", // 60,000 invalid names and the size of the map, less the 100 that are shown
 		},
 		"mistakes": {
 			file: "kind: Policy\nname: default\nspec: {" + strings.Join(numbers(strictyaml.MaxErrors+5), ": 1, ") + ": 1}",

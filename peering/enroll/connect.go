@@ -22,31 +22,32 @@ import (
 
 // joinAt performs a join at one address; see the package documentation for the steps.
 func (j *Joiner) joinAt(ctx context.Context, address string, t token.Token, req *pb.EnrollRequest, r Request) (*Result, error) {
-	j.say("connecting to " + address)
-	proof := &serverVerifier{pins: identity.Pins{TrustDomain: t.TrustDomain, Roots: t.Pins}, region: t.Region, now: j.Now}
-	client, done, err := j.connect(ctx, address, proof)
+	j.reportProgress("connecting to " + address)
+	verifier := &serverVerifier{pins: identity.Pins{TrustDomain: t.TrustDomain, Roots: t.Pins}, region: t.Region, now: j.Now}
+	client, done, err := j.connect(ctx, address, verifier)
 	if err != nil {
 		return nil, explainLoopback(address, err)
 	}
 	defer done()
-	j.say("verified the server; comparing clocks")
-	skew, hello, err := j.greet(ctx, client, proof)
+	j.reportProgress("verified the server; comparing clocks")
+	skew, hello, err := j.greet(ctx, client, verifier)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkKnowsNetworks(hello, r.Replica.Network); err != nil {
 		return nil, err
 	}
-	j.say("requesting to join")
+	j.reportProgress("requesting to join")
 	resp, err := client.Enroll(ctx, req)
 	if err != nil {
 		return nil, FromStatus(err)
 	}
-	result, err := proof.verify(resp, r)
+	result, err := verifier.verify(resp, r)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
-	result.Skew, result.Address = skew, address
+	result.Skew = skew
+	result.Address = address
 	return result, nil
 }
 
@@ -61,26 +62,27 @@ func explainLoopback(address string, err error) error {
 }
 
 // connect opens a connection and verifies the server.
-func (j *Joiner) connect(ctx context.Context, address string, proof *serverVerifier) (pb.EnrollmentClient, func(), error) {
-	conn, err := port.DialTLS(ctx, address, proof.config(), 0)
+func (j *Joiner) connect(ctx context.Context, address string, verifier *serverVerifier) (pb.EnrollmentClient, func(), error) {
+	conn, err := port.DialTLS(ctx, address, verifier.config(), 0)
 	if err != nil {
 		return nil, nil, dialError(err)
 	}
-	cc, err := rpc.Client(once(conn), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(rpc.MaxMessage)))
+	cc, err := rpc.Client(connectOnce(conn), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(rpc.MaxMessage)))
 	if err != nil {
 		_ = conn.Close()
 		return nil, nil, err
 	}
-	client, done := pb.NewEnrollmentClient(cc), func() { _ = cc.Close(); _ = conn.Close() }
-	if err := proof.follow(ctx, client); err != nil {
+	client := pb.NewEnrollmentClient(cc)
+	done := func() { _ = cc.Close(); _ = conn.Close() }
+	if err := verifier.follow(ctx, client); err != nil {
 		done()
 		return nil, nil, err
 	}
 	return client, done, nil
 }
 
-// once returns a dialer that provides the verified connection once, so that gRPC cannot reconnect to an unverified server.
-func once(conn *tls.Conn) rpc.Connect {
+// connectOnce returns a dialer that provides the verified connection once, so that gRPC cannot reconnect to an unverified server.
+func connectOnce(conn *tls.Conn) rpc.Connect {
 	first := make(chan net.Conn, 1)
 	first <- conn
 	return func(context.Context) (net.Conn, error) {
@@ -109,13 +111,13 @@ func dialError(err error) error {
 
 // hello measures the offset of the server's clock, accurate to half the round trip. It fails
 // if the clocks differ too much or the server's certificate is not valid.
-func (j *Joiner) hello(ctx context.Context, client pb.EnrollmentClient, proof *serverVerifier) (time.Duration, error) {
-	skew, _, err := j.greet(ctx, client, proof)
+func (j *Joiner) hello(ctx context.Context, client pb.EnrollmentClient, verifier *serverVerifier) (time.Duration, error) {
+	skew, _, err := j.greet(ctx, client, verifier)
 	return skew, err
 }
 
 // greet is like hello, but also returns the server's response.
-func (j *Joiner) greet(ctx context.Context, client pb.EnrollmentClient, proof *serverVerifier) (time.Duration, *pb.HelloResponse, error) {
+func (j *Joiner) greet(ctx context.Context, client pb.EnrollmentClient, verifier *serverVerifier) (time.Duration, *pb.HelloResponse, error) {
 	nonce := make([]byte, 16)
 	if _, err := rand.Read(nonce); err != nil {
 		return 0, nil, fmt.Errorf("make a nonce: %w", err)
@@ -129,10 +131,10 @@ func (j *Joiner) greet(ctx context.Context, client pb.EnrollmentClient, proof *s
 	if !bytes.Equal(resp.GetNonce(), nonce) || resp.GetTime().CheckValid() != nil {
 		return 0, nil, fmt.Errorf("%w: hello", ErrAnswer)
 	}
-	if resp.GetRegion() != proof.region || resp.GetTrustDomain() != proof.pins.TrustDomain {
-		return 0, nil, fmt.Errorf("%w: expected region %s of %s, found %.64q of %.64q", ErrAnswer, proof.region, proof.pins.TrustDomain, resp.GetRegion(), resp.GetTrustDomain())
+	if resp.GetRegion() != verifier.region || resp.GetTrustDomain() != verifier.pins.TrustDomain {
+		return 0, nil, fmt.Errorf("%w: expected region %s of %s, found %.64q of %.64q", ErrAnswer, verifier.region, verifier.pins.TrustDomain, resp.GetRegion(), resp.GetTrustDomain())
 	}
-	proof.lineage = resp.GetLineage()
+	verifier.lineage = resp.GetLineage()
 	skew := resp.GetTime().AsTime().Sub(before.Add(after.Sub(before) / 2))
-	return skew, resp, proof.checkClock(after, skew)
+	return skew, resp, verifier.checkClock(after, skew)
 }

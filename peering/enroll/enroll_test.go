@@ -25,7 +25,7 @@ func TestJoinExistingRegion(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.Founding || got.Epoch != 1 || got.AuthorityRegion != "us-west" || got.Address != w.address || len(got.Directory) != 1 {
-		t.Errorf("found %+v", got)
+		t.Errorf("expected an admission to the existing region us-west, in epoch 1 and with one known replica; found %+v", got)
 	}
 	v := identity.NewVerifier(peertest.TrustDomain, w.domain.Root.Certificate)
 	if _, err := v.Update(got.TrustList); err != nil {
@@ -56,7 +56,7 @@ func TestJoinCreatesNewRegion(t *testing.T) {
 func TestJoinRetryGetsSameAdmission(t *testing.T) {
 	w := newWorld(t)
 	tok, r := w.issue(w.address), request(t, "us-west", "west-1", "b")
-	w.lose = 2
+	w.responsesToDrop = 2
 	if _, err := joiner().Join(t.Context(), tok, r); err != nil {
 		t.Fatalf("expected a retry to succeed, found %v", err)
 	}
@@ -115,7 +115,7 @@ func TestJoinRefusalsHaveDistinctErrorsAndChangeNothing(t *testing.T) {
 		{
 			name:      "name taken",
 			want:      enroll.ErrNameTaken,
-			wantError: "since noon",
+			wantError: "since noon", // the test backend's detail must reach the client
 			set: func(w *world, _ *token.Token, r *enroll.Request) {
 				w.replicas["us-west/b"] = catalog.Replica{Name: "b", PublicKey: []byte("another")}
 			},
@@ -265,6 +265,7 @@ func TestJoinReportsClockSkewBeforeSendingSecret(t *testing.T) {
 	}
 }
 
+// Both clocks are 72 hours ahead. They agree with each other, but the server's certificate has expired.
 func TestJoinReportsExpiredServerCertificate(t *testing.T) {
 	later := func() time.Time { return time.Now().Add(72 * time.Hour) }
 	w := newWorld(t, later)
@@ -326,6 +327,7 @@ func TestRenewExpiredCertificateWithRecordedKey(t *testing.T) {
 	}
 }
 
+// The first join fails because the secret is wrong. The second has the right secret, and fails with an internal error.
 func TestLogsAndErrorsContainNoSecret(t *testing.T) {
 	w := newWorld(t)
 	tok := w.issue(w.address)
@@ -355,8 +357,8 @@ func TestErrorStatusRoundTrip(t *testing.T) {
 		enroll.ErrInvalid, enroll.ErrTooMany, enroll.ErrUnavailable,
 	} {
 		wrapped := fmt.Errorf("%w: detail", err)
-		wired, ok := enroll.ToStatus(wrapped)
-		got := enroll.FromStatus(wired)
+		statusErr, ok := enroll.ToStatus(wrapped)
+		got := enroll.FromStatus(statusErr)
 		if !ok || !errors.Is(got, err) || got.Error() != wrapped.Error() {
 			t.Errorf("%v became %v", wrapped, got)
 		}
@@ -372,7 +374,8 @@ func TestErrorStatusRoundTrip(t *testing.T) {
 	}
 }
 
-// A join often fails for a harmless reason, such as a replica that is still running or a directory that is not mounted.
+// A join often fails for a harmless reason, such as a directory that is not mounted. So an error may suggest a step that loses data
+// only after a condition that begins with "only if".
 func TestErrorsDoNotSuggestDataLossFirst(t *testing.T) {
 	for _, err := range []error{
 		enroll.ErrWrongPin, enroll.ErrNotOurs, enroll.ErrUnreachable, enroll.ErrClockSkew, enroll.ErrAnswer,

@@ -133,13 +133,13 @@ func (j *Joiner) tryAddresses(ctx context.Context, addresses []string, try func(
 			if !mayRetryElsewhere(err) {
 				return errs[len(errs)-1]
 			}
-			j.say(a + " did not work")
+			j.reportProgress(a + " did not work")
 		}
-		err := summary(errs)
+		err := combineErrors(errs)
 		if round == rounds || !isTemporary(err) {
 			return err
 		}
-		j.say("the region cannot process the request now; trying again")
+		j.reportProgress("the region cannot process the request now; trying again")
 		if !wait.For(ctx, j.pause()) {
 			return err
 		}
@@ -147,9 +147,7 @@ func (j *Joiner) tryAddresses(ctx context.Context, addresses []string, try func(
 }
 
 func (j *Joiner) attempt(ctx context.Context, address string, try func(context.Context, string) error) error {
-	timeout := j.Timeout
-	timeout = cmp.Or(timeout, 20*time.Second)
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(j.Timeout, 20*time.Second))
 	defer cancel()
 	return try(ctx, address)
 }
@@ -164,12 +162,11 @@ func mayRetryElsewhere(err error) bool {
 	return false
 }
 
-// isTemporary reports whether the error is temporary.
 func isTemporary(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrTooMany)
 }
 
-func summary(errs []error) error {
+func combineErrors(errs []error) error {
 	if len(errs) == 1 {
 		return errs[0]
 	}
@@ -197,7 +194,7 @@ func (j *Joiner) pause() time.Duration {
 	return time.Second
 }
 
-func (j *Joiner) say(step string) {
+func (j *Joiner) reportProgress(step string) {
 	if j.Progress != nil {
 		j.Progress(step)
 	}

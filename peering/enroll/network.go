@@ -15,7 +15,7 @@ const (
 	maxNeighborAddresses = 4 // applies separately to endpoints and to prefixes
 )
 
-// Neighbor is a cluster of another region in the network of a new region.
+// Neighbor is a cluster of another region in the network of a new region. The joiner uses it to test that they share a network.
 type Neighbor struct {
 	Region, Cluster string
 	// Endpoints are TCP ports that passed a health check in that cluster.

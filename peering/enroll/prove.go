@@ -20,16 +20,14 @@ type serverVerifier struct {
 	pins   identity.Pins
 	region string
 	now    func() time.Time
-	// wrong is the error for an unexpected server. Nil means [ErrWrongPin].
-	wrong error
+	// mismatchErr is the error for an unexpected server. Nil means [ErrWrongPin].
+	mismatchErr error
 	// server is the chain that the server presented. It is set by the handshake.
 	server *identity.Presented
-	// unpinned is set if the server's root is not pinned, and explains why. That root is then
-	// unverified.
-	unpinned error
-	// public is set if nothing secret is sent and the response is signed, so any root is
-	// acceptable.
-	public bool
+	// pinErr is set if the server's root is not pinned, and explains why. That root is then unverified.
+	pinErr error
+	// acceptAnyRoot is set if nothing secret is sent and the response is signed, so any root is acceptable.
+	acceptAnyRoot bool
 	// lineage is from the server's hello.
 	lineage []byte
 }
@@ -43,22 +41,22 @@ func (p *serverVerifier) config() *tls.Config {
 		if s.NegotiatedProtocol != port.Enroll {
 			return fmt.Errorf("%w: the server does not speak %s", identity.ErrALPN, port.Enroll)
 		}
-		return p.prove(s)
+		return p.verifyHandshake(s)
 	}
 	return config
 }
 
-func (p *serverVerifier) prove(s tls.ConnectionState) error {
+func (p *serverVerifier) verifyHandshake(s tls.ConnectionState) error {
 	server, err := p.pins.VerifyPeer(s)
-	if err != nil && len(s.PeerCertificates) == 3 {
-		p.unpinned = err
+	if err != nil && len(s.PeerCertificates) == 3 { // accept the root that was sent, until follow has checked it
+		p.pinErr = err
 		server, err = identity.Pins{TrustDomain: p.pins.TrustDomain, Roots: identity.KeyIDs(s.PeerCertificates[2:])}.VerifyPeer(s)
 	}
 	if err == nil {
 		err = identity.AllowRegion(p.pins.TrustDomain, p.region)(server.ID)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", cmp.Or(p.wrong, ErrWrongPin), cmp.Or(p.unpinned, err))
+		return fmt.Errorf("%w: %w", cmp.Or(p.mismatchErr, ErrWrongPin), cmp.Or(p.pinErr, err))
 	}
 	p.server = server
 	return nil
@@ -75,7 +73,7 @@ const successionTimeout = 5 * time.Second
 // succession is signed by the previous root. A rate limit is returned as such, so that a busy server is not reported as
 // belonging to another federation.
 func (p *serverVerifier) follow(ctx context.Context, client pb.EnrollmentClient) error {
-	if p.unpinned == nil || p.public {
+	if p.pinErr == nil || p.acceptAnyRoot {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, successionTimeout)
@@ -88,7 +86,7 @@ func (p *serverVerifier) follow(ctx context.Context, client pb.EnrollmentClient)
 	if lineage.Leads(p.pins.Roots, identity.CertKeyID(p.server.Root)) {
 		return nil
 	}
-	err = fmt.Errorf("%w: %w", cmp.Or(p.wrong, ErrWrongPin), p.unpinned)
+	err = fmt.Errorf("%w: %w", cmp.Or(p.mismatchErr, ErrWrongPin), p.pinErr)
 	if slices.ContainsFunc(p.pins.Roots, func(pin identity.KeyID) bool { return slices.Contains(lineage.Withdrawn, pin) }) {
 		return fmt.Errorf("%w; the server reports that the pinned root was tainted", err)
 	}
@@ -100,24 +98,24 @@ func (p *serverVerifier) follow(ctx context.Context, client pb.EnrollmentClient)
 func (p *serverVerifier) checkClock(now time.Time, skew time.Duration) error {
 	if skew.Abs() > MaxSkew {
 		return fmt.Errorf("%w: expected at most %s, found the server's clock %s (%s there, %s here)",
-			ErrClockSkew, MaxSkew, apart(skew), stamp(now.Add(skew)), stamp(now))
+			ErrClockSkew, MaxSkew, describeSkew(skew), formatTime(now.Add(skew)), formatTime(now))
 	}
 	if err := p.server.CheckTime(now); err != nil {
-		return fmt.Errorf("%w: %w; the server's clock is %s", ErrClockSkew, err, apart(skew))
+		return fmt.Errorf("%w: %w; the server's clock is %s", ErrClockSkew, err, describeSkew(skew))
 	}
 	return nil
 }
 
-func apart(skew time.Duration) string {
+func describeSkew(skew time.Duration) string {
 	if skew < 0 {
 		return skew.Abs().Round(time.Second).String() + " behind ours"
 	}
 	return skew.Round(time.Second).String() + " ahead of ours"
 }
 
-// verifier returns a verifier for the trust list in a response. The list must be signed by a
+// trustFrom returns a verifier for the trust list in a response. The list must be signed by a
 // verified root of the server, or by a root that such a root has endorsed.
-func (p *serverVerifier) verifier(list []byte) (*identity.Verifier, error) {
+func (p *serverVerifier) trustFrom(list []byte) (*identity.Verifier, error) {
 	v := identity.NewVerifier(p.pins.TrustDomain, p.server.Root)
 	_, err := v.Learn(list, p.lineage)
 	if v.Signed() != nil { // the list was accepted, so an error can only concern the lineage

@@ -50,14 +50,14 @@ func (j *Joiner) Renew(ctx context.Context, r RenewRequest) (*Renewed, error) {
 }
 
 func (j *Joiner) renewAt(ctx context.Context, address string, r RenewRequest, req *pb.RenewRequest) (*Renewed, error) {
-	j.say("connecting to " + address)
-	proof := &serverVerifier{pins: identity.Pins{TrustDomain: r.ID.TrustDomain, Roots: r.Pins}, region: r.ID.Region, now: j.Now}
-	client, done, err := j.connect(ctx, address, proof)
+	j.reportProgress("connecting to " + address)
+	verifier := &serverVerifier{pins: identity.Pins{TrustDomain: r.ID.TrustDomain, Roots: r.Pins}, region: r.ID.Region, now: j.Now}
+	client, done, err := j.connect(ctx, address, verifier)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	skew, err := j.hello(ctx, client, proof)
+	skew, err := j.hello(ctx, client, verifier)
 	if err != nil {
 		return nil, err
 	}
@@ -65,9 +65,9 @@ func (j *Joiner) renewAt(ctx context.Context, address string, r RenewRequest, re
 	if err != nil {
 		return nil, FromStatus(err)
 	}
-	v, err := proof.verifier(resp.GetTrustList())
+	v, err := verifier.trustFrom(resp.GetTrustList())
 	if err == nil {
-		err = proof.leaf(v, resp.GetSvidChain(), r.ID, r.Key.Public())
+		err = verifier.checkLeaf(v, resp.GetSvidChain(), r.ID, r.Key.Public())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)

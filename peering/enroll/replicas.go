@@ -34,16 +34,16 @@ func (j *Joiner) Ask(ctx context.Context, to Replicas, call func(context.Context
 
 func (j *Joiner) ask(ctx context.Context, to Replicas, call func(context.Context, pb.EnrollmentClient, *serverVerifier, string) error) error {
 	return j.tryAddresses(ctx, to.Addresses, func(ctx context.Context, address string) error {
-		proof := &serverVerifier{pins: identity.Pins{TrustDomain: to.TrustDomain, Roots: to.Pins}, region: to.Region, now: j.Now}
-		client, done, err := j.connect(ctx, address, proof)
+		verifier := &serverVerifier{pins: identity.Pins{TrustDomain: to.TrustDomain, Roots: to.Pins}, region: to.Region, now: j.Now}
+		client, done, err := j.connect(ctx, address, verifier)
 		if err != nil {
 			return err
 		}
 		defer done()
-		if _, err := j.hello(ctx, client, proof); err != nil {
+		if _, err := j.hello(ctx, client, verifier); err != nil {
 			return err
 		}
-		return call(ctx, client, proof, address)
+		return call(ctx, client, verifier, address)
 	})
 }
 
@@ -85,14 +85,14 @@ func (j *Joiner) MachineSVID(ctx context.Context, m *Machine, id identity.ID, ke
 	if err != nil {
 		return nil, err
 	}
-	err = j.asMachine(ctx, m, &pb.MachineSVIDRequest{Csr: csr}, func(proof *serverVerifier, r *pb.MachineSVIDResponse, address string) (err error) {
-		got, err = proof.svid(&pb.IssueSVIDResponse{SvidChain: r.GetSvidChain(), TrustList: r.GetTrustList()}, SVIDRequest{ID: id, Key: key}, address)
+	err = j.asMachine(ctx, m, &pb.MachineSVIDRequest{Csr: csr}, func(verifier *serverVerifier, r *pb.MachineSVIDResponse, address string) (err error) {
+		got, err = verifier.svid(&pb.IssueSVIDResponse{SvidChain: r.GetSvidChain(), TrustList: r.GetTrustList()}, SVIDRequest{ID: id, Key: key}, address)
 		return err
 	})
 	return got, err
 }
 
-func (j *Joiner) asMachine(ctx context.Context, m *Machine, req *pb.MachineSVIDRequest, take func(*serverVerifier, *pb.MachineSVIDResponse, string) error) error {
+func (j *Joiner) asMachine(ctx context.Context, m *Machine, req *pb.MachineSVIDRequest, handleResponse func(*serverVerifier, *pb.MachineSVIDResponse, string) error) error {
 	var keyErr, signErr error
 	req.TokenId, req.Ticket = m.TokenID, m.Ticket
 	req.MachineKey, keyErr = identity.MarshalPublic(m.Key.Public())
@@ -100,28 +100,29 @@ func (j *Joiner) asMachine(ctx context.Context, m *Machine, req *pb.MachineSVIDR
 	if err := errors.Join(keyErr, signErr); err != nil {
 		return err
 	}
-	return j.ask(ctx, m.Replicas, func(ctx context.Context, client pb.EnrollmentClient, proof *serverVerifier, address string) error {
+	return j.ask(ctx, m.Replicas, func(ctx context.Context, client pb.EnrollmentClient, verifier *serverVerifier, address string) error {
 		answer, err := client.MachineSVID(ctx, req)
 		if err != nil {
 			return fromCall(err)
 		}
-		trust, err := proof.verifier(answer.GetTrustList())
+		trust, err := verifier.trustFrom(answer.GetTrustList())
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrAnswer, err)
 		}
-		if err := take(proof, answer, address); err != nil {
+		if err := handleResponse(verifier, answer, address); err != nil {
 			return err
 		}
 		m.Ticket, m.Scope = answer.GetTicket(), answer.GetScope()
-		m.Workload, m.Pins = answer.GetWorkload(), identity.KeyIDs(trust.Roots())
-		m.Addresses = remembered(answer.GetAddresses(), address)
+		m.Workload = answer.GetWorkload()
+		m.Pins = identity.KeyIDs(trust.Roots())
+		m.Addresses = addressesToStore(answer.GetAddresses(), address)
 		return nil
 	})
 }
 
-// remembered returns the addresses that a machine stores, in the region's order and up to a limit. The address that worked
+// addressesToStore returns the addresses that a machine stores, in the region's order and up to a limit. The address that worked
 // comes first if the region does not list it, which is the case for a load balancer.
-func remembered(offered []string, worked string) []string {
+func addressesToStore(offered []string, worked string) []string {
 	kept := offered[:min(len(offered), token.MaxAddresses)]
 	if slices.Contains(kept, worked) {
 		return kept

@@ -24,7 +24,7 @@ func TestMachineKeepsTheRegionsOrderAndTheAddressThatWorked(t *testing.T) {
 		{nil, "balancer", []string{"balancer"}},
 		{many, last, slices.Concat([]string{last}, many[:token.MaxAddresses-1])},
 	} {
-		if got := remembered(c.offered, c.worked); !slices.Equal(got, c.want) {
+		if got := addressesToStore(c.offered, c.worked); !slices.Equal(got, c.want) {
 			t.Errorf("offered %v, reached at %s: got %v, want %v", c.offered, c.worked, got, c.want)
 		}
 	}

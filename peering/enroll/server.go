@@ -130,7 +130,7 @@ func (s *Server) Hello(ctx context.Context, req *pb.HelloRequest) (*pb.HelloResp
 		return nil, s.fail(ctx, "hello", fmt.Errorf("%w: a nonce of %d bytes, expected at most %d", ErrInvalid, len(req.GetNonce()), maxHelloNonce))
 	}
 	d := s.backend.Describe()
-	if !req.GetFollows() {
+	if !req.GetFollows() { // the client does not follow root rotations, and needs no lineage
 		d.Lineage = nil
 	}
 	return &pb.HelloResponse{
@@ -172,7 +172,7 @@ func (s *Server) enroll(ctx context.Context, req *pb.EnrollRequest) (*pb.EnrollR
 	}
 	var warnings []string
 	var tried sync.WaitGroup
-	tried.Go(func() { warnings = try(ctx, a.Replica, req.GetTrial()) })
+	tried.Go(func() { warnings = testAddresses(ctx, a.Replica, req.GetTrial()) })
 	resp, err := s.backend.Admit(ctx, a)
 	tried.Wait()
 	if err != nil {
@@ -208,7 +208,7 @@ func (s *Server) checkToken(ctx context.Context, secret []byte, a *Admission) er
 	if err != nil {
 		return err
 	}
-	if !matches(secret, t.SecretHash) || !known {
+	if !secretMatches(secret, t.SecretHash) || !known {
 		return ErrUnknownToken
 	}
 	if t.UsedBy == a.Request.KeyID() {
@@ -218,7 +218,7 @@ func (s *Server) checkToken(ctx context.Context, secret []byte, a *Admission) er
 		return ErrReused
 	}
 	if now := s.now(); !now.Before(t.Expires) {
-		return fmt.Errorf("%w (it expired at %s, and the server's time is %s)", ErrExpired, stamp(t.Expires), stamp(now))
+		return fmt.Errorf("%w (it expired at %s, and the server's time is %s)", ErrExpired, formatTime(t.Expires), formatTime(now))
 	}
 	if (t.Region != "" && t.Region != a.Replica.Region) || (t.Cluster != "" && t.Cluster != a.Replica.Cluster) {
 		return fmt.Errorf("%w: it is for region %q and cluster %q (empty means any)", ErrRestricted, t.Region, t.Cluster)
@@ -226,7 +226,7 @@ func (s *Server) checkToken(ctx context.Context, secret []byte, a *Admission) er
 	return nil
 }
 
-func matches(secret, hash []byte) bool {
+func secretMatches(secret, hash []byte) bool {
 	var s token.Secret
 	sized := subtle.ConstantTimeEq(int32(len(secret)), int32(len(s)))
 	copy(s[:], secret)
@@ -236,7 +236,7 @@ func matches(secret, hash []byte) bool {
 	return s.Matches(hash) && sized == 1
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // Renew implements the service.
 func (s *Server) Renew(ctx context.Context, req *pb.RenewRequest) (*pb.RenewResponse, error) {
@@ -294,12 +294,12 @@ func callerAddr(ctx context.Context) netip.Addr {
 // fail converts an error for the response. Internal errors are logged and replaced with a
 // generic one.
 func (s *Server) fail(ctx context.Context, what string, err error) error {
-	if wired, ok := ToStatus(err); ok {
-		return wired
+	if statusErr, ok := ToStatus(err); ok {
+		return statusErr
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		wired, _ := ToStatus(fmt.Errorf("%w: the region did not answer in time", ErrUnavailable))
-		return wired
+		statusErr, _ := ToStatus(fmt.Errorf("%w: the region did not answer in time", ErrUnavailable))
+		return statusErr
 	}
 	s.log.Error("enrolment failed", "call", what, "peer", rpc.Origin(ctx), "error", err)
 	return status.Error(codes.Internal, "internal error; see the log of the replica that handled the request")

@@ -65,33 +65,33 @@ func (j *Joiner) FetchSVID(ctx context.Context, r SVIDRequest) (*SVID, error) {
 }
 
 func (j *Joiner) fetchAt(ctx context.Context, address string, r SVIDRequest, req *pb.IssueSVIDRequest) (*SVID, error) {
-	j.say("connecting to " + address)
-	proof := &serverVerifier{pins: identity.Pins{TrustDomain: r.ID.TrustDomain, Roots: r.Pins}, region: r.Region, now: j.Now, wrong: ErrNotOurs}
-	client, done, err := j.connect(ctx, address, proof)
+	j.reportProgress("connecting to " + address)
+	verifier := &serverVerifier{pins: identity.Pins{TrustDomain: r.ID.TrustDomain, Roots: r.Pins}, region: r.Region, now: j.Now, mismatchErr: ErrNotOurs}
+	client, done, err := j.connect(ctx, address, verifier)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	_, hello, err := j.greet(ctx, client, proof)
+	_, hello, err := j.greet(ctx, client, verifier)
 	if err != nil {
 		return nil, err
 	}
 	if hello.GetCluster() != r.Cluster {
 		return nil, fmt.Errorf("%w: expected a replica of cluster %s, found one of %.130q", ErrNotOurs, r.Cluster, hello.GetCluster())
 	}
-	j.say("verified the server; requesting the certificate of " + r.ID.String())
+	j.reportProgress("verified the server; requesting the certificate of " + r.ID.String())
 	resp, err := client.IssueSVID(ctx, req)
 	if err != nil {
 		return nil, FromStatus(err)
 	}
-	return proof.svid(resp, r, address)
+	return verifier.svid(resp, r, address)
 }
 
 // svid verifies a response completely, although the server has been verified too.
 func (p *serverVerifier) svid(resp *pb.IssueSVIDResponse, r SVIDRequest, address string) (*SVID, error) {
-	v, err := p.verifier(resp.GetTrustList())
+	v, err := p.trustFrom(resp.GetTrustList())
 	if err == nil {
-		err = p.leaf(v, resp.GetSvidChain(), r.ID, r.Key.Public())
+		err = p.checkLeaf(v, resp.GetSvidChain(), r.ID, r.Key.Public())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)

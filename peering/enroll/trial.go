@@ -98,24 +98,24 @@ func (t *Trial) Close() {
 // UDP was not tested, or if TCP failed too.
 func (t *Trial) Arrived() (udp, known bool) { return t.overUDP.Load(), t.overTCP.Load() }
 
-// try returns a warning for each address of a joiner that this replica cannot reach.
-func try(ctx context.Context, r catalog.Replica, nonce []byte) (warnings []string) {
+// testAddresses returns a warning for each address of a joiner that this replica cannot reach.
+func testAddresses(ctx context.Context, r catalog.Replica, nonce []byte) (warnings []string) {
 	if len(nonce) != trialBytes {
 		return nil // the joiner has not started a trial
 	}
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
 	var tcp, udp error
-	var sees bool
+	var joinerReportsUDP bool
 	var both sync.WaitGroup
-	both.Go(func() { sees, tcp = tryTCP(ctx, r.PeerAddress, nonce) })
+	both.Go(func() { joinerReportsUDP, tcp = tryTCP(ctx, r.PeerAddress, nonce) })
 	both.Go(func() { udp = tryUDP(ctx, r.GossipAddress, nonce) })
 	both.Wait()
 	const advice = "allow the port in the firewalls, or start the agent with an address at which other replicas can reach this machine"
 	if tcp != nil {
 		warnings = append(warnings, fmt.Sprintf("the replica that admitted this one cannot reach it over TCP at %s (%v): %s (--peer-address)", r.PeerAddress, tcp, advice))
 	}
-	if udp != nil && !sees {
+	if udp != nil && !joinerReportsUDP {
 		warnings = append(warnings, fmt.Sprintf("the replica that admitted this one cannot reach it over UDP at %s (%v): %s (--gossip-address)", r.GossipAddress, udp, advice))
 	}
 	return warnings
@@ -123,7 +123,7 @@ func try(ctx context.Context, r catalog.Replica, nonce []byte) (warnings []strin
 
 // tryTCP connects to a joiner, and reports whether the joiner itself detects the arrival of
 // UDP.
-func tryTCP(ctx context.Context, address string, nonce []byte) (seesItself bool, err error) {
+func tryTCP(ctx context.Context, address string, nonce []byte) (joinerReportsUDP bool, err error) {
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return false, err
@@ -147,7 +147,7 @@ func tryUDP(ctx context.Context, address string, nonce []byte) error {
 	}
 	defer c.Close()
 	got := make([]byte, len(nonce)+1)
-	for sent := 0; ctx.Err() == nil; sent++ {
+	for ctx.Err() == nil {
 		_, _ = c.Write(nonce) // an error concerns an earlier packet, so keep trying
 		_ = c.SetReadDeadline(time.Now().Add(trialEvery))
 		if n, err := c.Read(got); err == nil && bytes.Equal(got[:n], nonce) {

@@ -28,6 +28,8 @@ func freeAddress(t *testing.T) string {
 	return ""
 }
 
+// A port counts as blocked if the joiner listens on another one than it advertises. If only UDP is blocked, the server gives no
+// warning, because the joiner sees that itself.
 func TestTrialTestsTheJoinersAddresses(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -36,9 +38,9 @@ func TestTrialTestsTheJoinersAddresses(t *testing.T) {
 		arrived, known        bool // what the joiner sees of UDP
 	}{
 		"both are reached":           {peer: true, gossip: true, listens: true, want: nil, arrived: true, known: true},
-		"UDP is not":                 {peer: true, listens: true, want: nil, known: true},
-		"TCP is not":                 {gossip: true, listens: true, want: []string{"over TCP"}, arrived: true, known: false},
-		"neither is":                 {listens: true, want: []string{"over TCP", "over UDP"}, known: false},
+		"UDP is blocked":             {peer: true, listens: true, want: nil, known: true},
+		"TCP is blocked":             {gossip: true, listens: true, want: []string{"over TCP"}, arrived: true, known: false},
+		"both are blocked":           {listens: true, want: []string{"over TCP", "over UDP"}, known: false},
 		"it does not ask for trials": {want: nil, known: false},
 	} {
 		t.Run(name, func(t *testing.T) {

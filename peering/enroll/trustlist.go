@@ -49,5 +49,5 @@ func (j *Joiner) Report(ctx context.Context, address, trustDomain, region string
 }
 
 func (j *Joiner) anyRoot(trustDomain, region string) *serverVerifier {
-	return &serverVerifier{pins: identity.Pins{TrustDomain: trustDomain}, region: region, now: j.Now, public: true}
+	return &serverVerifier{pins: identity.Pins{TrustDomain: trustDomain}, region: region, now: j.Now, acceptAnyRoot: true}
 }

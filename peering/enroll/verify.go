@@ -25,11 +25,11 @@ func (p *serverVerifier) verify(resp *pb.EnrollResponse, r Request) (*Result, er
 		return nil, fmt.Errorf("expected an admission to region %s of %s, found %.64q of %.64q, epoch %d",
 			r.Replica.Region, td, resp.GetRegion(), resp.GetTrustDomain(), resp.GetEpoch())
 	}
-	v, err := p.verifier(resp.GetTrustList())
+	v, err := p.trustFrom(resp.GetTrustList())
 	if err != nil {
 		return nil, err
 	}
-	if err := p.credential(v, resp, r); err != nil {
+	if err := p.checkCertificates(v, resp, r); err != nil {
 		return nil, err
 	}
 	if err := checkNetwork(resp.GetNetwork(), &r.Replica); err != nil {
@@ -45,11 +45,11 @@ func (p *serverVerifier) verify(resp *pb.EnrollResponse, r Request) (*Result, er
 	}, nil
 }
 
-// credential verifies the joiner's new certificates.
-func (p *serverVerifier) credential(v *identity.Verifier, resp *pb.EnrollResponse, r Request) error {
+// checkCertificates verifies the joiner's new certificates.
+func (p *serverVerifier) checkCertificates(v *identity.Verifier, resp *pb.EnrollResponse, r Request) error {
 	if !resp.GetFounding() {
 		id := identity.ReplicaID(p.pins.TrustDomain, r.Replica.Region, r.Replica.Name)
-		return p.leaf(v, resp.GetSvidChain(), id, r.Key.Public())
+		return p.checkLeaf(v, resp.GetSvidChain(), id, r.Key.Public())
 	}
 	if r.IntermediateKey == nil {
 		return errors.New("the server asked this replica to create the region, but the request had no key for the region's CA")
@@ -61,8 +61,8 @@ func (p *serverVerifier) credential(v *identity.Verifier, resp *pb.EnrollRespons
 	return sameKey(ca, r.IntermediateKey.Public())
 }
 
-// leaf checks that a chain is trusted, is valid now, and has the expected identity and key.
-func (p *serverVerifier) leaf(v *identity.Verifier, chain [][]byte, id identity.ID, key crypto.PublicKey) error {
+// checkLeaf checks that a chain is trusted, is valid now, and has the expected identity and key.
+func (p *serverVerifier) checkLeaf(v *identity.Verifier, chain [][]byte, id identity.ID, key crypto.PublicKey) error {
 	got, err := v.VerifyChain(chain, p.now())
 	if err != nil {
 		return err

@@ -33,14 +33,14 @@ type region struct {
 	t      testing.TB
 	domain *peertest.Domain
 
-	mu       sync.Mutex
-	tokens   map[string]enroll.TokenRecord
-	replicas map[string]catalog.Replica // by region/name
-	clusters map[string]string          // cluster -> region
-	admits   int
-	fail     error // if set, Check returns it
-	lose     int   // the number of responses to drop after admission
-	answer   func(*pb.EnrollResponse)
+	mu              sync.Mutex
+	tokens          map[string]enroll.TokenRecord
+	replicas        map[string]catalog.Replica // by region/name
+	clusters        map[string]string          // cluster -> region
+	admits          int
+	fail            error // if set, Check returns it
+	responsesToDrop int   // the number of responses to drop after admission
+	answer          func(*pb.EnrollResponse)
 
 	tokensSeen []string // the pod tokens that were received
 	failSVID   error
@@ -113,8 +113,8 @@ func (r *region) Admit(_ context.Context, a enroll.Admission) (*pb.EnrollRespons
 	if r.answer != nil {
 		r.answer(resp)
 	}
-	if r.lose > 0 {
-		r.lose--
+	if r.responsesToDrop > 0 {
+		r.responsesToDrop--
 		return nil, fmt.Errorf("%w: the leader died", enroll.ErrUnavailable)
 	}
 	return resp, nil

@@ -10,18 +10,16 @@ import (
 const (
 	// backlogPerHandshake is how many connections may wait for each of [Options.MaxHandshakes].
 	backlogPerHandshake = 8
-	// backlogTimeout limits the wait in the backlog. It is longer than the shortest retry delay of a machine that was
-	// dropped.
+	// backlogTimeout limits the wait in the backlog. It is longer than the shortest retry delay of a dropped machine.
 	backlogTimeout = 3 * time.Second
 )
 
-// backlog holds the connections that wait for a handshake slot. A machine that is dropped has computed its keys in vain, and
-// pauses for seconds. Without the backlog, the port would be idle for much of that time.
-//
-// The newest connection is served first. Otherwise, under overload, every client would wait for the whole timeout, and many
-// would then give up in the middle of their handshakes.
+// backlog holds the connections that wait for a handshake slot, for example when thousands of machines reconnect at once. A client
+// that is dropped has computed its TLS keys in vain, and retries only after seconds, while the port may be idle. The newest
+// connection is served first. Otherwise, under overload, every client would wait for the whole timeout, and many would then give up
+// in the middle of their handshakes.
 type backlog struct {
-	places   *limiter
+	slots    *limiter
 	arrivals chan waiting
 	// stack has the oldest connection first. Only [Port.serveBacklog] uses it.
 	stack []waiting
@@ -34,12 +32,12 @@ type waiting struct {
 }
 
 func newBacklog(size, perAddress int) *backlog {
-	return &backlog{places: newLimiter(size, perAddress), arrivals: make(chan waiting, size)}
+	return &backlog{slots: newLimiter(size, perAddress), arrivals: make(chan waiting, size)}
 }
 
 // add reports whether there was room for a connection.
 func (b *backlog) add(conn net.Conn, from netip.Addr) bool {
-	if !b.places.take(from) {
+	if !b.slots.take(from) {
 		return false
 	}
 	b.arrivals <- waiting{conn, from, time.Now().Add(backlogTimeout)}
@@ -89,7 +87,7 @@ func (p *Port) serveBacklog(ctx context.Context) {
 func (p *Port) dropExpired() {
 	b := p.backlog
 	for len(b.stack) > 0 && !time.Now().Before(b.stack[0].until) {
-		b.places.give(b.stack[0].from)
+		b.slots.release(b.stack[0].from)
 		p.refuse(b.stack[0].conn, "handshakes")
 		b.stack = b.stack[1:]
 	}
@@ -108,7 +106,7 @@ func (p *Port) startNewest(ctx context.Context) {
 		default:
 			return
 		}
-		b.places.give(w.from)
+		b.slots.release(w.from)
 		b.stack = b.stack[:len(b.stack)-1]
 	}
 }

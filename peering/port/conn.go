@@ -27,13 +27,13 @@ type Conn struct {
 }
 
 // newConn wraps a connection after a handshake that used a configuration from package
-// identity, and registers it with both guards. onClose runs once, when it is closed. On
+// identity, and registers it with the guard and the gate. onClose runs once, when it is closed. On
 // success the Conn owns the connection. On error the caller must close it.
 func newConn(c *tls.Conn, guard *identity.Guard, gate *Gate, onClose func()) (*Conn, error) {
 	state := c.ConnectionState()
 	conn := &Conn{Conn: c, protocol: state.NegotiatedProtocol}
 	release := func() {}
-	if conn.protocol != Enroll && conn.protocol != Lease {
+	if conn.protocol != Enroll && conn.protocol != Lease { // all other protocols require a client certificate
 		id, err := identity.PeerID(state)
 		if err != nil {
 			return nil, err

@@ -11,36 +11,36 @@ import (
 
 // limiter limits the number of open connections, in total and for each remote address.
 type limiter struct {
-	mu        sync.Mutex
-	max, each int
-	total     int
-	by        map[netip.Addr]int
+	mu              sync.Mutex
+	max, perAddress int
+	total           int
+	byAddress       map[netip.Addr]int
 	// freed is signaled when a slot is released.
 	freed chan struct{}
 }
 
-func newLimiter(limit, each int) *limiter {
-	return &limiter{max: limit, each: each, by: map[netip.Addr]int{}, freed: make(chan struct{}, 1)}
+func newLimiter(limit, perAddress int) *limiter {
+	return &limiter{max: limit, perAddress: perAddress, byAddress: map[netip.Addr]int{}, freed: make(chan struct{}, 1)}
 }
 
 // take counts a connection from the address, or reports that the limit is reached.
 func (l *limiter) take(a netip.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.total >= l.max || l.by[a] >= l.each {
+	if l.total >= l.max || l.byAddress[a] >= l.perAddress {
 		return false
 	}
 	l.total++
-	l.by[a]++
+	l.byAddress[a]++
 	return true
 }
 
-func (l *limiter) give(a netip.Addr) {
+func (l *limiter) release(a netip.Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.total--
-	if l.by[a]--; l.by[a] <= 0 {
-		delete(l.by, a)
+	if l.byAddress[a]--; l.byAddress[a] <= 0 {
+		delete(l.byAddress, a)
 	}
 	wait.Wake(l.freed)
 }
@@ -49,7 +49,7 @@ func (l *limiter) give(a netip.Addr) {
 func (l *limiter) isUsedUpBy(a netip.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.by[a] >= l.each
+	return l.byAddress[a] >= l.perAddress
 }
 
 // remote returns the address by which limits are counted.

@@ -66,13 +66,10 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	def := func(n *int, d int) {
-		*n = cmp.Or(*n, d)
-	}
-	def(&o.MaxConnections, 4096)
-	def(&o.MaxHandshakes, 256)
-	def(&o.MaxEnroll, 16)
-	def(&o.EnrollBurst, 30)
+	o.MaxConnections = cmp.Or(o.MaxConnections, 4096)
+	o.MaxHandshakes = cmp.Or(o.MaxHandshakes, 256)
+	o.MaxEnroll = cmp.Or(o.MaxEnroll, 16)
+	o.EnrollBurst = cmp.Or(o.EnrollBurst, 30)
 	o.EnrollRate = cmp.Or(o.EnrollRate, 5)
 	o.HandshakeTimeout = cmp.Or(o.HandshakeTimeout, 5*time.Second)
 	return o
@@ -106,6 +103,7 @@ func ListenContext(ctx context.Context, opt Options) (*Port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", opt.Address, err)
 	}
+	const trackedAddresses = 4096 // for each rate limit
 	waiting := backlogPerHandshake * opt.MaxHandshakes
 	p := &Port{
 		opt: opt, tcp: tcp,
@@ -116,11 +114,11 @@ func ListenContext(ctx context.Context, opt Options) (*Port, error) {
 		machines:    newLimiter(machineLimit(opt.MaxConnections+waiting), maxMachines/2),
 		reserve:     newReserve(opt.MaxHandshakes),
 		backlog:     newBacklog(waiting, max(opt.MaxHandshakes/2, 1)),
-		enrolls:     throttle.New(opt.EnrollRate, opt.EnrollBurst, 4096, time.Now),
+		enrolls:     throttle.New(opt.EnrollRate, opt.EnrollBurst, trackedAddresses, time.Now),
 		warnings:    rate.NewLimiter(rate.Every(10*time.Second), 10),
 	}
 	if opt.Workloads {
-		p.workloads = throttle.New(100, 1000, 4096, time.Now)
+		p.workloads = throttle.New(100, 1000, trackedAddresses, time.Now)
 	} else {
 		p.listeners[Enroll] = newListener(tcp.Addr())
 		p.listeners[Lease] = newListener(tcp.Addr())
@@ -197,22 +195,22 @@ func (p *Port) take(ctx context.Context, raw net.Conn) {
 	case p.handshakes.take(from):
 		p.start(ctx, raw, p.handshakes)
 	case p.reserve.take(from):
-		p.start(ctx, raw, p.reserve.places)
+		p.start(ctx, raw, p.reserve.slots)
 	case p.opt.Workloads || p.handshakes.isUsedUpBy(from) || !p.backlog.add(raw, from):
 		p.refuse(raw, "handshakes")
 	}
 }
 
 // start begins the handshake of a connection that has a slot. It drops the connection if too many are open.
-func (p *Port) start(ctx context.Context, raw net.Conn, place *limiter) {
+func (p *Port) start(ctx context.Context, raw net.Conn, slots *limiter) {
 	from := remote(raw.RemoteAddr())
 	if !p.connections.take(from) {
-		place.give(from)
+		slots.release(from)
 		p.refuse(raw, "connections")
 		return
 	}
-	release := sync.OnceFunc(func() { p.connections.give(from) })
-	p.work.Go(func() { p.serve(ctx, raw, place, release) })
+	release := sync.OnceFunc(func() { p.connections.release(from) })
+	p.work.Go(func() { p.serve(ctx, raw, slots, release) })
 }
 
 func (p *Port) refuse(raw net.Conn, reason string) {
@@ -222,10 +220,10 @@ func (p *Port) refuse(raw net.Conn, reason string) {
 
 // serve performs the handshake, releases its slot, and delivers the connection to its protocol's listener. The connection
 // calls release when it is closed.
-func (p *Port) serve(ctx context.Context, raw net.Conn, place *limiter, release func()) {
+func (p *Port) serve(ctx context.Context, raw net.Conn, slots *limiter, release func()) {
 	c, err := p.handshake(ctx, raw, release)
 	from := remote(raw.RemoteAddr())
-	place.give(from)
+	slots.release(from)
 	if err != nil {
 		p.logHandshakeFailure(raw.RemoteAddr(), err)
 		release()
@@ -275,8 +273,8 @@ func (p *Port) handshake(ctx context.Context, raw net.Conn, release func()) (*Co
 	return p.admit(t, release)
 }
 
-// reportRejection calls [Options.Rejected], unless the handshake failed because the connection did, or
-// [Options.Distrusted].
+// reportRejection calls [Options.Distrusted] if the client rejected our certificate, and [Options.Rejected] if we rejected the
+// client's. A handshake that failed because of the network is not reported.
 func (p *Port) reportRejection(t *tls.Conn, reason error) {
 	from, _ := netip.ParseAddrPort(t.RemoteAddr().String()) // a TCP address always parses
 	if p.opt.Distrusted != nil && isAlertAboutIssuer(reason) {
@@ -309,13 +307,13 @@ func (p *Port) admit(t *tls.Conn, release func()) (*Conn, error) {
 			return nil, errors.New("too many connections of machines")
 		}
 		release() // machines have their own limit, so that they cannot keep replicas and operators out
-		release = func() { p.machines.give(from) }
+		release = func() { p.machines.release(from) }
 	}
 	p.metrics.open.WithLabelValues(protocol).Inc()
 	done := func() {
 		p.metrics.open.WithLabelValues(protocol).Dec()
 		if protocol == Enroll {
-			p.enrolling.give(from)
+			p.enrolling.release(from)
 		}
 		release()
 	}

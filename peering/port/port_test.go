@@ -82,6 +82,7 @@ func TestPortRoutesEachProtocolToItsListener(t *testing.T) {
 	}
 }
 
+// With TLS 1.3, the server's refusal may appear at the dial or only at the first read.
 func TestReplicaOfAnotherRegionCannotSpeakRaft(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("us-west", "a", time.Now()).Port(nil)
@@ -233,7 +234,7 @@ func TestIdleHandshakeTimesOutAndFreesItsSlot(t *testing.T) {
 		t.Errorf("expected the silent client to be dropped, found %v", err)
 	}
 	other := d.Replica("us-west", "b", time.Now()).Dialer()
-	await.True(t, waitTimeout, "the silent client's place is free", func() bool {
+	await.True(t, waitTimeout, "the silent client's handshake slot is free", func() bool {
 		c, err := other.Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica)
 		if err != nil {
 			return false
@@ -245,6 +246,7 @@ func TestIdleHandshakeTimesOutAndFreesItsSlot(t *testing.T) {
 	<-peers
 }
 
+// The first call makes the replica's address known. Silent clients then fill all slots, and the second call must still succeed.
 func TestReserveAdmitsKnownReplicaWhenHandshakeSlotsAreFull(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs more loopback addresses than 127.0.0.1")
@@ -286,6 +288,8 @@ func TestReserveAdmitsKnownReplicaWhenHandshakeSlotsAreFull(t *testing.T) {
 	call()
 }
 
+// Hosts 2 and 3 take both handshake slots and stay silent. Hosts 5 and 4 then wait, in that order. When host 2 leaves, host 4 must
+// get its slot. Each host may have only one connection, so the drop of a second shows that the first has been accepted.
 func TestNewestWaitingClientGetsTheNextHandshake(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs more loopback addresses than 127.0.0.1")
@@ -362,7 +366,7 @@ func TestEnrollConnectionsAreLimitedPerAddress(t *testing.T) {
 		t.Fatal("the third: expected a refusal")
 	}
 	_ = first.Close()
-	await.True(t, waitTimeout, "a closed enrolment gives its place back", func() bool {
+	await.True(t, waitTimeout, "a closed enrolment frees its slot", func() bool {
 		_, err := dial()
 		return err == nil
 	})

@@ -11,14 +11,14 @@ const reserveAddresses = 4096
 // reserve holds extra handshake slots for the addresses of replicas and operators, so that thousands of machines that
 // connect at once cannot lock them out.
 type reserve struct {
-	places *limiter
+	slots *limiter
 
 	mu           sync.Mutex
-	newer, older map[netip.Addr]bool
+	newer, older map[netip.Addr]bool // the allowed addresses; when newer is full, it replaces older
 }
 
-func newReserve(places int) *reserve {
-	return &reserve{places: newLimiter(places, max(places/8, 1)), newer: map[netip.Addr]bool{}}
+func newReserve(slots int) *reserve {
+	return &reserve{slots: newLimiter(slots, max(slots/8, 1)), newer: map[netip.Addr]bool{}}
 }
 
 // allow remembers an address from which a client has shown a valid certificate.
@@ -35,5 +35,5 @@ func (r *reserve) allow(a netip.Addr) {
 func (r *reserve) take(a netip.Addr) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return (r.newer[a] || r.older[a]) && r.places.take(a)
+	return (r.newer[a] || r.older[a]) && r.slots.take(a)
 }

@@ -9,10 +9,11 @@ import (
 // A new trust list reaches every replica within trustLagLimit. Failures that are trustLagGap apart have separate causes.
 const trustLagLimit, trustLagGap = 30 * time.Second, 5 * time.Minute
 
-// trustLag recognizes the handshakes that fail after a region has joined, until both sides have the trust list with its CA.
+// trustLag recognizes harmless handshake failures, so that they are not logged as warnings. When a region joins, its handshakes fail
+// until the other side has received the trust list with the new region's CA.
 type trustLag struct {
 	mu          sync.Mutex
-	first, last time.Time
+	first, last time.Time // the current series of failures
 }
 
 // explains reports whether an error is of that kind, and such errors have not gone on for too long.

@@ -18,9 +18,9 @@ func TestTrustLagExplainsOnlyTheFirstFailures(t *testing.T) {
 		{0, errors.New("the certificate has expired"), false},
 		{time.Second, unlisted, true},
 		{10 * time.Second, errors.New("remote error: tls: bad certificate"), true},
-		{time.Minute, unlisted, false},
+		{time.Minute, unlisted, false}, // the series has lasted longer than trustLagLimit
 		{4 * time.Minute, unlisted, false},
-		{time.Hour, unlisted, true},
+		{time.Hour, unlisted, true}, // after more than trustLagGap, a new series begins
 	} {
 		if got := lag.explains(step.err, start.Add(step.at)); got != step.want {
 			t.Errorf("%q after %s: got %v, want %v", step.err, step.at, got, step.want)

@@ -186,7 +186,7 @@ func (c *Cache) Flush() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
-		c.keep(batch)
+		c.requeue(batch)
 		if c.err == nil {
 			c.log.Warn("cannot write the cache of imported regions; after a restart, this replica must fetch them again",
 				"path", c.path, "error", err)
@@ -196,8 +196,8 @@ func (c *Cache) Flush() error {
 	return err
 }
 
-// keep requeues unwritten changes ahead of newer ones.
-func (c *Cache) keep(batch map[string]*change) {
+// requeue requeues unwritten changes ahead of newer ones.
+func (c *Cache) requeue(batch map[string]*change) {
 	for region, ch := range batch {
 		if later, ok := c.pending[region]; ok {
 			ch = ch.then(later)

@@ -96,6 +96,7 @@ func TestCacheKeepsFlushedStateAcrossRestarts(t *testing.T) {
 	})
 }
 
+// A copy of the open file stands for the disk after a crash. It must have the flushed version 1.2, and nothing of the later change.
 func TestCacheStaysConsistentAfterCrash(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "imports.db")
 	c := openTestCache(t, path, nil)
@@ -142,17 +143,18 @@ func populatedCache(t *testing.T) string {
 	return path
 }
 
+// The cache has the regions eu and us. "usaa" is a service of us, so damage to its record leaves eu intact.
 func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 	for name, c := range map[string]struct {
-		damage func(t *testing.T, path string)
-		whole  int
+		damage        func(t *testing.T, path string)
+		intactRegions int
 	}{
 		"garbage": {
-			damage: func(t *testing.T, p string) { must(os.WriteFile(p, bytes.Repeat([]byte("no"), 9000), 0o600)) },
-			whole:  0,
+			damage:        func(t *testing.T, p string) { must(os.WriteFile(p, bytes.Repeat([]byte("no"), 9000), 0o600)) },
+			intactRegions: 0,
 		},
-		"a stub":    {damage: func(t *testing.T, p string) { must(os.Truncate(p, 100)) }, whole: 0},
-		"truncated": {damage: func(t *testing.T, p string) { must(os.Truncate(p, 3*int64(os.Getpagesize()))) }, whole: 0},
+		"a stub":    {damage: func(t *testing.T, p string) { must(os.Truncate(p, 100)) }, intactRegions: 0},
+		"truncated": {damage: func(t *testing.T, p string) { must(os.Truncate(p, 3*int64(os.Getpagesize()))) }, intactRegions: 0},
 		"a rotten record": {
 			damage: func(t *testing.T, p string) {
 				b, err := os.ReadFile(p)
@@ -160,7 +162,7 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 				// Corrupt every copy of the text, including those in free pages.
 				must(os.WriteFile(p, bytes.ReplaceAll(b, []byte("usaa"), []byte("usab")), 0o600))
 			},
-			whole: 1,
+			intactRegions: 1,
 		},
 		"a lost record": {
 			damage: func(t *testing.T, p string) {
@@ -169,7 +171,7 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 					return regions.Bucket([]byte("us")).Bucket(recordsBucket()).Delete([]byte(r.Key()))
 				})
 			},
-			whole: 1,
+			intactRegions: 1,
 		},
 		"a record that breaks the rules": {
 			damage: func(t *testing.T, p string) {
@@ -178,10 +180,10 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 					r.Set.Endpoints[0].Weight = 0
 					b, err := proto.Marshal(RecordToPB(&r))
 					must(err)
-					return regions.Bucket([]byte("us")).Bucket(recordsBucket()).Put([]byte(r.Key()), seal("us", string(r.Key()), b))
+					return regions.Bucket([]byte("us")).Bucket(recordsBucket()).Put([]byte(r.Key()), addChecksum("us", string(r.Key()), b))
 				})
 			},
-			whole: 1,
+			intactRegions: 1,
 		},
 		"another schema": {
 			damage: func(t *testing.T, p string) {
@@ -189,11 +191,11 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 					return regions.Tx().Bucket(metaBucket()).Put(schemaKey(), []byte("99"))
 				})
 			},
-			whole: 0,
+			intactRegions: 0,
 		},
 		"it crashed three times": {
-			damage: func(t *testing.T, p string) { must(os.WriteFile(p+".opening", []byte("3"), 0o600)) },
-			whole:  0,
+			damage:        func(t *testing.T, p string) { must(os.WriteFile(p+".opening", []byte("3"), 0o600)) },
+			intactRegions: 0,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -201,8 +203,8 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 			c.damage(t, path)
 			var log bytes.Buffer
 			cache := openTestCache(t, path, &log)
-			if got := cache.Load(); len(got) != c.whole || c.whole == 1 && got[0].Region != "eu" {
-				t.Fatalf("got %d regions, want %d", len(got), c.whole)
+			if got := cache.Load(); len(got) != c.intactRegions || c.intactRegions == 1 && got[0].Region != "eu" {
+				t.Fatalf("got %d regions, want %d", len(got), c.intactRegions)
 			}
 			if !strings.Contains(log.String(), "damaged") {
 				t.Fatalf("no warning: %s", log.String())
@@ -214,7 +216,7 @@ func TestCacheRenamesDamagedFileAndKeepsIntactRegions(t *testing.T) {
 			log.Reset()
 			cache = openTestCache(t, path, &log)
 			defer cache.Close()
-			if log.Len() > 0 || len(cache.Load()) != c.whole {
+			if log.Len() > 0 || len(cache.Load()) != c.intactRegions {
 				t.Fatalf("the new file is not whole: %s", log.String())
 			}
 		})
@@ -251,8 +253,8 @@ func TestCacheKeepsOnlyLatestDamagedFiles(t *testing.T) {
 		must(err)
 		must(c.Close())
 	}
-	if aside, _ := filepath.Glob(path + ".damaged-*"); len(aside) != keepAside {
-		t.Fatalf("%d files kept, want %d", len(aside), keepAside)
+	if aside, _ := filepath.Glob(path + ".damaged-*"); len(aside) != maxDamagedFiles {
+		t.Fatalf("%d files kept, want %d", len(aside), maxDamagedFiles)
 	}
 }
 
@@ -272,7 +274,7 @@ func TestCacheRetriesFailedWrites(t *testing.T) {
 	c = openTestCache(t, path, nil)
 	defer c.Close()
 	if got := c.Load(); len(got) != 1 || len(got[0].Records) != 2 || got[0].Version.Seq != 2 {
-		t.Fatalf("got %+v", got)
+		t.Fatalf("got %+v, want version 1.2 with the records from before and after the failed write", got)
 	}
 }
 
@@ -301,14 +303,14 @@ func TestCacheFlushesWhileRunning(t *testing.T) {
 func FuzzCacheEntries(f *testing.F) {
 	r := set("web", 1)
 	b, _ := proto.Marshal(RecordToPB(&r))
-	f.Add(string(r.Key()), seal("eu", string(r.Key()), b))
-	f.Add("head", seal("eu", "head", head{catalog.Version{Epoch: 1, Seq: 2}, 3}.bytes()))
+	f.Add(string(r.Key()), addChecksum("eu", string(r.Key()), b))
+	f.Add("head", addChecksum("eu", "head", head{catalog.Version{Epoch: 1, Seq: 2}, 3}.bytes()))
 	f.Fuzz(func(t *testing.T, key string, b []byte) {
 		_, _ = parseHead("eu", b)
 		_, _ = parseRecord("eu", key, b)
 		// Also try the input with a valid checksum.
-		_, _ = parseHead("eu", seal("eu", "head", b))
-		if r, err := parseRecord("eu", key, seal("eu", key, b)); err == nil && string(r.Key()) != key {
+		_, _ = parseHead("eu", addChecksum("eu", "head", b))
+		if r, err := parseRecord("eu", key, addChecksum("eu", key, b)); err == nil && string(r.Key()) != key {
 			t.Fatalf("record %q under key %q", r.Key(), key)
 		}
 	})

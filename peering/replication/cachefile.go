@@ -29,9 +29,9 @@ const (
 	// that an older release imported lack those fields until a new snapshot is requested, because a
 	// region does not resend unchanged records.
 	knownFields    = 8
-	fieldsBytes    = 24
+	fieldsBytes    = 24 // knownFields, epoch and sequence
 	maxCacheRegion = 1024
-	headBytes      = 24
+	headBytes      = 24 // epoch, sequence and number of records
 )
 
 func metaBucket() []byte    { return []byte("meta") }
@@ -43,15 +43,14 @@ func fieldsKey() []byte     { return []byte("fields") }
 
 var errSchema = errors.New("written with another schema")
 
-// seal prefixes content with its checksum.
-func seal(region, key string, content []byte) []byte {
+func addChecksum(region, key string, content []byte) []byte {
 	out := make([]byte, 4, 4+len(content))
 	binary.BigEndian.PutUint32(out, checksum(region, key, content))
 	return append(out, content...)
 }
 
-// unseal returns the content if its checksum is correct.
-func unseal(region, key string, b []byte) ([]byte, error) {
+// verifyChecksum returns the content if its checksum is correct.
+func verifyChecksum(region, key string, b []byte) ([]byte, error) {
 	if len(b) < 4 || binary.BigEndian.Uint32(b) != checksum(region, key, b[4:]) {
 		return nil, fmt.Errorf("region %q, entry %q: checksum differs", printable(region, maxName), printable(key, maxKey))
 	}
@@ -80,7 +79,7 @@ func (h head) bytes() []byte {
 }
 
 func parseHead(region string, b []byte) (head, error) {
-	b, err := unseal(region, string(headKey()), b)
+	b, err := verifyChecksum(region, string(headKey()), b)
 	if err != nil {
 		return head{}, err
 	}
@@ -94,23 +93,23 @@ func parseHead(region string, b []byte) (head, error) {
 	return h, nil
 }
 
-// fieldsOf encodes the entry that records knownFields.
-func fieldsOf(v catalog.Version) []byte {
+// encodeKnownFields encodes the entry that records knownFields.
+func encodeKnownFields(v catalog.Version) []byte {
 	b := binary.BigEndian.AppendUint64(nil, knownFields)
 	b = binary.BigEndian.AppendUint64(b, v.Epoch)
 	return binary.BigEndian.AppendUint64(b, v.Seq)
 }
 
-// complete reports whether all data up to a version was written by releases that know all
-// current fields.
-func complete(region string, v catalog.Version, b []byte) bool {
-	b, err := unseal(region, string(fieldsKey()), b)
-	return err == nil && len(b) == fieldsBytes && binary.BigEndian.Uint64(b) >= knownFields && bytes.Equal(b[8:], fieldsOf(v)[8:])
+// hasAllFields reports whether all data up to a version was written by releases that know all current fields. After a downgrade, an
+// older release advances the head but not the entry b, so their versions differ.
+func hasAllFields(region string, v catalog.Version, b []byte) bool {
+	b, err := verifyChecksum(region, string(fieldsKey()), b)
+	return err == nil && len(b) == fieldsBytes && binary.BigEndian.Uint64(b) >= knownFields && bytes.Equal(b[8:], encodeKnownFields(v)[8:])
 }
 
 // parseRecord reads one record and checks that it is the one the key names.
 func parseRecord(region, key string, b []byte) (catalog.Record, error) {
-	b, err := unseal(region, key, b)
+	b, err := verifyChecksum(region, key, b)
 	if err != nil {
 		return catalog.Record{}, err
 	}
@@ -118,7 +117,7 @@ func parseRecord(region, key string, b []byte) (catalog.Record, error) {
 	if err := proto.Unmarshal(b, &p); err != nil {
 		return catalog.Record{}, fmt.Errorf("region %q, record %q: %w", region, key, err)
 	}
-	r, err := publishedWithin(len(b), region, &p)
+	r, err := publishedFromMessage(len(b), region, &p)
 	if err == nil && string(r.Key()) != key {
 		err = fmt.Errorf("region %q: record %q under key %q", region, r.Key(), key)
 	}
@@ -127,7 +126,7 @@ func parseRecord(region, key string, b []byte) (catalog.Record, error) {
 
 // readAll reads every region. It returns the intact regions even if others cause an error.
 func readAll(db *bolt.DB) (all []catalog.Snapshot, err error) {
-	err = guarded(func() error {
+	err = recoverFaults(func() error {
 		return db.View(func(tx *bolt.Tx) error {
 			meta, regions := tx.Bucket(metaBucket()), tx.Bucket(regionsBucket())
 			if meta == nil && regions == nil {
@@ -163,7 +162,7 @@ func readAll(db *bolt.DB) (all []catalog.Snapshot, err error) {
 }
 
 func readRegion(b *bolt.Bucket, name string) (s catalog.Snapshot, err error) {
-	err = guarded(func() error {
+	err = recoverFaults(func() error {
 		if err := catalog.ValidateLabel("region", name); err != nil {
 			return err
 		}
@@ -172,7 +171,7 @@ func readRegion(b *bolt.Bucket, name string) (s catalog.Snapshot, err error) {
 			return err
 		}
 		s = catalog.Snapshot{Region: name, Version: h.version}
-		if !complete(name, h.version, b.Get(fieldsKey())) {
+		if !hasAllFields(name, h.version, b.Get(fieldsKey())) {
 			s.Partial = true // the data is used until the region has sent a new snapshot
 		}
 		records := b.Bucket(recordsBucket())
@@ -213,7 +212,7 @@ func parseRecords(region string, entries []storedRecord) ([]catalog.Record, erro
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for first := 0; first < len(entries); first += parseBatch {
 		group.Go(func() error {
-			return guarded(func() (err error) {
+			return recoverFaults(func() (err error) {
 				for i := first; i < min(first+parseBatch, len(entries)) && err == nil; i++ {
 					records[i], err = parseRecord(region, string(entries[i].key), entries[i].value)
 				}
@@ -247,7 +246,8 @@ func (c *Cache) write(batch map[string]*change) error {
 			if records >= transactionRecords {
 				break
 			}
-			part[region], records = ch, records+len(ch.records)
+			part[region] = ch
+			records += len(ch.records)
 		}
 		if err := c.commit(part); err != nil {
 			return err
@@ -261,7 +261,7 @@ func (c *Cache) write(batch map[string]*change) error {
 
 // commit writes changes in one transaction.
 func (c *Cache) commit(batch map[string]*change) error {
-	return guarded(func() error {
+	return recoverFaults(func() error {
 		return c.db.Update(func(tx *bolt.Tx) error {
 			regions, err := prepare(tx)
 			if err != nil {
@@ -303,12 +303,12 @@ func (ch *change) write(regions *bolt.Bucket, region string) error {
 		return err
 	}
 	var h head
-	whole := ch.replace && !ch.partial
+	allFields := ch.replace && !ch.partial
 	if old := b.Get(headKey()); old != nil {
 		if h, err = parseHead(region, old); err != nil {
 			return err
 		}
-		whole = complete(region, h.version, b.Get(fieldsKey()))
+		allFields = hasAllFields(region, h.version, b.Get(fieldsKey()))
 	}
 	records, err := b.CreateBucketIfNotExists(recordsBucket())
 	if err != nil {
@@ -321,12 +321,12 @@ func (ch *change) write(regions *bolt.Bucket, region string) error {
 	if err := ch.writeRecords(records, region, &h.count); err != nil {
 		return err
 	}
-	if whole {
-		if err := b.Put(fieldsKey(), seal(region, string(fieldsKey()), fieldsOf(h.version))); err != nil {
+	if allFields {
+		if err := b.Put(fieldsKey(), addChecksum(region, string(fieldsKey()), encodeKnownFields(h.version))); err != nil {
 			return err
 		}
 	}
-	return b.Put(headKey(), seal(region, string(headKey()), h.bytes()))
+	return b.Put(headKey(), addChecksum(region, string(headKey()), h.bytes()))
 }
 
 // writeRecords writes in the order of the keys, which bbolt inserts fastest.
@@ -350,15 +350,15 @@ func (ch *change) writeRecords(b *bolt.Bucket, region string, count *uint64) err
 		if !known {
 			*count++
 		}
-		if err := b.Put([]byte(k), seal(region, string(k), content)); err != nil {
+		if err := b.Put([]byte(k), addChecksum(region, string(k), content)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// guarded turns the panics and memory faults of a damaged file into errors.
-func guarded(f func() error) (err error) {
+// recoverFaults turns the panics and memory faults of a damaged file into errors.
+func recoverFaults(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	maxOpenings = 3       // after this many crashes while opening, the file is renamed without being read
-	keepAside   = 3       // damaged files that are kept
-	maxFile     = 8 << 30 // bytes
+	maxOpenings     = 3       // after this many crashes while opening, the file is renamed without being read
+	maxDamagedFiles = 3       // damaged files that are kept
+	maxFile         = 8 << 30 // bytes
 )
 
 // open opens and reads the file, and renames it if it is damaged.
@@ -33,51 +33,50 @@ const (
 // without being read.
 func (c *Cache) open() error {
 	if c.countOpening() > maxOpenings {
-		return c.renew(nil, fmt.Errorf("the last %d attempts to read it crashed", maxOpenings))
+		return c.replaceDamagedFile(nil, fmt.Errorf("the last %d attempts to read it crashed", maxOpenings))
 	}
 	db, err := openFile(c.path)
 	if files.NoRoom(err) {
-		return c.wait(err)
+		return c.continueWithoutFile(err)
 	}
 	if isEnvironmentError(err) {
-		return errors.Join(cmp.Or(files.Explain(filepath.Dir(c.path), c.path, err), err), c.opened())
+		return errors.Join(cmp.Or(files.Explain(filepath.Dir(c.path), c.path, err), err), c.clearAttempts())
 	}
 	if err != nil {
-		return c.renew(nil, err)
+		return c.replaceDamagedFile(nil, err)
 	}
 	all, err := readAll(db)
 	if err != nil {
-		_ = guarded(db.Close)
-		return c.renew(all, err)
+		_ = recoverFaults(db.Close)
+		return c.replaceDamagedFile(all, err)
 	}
 	c.db, c.loaded = db, all
-	return c.opened()
+	return c.clearAttempts()
 }
 
-// wait continues without a file, and creates it once the disk has space. A replica with a full
-// disk must still answer queries.
-func (c *Cache) wait(reason error) error {
+// continueWithoutFile leaves it to a later write to create the file. A replica with a full disk must still answer queries.
+func (c *Cache) continueWithoutFile(reason error) error {
 	c.err = reason
 	c.log.Warn("no disk space for the cache of imported regions; after a restart, this replica must fetch them again", "path", c.path, "error", reason)
-	return c.opened()
+	return c.clearAttempts()
 }
 
-// renew renames the damaged file, and creates a new one with the intact regions.
-func (c *Cache) renew(whole []catalog.Snapshot, reason error) error {
+// replaceDamagedFile renames the damaged file, and creates a new one with the intact regions.
+func (c *Cache) replaceDamagedFile(intact []catalog.Snapshot, reason error) error {
 	aside := c.path + ".damaged-" + c.now().UTC().Format("20060102T150405.000")
 	if err := os.Rename(c.path, aside); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	c.log.Warn("the cache of imported regions is damaged; the file was set aside, and the missing data will be fetched again",
-		"path", c.path, "aside", aside, "whole", len(whole), "error", reason)
+		"path", c.path, "aside", aside, "whole", len(intact), "error", reason)
 	c.dropOldest()
-	c.loaded = whole
-	for _, s := range whole {
+	c.loaded = intact
+	for _, s := range intact {
 		c.Reset(s)
 	}
 	db, err := openFile(c.path)
 	if files.NoRoom(err) {
-		return c.wait(err)
+		return c.continueWithoutFile(err)
 	}
 	if err != nil {
 		return err
@@ -86,14 +85,14 @@ func (c *Cache) renew(whole []catalog.Snapshot, reason error) error {
 	if err := c.Flush(); err != nil && !files.NoRoom(err) {
 		return err
 	}
-	return c.opened()
+	return c.clearAttempts()
 }
 
 // dropOldest deletes the oldest damaged files. Their names sort by time.
 func (c *Cache) dropOldest() {
 	aside, _ := filepath.Glob(c.path + ".damaged-*")
 	slices.Sort(aside)
-	for ; len(aside) > keepAside; aside = aside[1:] {
+	for ; len(aside) > maxDamagedFiles; aside = aside[1:] {
 		_ = os.Remove(aside[0])
 	}
 }
@@ -113,8 +112,8 @@ func (c *Cache) countOpening() int {
 	return n
 }
 
-// opened records that the attempt has finished.
-func (c *Cache) opened() error {
+// clearAttempts records that the attempt has finished.
+func (c *Cache) clearAttempts() error {
 	if err := os.Remove(c.marker()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -125,8 +124,8 @@ func (c *Cache) marker() string { return c.path + ".opening" }
 
 func openFile(path string) (db *bolt.DB, err error) {
 	var file *os.File
-	info, missing := os.Stat(path)
-	err = guarded(func() error {
+	info, statErr := os.Stat(path)
+	err = recoverFaults(func() error {
 		db, err = bolt.Open(path, 0o600, &bolt.Options{
 			Timeout:      time.Second,
 			FreelistType: bolt.FreelistMapType,
@@ -142,7 +141,7 @@ func openFile(path string) (db *bolt.DB, err error) {
 	if err != nil && file != nil {
 		_ = file.Close() // releases the lock also after a panic
 	}
-	if files.NoRoom(err) && (missing != nil || info.Size() == 0) {
+	if files.NoRoom(err) && (statErr != nil || info.Size() == 0) {
 		_ = os.Remove(path) // a partly created file would look damaged at the next start
 	}
 	return db, err

@@ -259,8 +259,8 @@ func TestFieldErrorNamesItsField(t *testing.T) {
 		"too many endpoints": {validSet(func(s *pb.EndpointSet) { s.Endpoints = make([]*pb.Endpoint, maxEndpoints+1) }), "set.endpoints"},
 		"identities":         {validSet(func(s *pb.EndpointSet) { s.Identities = []string{"shop/*"} }), "set.identities"},
 		"affinity":           {validSet(func(s *pb.EndpointSet) { s.AffinitySeconds = 86401 }), "set.affinity_seconds"},
-		"no key":             {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a b": "c"} }), "set.properties"},
-		"no label":           {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a": "b c"} }), "set.properties"},
+		"label key":          {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a b": "c"} }), "set.properties"},
+		"label value":        {properties(func(p *pb.Properties) { p.Labels = map[string]string{"a": "b c"} }), "set.properties"},
 		"escape in text":     {properties(func(p *pb.Properties) { p.Annotations = map[string]string{"a": "\x1b[2J"} }), "set.properties"},
 		"properties' size": {
 			properties(func(p *pb.Properties) { p.Annotations = map[string]string{"a": strings.Repeat("x", 4096)} }),
@@ -327,11 +327,11 @@ func TestDeltaRegionAndKeysAreValidated(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, change := range map[string]func(*catalog.Delta){
-		"region":  func(d *catalog.Delta) { d.Region = "us" },
-		"version": func(d *catalog.Delta) { d.Version.Epoch = 0 },
-		"twice":   func(d *catalog.Delta) { d.Upserts = append(d.Upserts, web) },
-		"both":    func(d *catalog.Delta) { d.Deletes = []catalog.RecordKey{web.Key()} },
-		"key":     func(d *catalog.Delta) { d.Deletes = []catalog.RecordKey{""} },
+		"region":               func(d *catalog.Delta) { d.Region = "us" },
+		"version":              func(d *catalog.Delta) { d.Version.Epoch = 0 },
+		"upserted twice":       func(d *catalog.Delta) { d.Upserts = append(d.Upserts, web) },
+		"upserted and deleted": func(d *catalog.Delta) { d.Deletes = []catalog.RecordKey{web.Key()} },
+		"key":                  func(d *catalog.Delta) { d.Deletes = []catalog.RecordKey{""} },
 		"replica of another region": func(d *catalog.Delta) {
 			d.Upserts = []catalog.Record{{Replica: &catalog.Replica{Name: "r", Region: "us", Cluster: "c", PeerAddress: "h:1", GossipAddress: "h:1"}}}
 		},
@@ -344,6 +344,7 @@ func TestDeltaRegionAndKeysAreValidated(t *testing.T) {
 	}
 }
 
+// Control characters become spaces, invalid UTF-8 becomes "?", and the text is cut to the length that the receiver accepts.
 func TestEncodingSanitizesFreeText(t *testing.T) {
 	c := &catalog.Cluster{Name: "c1", SourceError: "dial: \x1b[31m\nrefused \xff" + strings.Repeat("ä", maxText)}
 	r, err := RecordFromPB(RecordToPB(&catalog.Record{Cluster: c}))

@@ -18,11 +18,11 @@ func RecordFromPB(p *pb.Record) (catalog.Record, error) {
 	if n := proto.Size(p); n > maxRecordBytes {
 		return catalog.Record{}, fmt.Errorf("record of %d bytes, expected at most %d", n, maxRecordBytes)
 	}
-	return factFromPB(p)
+	return sizedRecordFromPB(p)
 }
 
-// factFromPB converts a record whose size has been checked.
-func factFromPB(p *pb.Record) (catalog.Record, error) {
+// sizedRecordFromPB converts a record whose size has been checked.
+func sizedRecordFromPB(p *pb.Record) (catalog.Record, error) {
 	var r catalog.Record
 	var err error
 	kind := catalog.RecordKind("record")
@@ -90,15 +90,15 @@ func DeltaFromPB(region string, p *pb.Delta) (catalog.Delta, error) {
 
 // publishedFromPB converts a record that a region publishes.
 func publishedFromPB(region string, p *pb.Record) (catalog.Record, error) {
-	return publishedWithin(math.MaxInt, region, p)
+	return publishedFromMessage(math.MaxInt, region, p)
 }
 
-// publishedWithin is like publishedFromPB, for a record that came in a message of a known size. Measuring a record
+// publishedFromMessage is like publishedFromPB, for a record that came in a message of a known size. Measuring a record
 // costs nearly as much as converting it, and is needless if the whole message is within the limit.
-func publishedWithin(messageBytes int, region string, p *pb.Record) (catalog.Record, error) {
+func publishedFromMessage(messageBytes int, region string, p *pb.Record) (catalog.Record, error) {
 	convert := RecordFromPB
 	if messageBytes <= maxRecordBytes {
-		convert = factFromPB
+		convert = sizedRecordFromPB
 	}
 	r, err := convert(p)
 	if err == nil && r.Replica != nil && r.Replica.Region != region {
@@ -155,7 +155,7 @@ func (f *fields) health(field string, h pb.Health) catalog.Health {
 
 func (f *fields) service(p *pb.ServiceName) catalog.ServiceName {
 	return catalog.ServiceName{
-		Namespace: shared(f.label("service.namespace", p.GetNamespace())),
+		Namespace: intern(f.label("service.namespace", p.GetNamespace())),
 		Name:      f.label("service.name", p.GetName()),
 	}
 }
@@ -177,7 +177,7 @@ func ObjectFromPB(p *pb.Object) (*catalog.Object, error) {
 		Deleted: p.GetDeleted(),
 		Actor:   f.text("actor", p.GetActor(), maxText),
 	}
-	if f.err == nil && !json.Valid(o.Spec) && (len(o.Spec) > 0 || !o.Deleted) {
+	if f.err == nil && !json.Valid(o.Spec) && (len(o.Spec) > 0 || !o.Deleted) { // only a deleted object may have no spec
 		f.failf("spec", "expected JSON")
 	}
 	o.Acks = f.labels("acks", p.GetAcks(), maxAcks)

@@ -38,7 +38,7 @@ func SetFromPB(p *pb.EndpointSet) (*catalog.EndpointSet, error) {
 			Cluster: f.cluster("cluster", p.GetCluster()),
 			Service: f.service(p.GetService()),
 		},
-		Source:          shared(f.label("source", p.GetSource())),
+		Source:          intern(f.label("source", p.GetSource())),
 		Headless:        p.GetHeadless(),
 		Check:           f.check("check", p.GetCheck()),
 		CreatedAt:       f.time("created_at", p.GetCreatedAt()),
@@ -121,7 +121,7 @@ func (f *fields) endpoint(p *pb.Endpoint) catalog.Endpoint {
 		Weight:   f.between("weight", p.GetWeight(), 1, 65535),
 		Health:   f.health("health", p.GetHealth()),
 		Slot:     uint8(f.between("slot", p.GetSlot(), 0, catalog.MaxSlots)),
-		Sidecar:  shared(f.text("sidecar", p.GetSidecar(), maxName)),
+		Sidecar:  intern(f.text("sidecar", p.GetSidecar(), maxName)),
 		Origin:   f.text("origin", p.GetOrigin(), maxName),
 	}
 }
@@ -132,7 +132,7 @@ func (f *fields) portOverrides(ports map[string]uint32) map[string]uint16 {
 	}
 	out := make(map[string]uint16, len(ports))
 	for name, number := range ports {
-		out[shared(f.optionalLabel("ports", name))] = f.port("ports", number)
+		out[intern(f.optionalLabel("ports", name))] = f.port("ports", number)
 	}
 	return out
 }
@@ -166,15 +166,14 @@ func (f *fields) check(field string, p *pb.Check) *catalog.Check {
 	return c
 }
 
-// checkDetail decodes the details of a check. An unknown kind from a newer release falls back
-// to a TCP check.
+// checkDetail decodes the details of a check. An unknown kind from a newer release falls back to a TCP check.
 func (f *fields) checkDetail(field string, p *pb.CheckDetail) catalog.CheckDetail {
 	kind, ok := checkKindFromPB[p.GetKind()]
 	if !ok {
 		return catalog.CheckDetail{}
 	}
 	d := catalog.CheckDetail{
-		Kind: kind, TLS: p.GetTls(), ServerName: p.GetServerName(), CA: shared(p.GetCa()), SkipVerify: p.GetSkipVerify(),
+		Kind: kind, TLS: p.GetTls(), ServerName: p.GetServerName(), CA: intern(p.GetCa()), SkipVerify: p.GetSkipVerify(),
 		Status: p.GetStatus(), Headers: p.GetHeaders(),
 	}
 	f.fail(field, d.Validate())

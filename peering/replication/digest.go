@@ -81,10 +81,11 @@ func (d *digests) apply(delta catalog.Delta, local bool) {
 
 // at returns nil if the digest of that version is not known.
 func (d *digests) at(v catalog.Version) *pb.Digest {
-	if d.hashes == nil || v.Epoch != d.version.Epoch || v.Seq > d.version.Seq || d.version.Seq-v.Seq >= uint64(len(d.sums)) {
+	behind := d.version.Seq - v.Seq
+	if d.hashes == nil || v.Epoch != d.version.Epoch || v.Seq > d.version.Seq || behind >= uint64(len(d.sums)) {
 		return nil
 	}
-	return &pb.Digest{Format: digestFormat, Sum: d.sums[uint64(len(d.sums))-1-(d.version.Seq-v.Seq)]}
+	return &pb.Digest{Format: digestFormat, Sum: d.sums[uint64(len(d.sums))-1-behind]}
 }
 
 // differ reports whether two digests are known, comparable and different.
@@ -132,7 +133,8 @@ func (f *Feed) digest(region string, v catalog.Version) *pb.Digest {
 	return d.at(v)
 }
 
-// forkedAt reports whether another replica has other content at a version that was created after this process started.
+// forkedAt reports whether another replica has other content at a version that was created after this process started. That happens
+// when this region was restored from an old copy, and has used the same sequence numbers for different changes.
 func (f *Feed) forkedAt(region string, v catalog.Version, theirs *pb.Digest) bool {
 	if theirs == nil {
 		return false

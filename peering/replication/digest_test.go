@@ -58,6 +58,7 @@ func (r *replica) corrupt(region string, records ...catalog.Record) {
 	must(r.Reset(catalog.Snapshot{Region: region, Version: r.Version(region), Records: records, Repair: true}))
 }
 
+// set("web", N) has the endpoint eN, and e1 is correct. The first corruption is repaired at once, the second only after repairPause.
 func TestDigestMismatchIsRepairedAtMostOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)

@@ -22,8 +22,7 @@ type Exports interface {
 	Changed(region string) <-chan struct{}
 }
 
-// State is the full state that a [Feed] keeps recent changes for. catalog.Catalog implements
-// it.
+// State is the full state that a [Feed] keeps recent changes for. catalog.Catalog implements it.
 type State interface {
 	Version(region string) catalog.Version
 	Snapshot(region string) (catalog.Snapshot, bool)
@@ -65,8 +64,7 @@ func NewFeed(state State) *Feed {
 	return &Feed{State: state, regions: map[string]*history{}}
 }
 
-// Publish records a delta that was applied to the state. A known delta is ignored. After a
-// gap, the history starts over.
+// Publish records a delta that was applied to the state. A known delta is ignored. After a gap, the history starts over.
 func (f *Feed) Publish(d catalog.Delta) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,7 +78,8 @@ func (f *Feed) Publish(d catalog.Delta) {
 	h.version = d.Version
 	h.deltas = append(h.deltas, d)
 	size := d.Footprint()
-	h.bytes, f.bytes = h.bytes+size, f.bytes+size
+	h.bytes += size
+	f.bytes += size
 	for len(h.deltas) > feedDeltas || h.bytes > feedBytes {
 		f.drop(h, 1)
 	}
@@ -94,7 +93,8 @@ func (f *Feed) Publish(d catalog.Delta) {
 func (f *Feed) drop(h *history, n int) {
 	for i := range n {
 		size := h.deltas[i].Footprint()
-		h.bytes, f.bytes = h.bytes-size, f.bytes-size
+		h.bytes -= size
+		f.bytes -= size
 	}
 	clear(h.deltas[:n])
 	h.deltas = h.deltas[n:]

@@ -82,13 +82,13 @@ func (f *fields) optionalLabel(field, s string) string {
 
 func (f *fields) cluster(field, s string) string {
 	f.fail(field, catalog.ValidateCluster(s))
-	return shared(s)
+	return intern(s)
 }
 
-func (f *fields) zone(s string) string { return shared(f.optionalLabel("zone", s)) }
+func (f *fields) zone(s string) string { return intern(f.optionalLabel("zone", s)) }
 
-// shared interns a string, because many endpoints have the same few values, such as zones.
-func shared(s string) string {
+// intern interns a string, because many endpoints have the same few values, such as zones.
+func intern(s string) string {
 	if s == "" {
 		return ""
 	}
@@ -168,7 +168,7 @@ func (f *fields) port(field string, n uint32) uint16 {
 
 // hostPort accepts HOST:PORT with an address or a DNS name as host.
 func (f *fields) hostPort(field, s string) string {
-	host, port, err := net.SplitHostPort(f.text(field, s, maxName+8))
+	host, port, err := net.SplitHostPort(f.text(field, s, maxName+8)) // with brackets, a colon and five digits
 	if err != nil {
 		f.failf(field, "%q: expected HOST:PORT", printable(s, maxName))
 		return s

@@ -13,7 +13,7 @@ import (
 
 // rewriteAsOlderRelease rewrites the cached region eu as a release without properties would have stored it. The entry for knownFields is
 // outdated or missing.
-func rewriteAsOlderRelease(t *testing.T, path string, v catalog.Version, note func(*bolt.Bucket) error) {
+func rewriteAsOlderRelease(t *testing.T, path string, v catalog.Version, editFieldsEntry func(*bolt.Bucket) error) {
 	t.Helper()
 	edit(t, path, func(regions *bolt.Bucket) error {
 		b := regions.Bucket([]byte("eu"))
@@ -23,9 +23,9 @@ func rewriteAsOlderRelease(t *testing.T, path string, v catalog.Version, note fu
 		r := set("web", 1)
 		record, err := proto.Marshal(RecordToPB(&r))
 		must(err)
-		must(b.Bucket(recordsBucket()).Put([]byte(r.Key()), seal("eu", string(r.Key()), record)))
-		must(b.Put(headKey(), seal("eu", string(headKey()), h.bytes())))
-		return note(b)
+		must(b.Bucket(recordsBucket()).Put([]byte(r.Key()), addChecksum("eu", string(r.Key()), record)))
+		must(b.Put(headKey(), addChecksum("eu", string(headKey()), h.bytes())))
+		return editFieldsEntry(b)
 	})
 }
 
@@ -44,14 +44,16 @@ func (r *replica) properties(region string) *catalog.Properties {
 	return nil
 }
 
+// An older release has cached a record without its properties. After the upgrade, the replica serves and relays that partial copy
+// while the region is unreachable. It then fetches one full snapshot, and needs no other after the next restart.
 func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
-	for name, note := range map[string]func(*bolt.Bucket) error{
+	for name, editFieldsEntry := range map[string]func(*bolt.Bucket) error{
 		"the older release wrote everything": func(b *bolt.Bucket) error { return b.Delete(fieldsKey()) },
 		// After a temporary downgrade, the entry for knownFields applies to an earlier version.
 		"the older release wrote the latest changes": func(b *bolt.Bucket) error {
-			return b.Put(fieldsKey(), seal("eu", string(fieldsKey()), fieldsOf(catalog.Version{Epoch: 1, Seq: 1})))
+			return b.Put(fieldsKey(), addChecksum("eu", string(fieldsKey()), encodeKnownFields(catalog.Version{Epoch: 1, Seq: 1})))
 		},
-		"the note is damaged": func(b *bolt.Bucket) error { return b.Put(fieldsKey(), []byte("x")) },
+		"the entry for knownFields is damaged": func(b *bolt.Bucket) error { return b.Put(fieldsKey(), []byte("x")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNetwork(t)
@@ -60,40 +62,40 @@ func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
 			path := cachePath(t)
 			us := n.start("us", "us-0", options{epoch: 1, cache: path})
 			us.startEpoch(1)
-			await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) && us.properties("eu") != nil })
+			await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) && us.properties("eu") != nil })
 			us.stop()
-			rewriteAsOlderRelease(t, path, eu.Version("eu"), note)
+			rewriteAsOlderRelease(t, path, eu.Version("eu"), editFieldsEntry)
 
-			n.cut("us-0", "eu-0", true)
+			n.disconnect("us-0", "eu-0")
 			us = n.start("us", "us-0", options{epoch: 1, cache: path})
 			us.startEpoch(1)
 			if us.catalog.Service(set("web", 1).Set.Service) == nil || us.Version("eu") != eu.Version("eu") || us.properties("eu") != nil {
 				t.Fatalf("expected what is there to serve meanwhile, without properties, found version %v", us.Version("eu"))
 			}
-			n.cut("us-1", "eu-0", true)
+			n.disconnect("us-1", "eu-0")
 			late := n.start("us", "us-1", options{epoch: 1})
 			late.startEpoch(1)
-			await.True(t, time.Minute, "another replica has it, too", func() bool {
+			await.True(t, time.Minute, "us-1 gets the partial copy from us-0", func() bool {
 				return late.Version("eu") == eu.Version("eu") && late.Partial("eu")
 			})
-			n.cut("us-0", "eu-0", false)
-			await.True(t, time.Minute, "all of it", func() bool {
-				return us.holds(eu) && us.properties("eu").Equal(setWithProperties().Set.Properties)
+			n.reconnect("us-0", "eu-0")
+			await.True(t, time.Minute, "us-0 has the properties", func() bool {
+				return us.isSyncedWith(eu) && us.properties("eu").Equal(setWithProperties().Set.Properties)
 			})
-			n.cut("us-1", "eu-0", false)
-			await.True(t, time.Minute, "all of it there", func() bool {
-				return late.holds(eu) && late.properties("eu").Equal(setWithProperties().Set.Properties)
+			n.reconnect("us-1", "eu-0")
+			await.True(t, time.Minute, "us-1 has the properties", func() bool {
+				return late.isSyncedWith(eu) && late.properties("eu").Equal(setWithProperties().Set.Properties)
 			})
 			late.stop()
 			eu.publish(set("api", 2))
-			await.True(t, time.Minute, "a change", func() bool { return us.holds(eu) })
+			await.True(t, time.Minute, "a change", func() bool { return us.isSyncedWith(eu) })
 			us.stop()
 
 			us = n.start("us", "us-0", options{epoch: 1, cache: path})
 			if us.Version("eu") != eu.Version("eu") || us.properties("eu") == nil {
 				t.Fatalf("expected it to be there after the next start, found version %v and %v", us.Version("eu"), us.properties("eu"))
 			}
-			await.True(t, time.Minute, "synced again", func() bool { return us.holds(eu) })
+			await.True(t, time.Minute, "synced again", func() bool { return us.isSyncedWith(eu) })
 			if got := us.metric("received_snapshots_total", "eu"); got != 0 {
 				t.Fatalf("%v snapshots, although nothing was missing", got)
 			}
@@ -101,29 +103,31 @@ func TestPartialCacheOfOlderReleaseIsFetchedAgain(t *testing.T) {
 	}
 }
 
+// A replica with an older protocol drops the fields that it does not know, so it must not relay to a newer one.
 func TestRelayOfOlderReleaseIsNotUsed(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, setWithProperties())[0]
 	old := n.start("us", "us-old", options{epoch: 1, protocol: 3})
 	old.startEpoch(1)
-	await.True(t, time.Minute, "the older one is synced", func() bool { return old.holds(eu) })
-	n.cut("us-new", "eu-0", true)
+	await.True(t, time.Minute, "the older one is synced", func() bool { return old.isSyncedWith(eu) })
+	n.disconnect("us-new", "eu-0")
 	current := n.start("us", "us-new", options{epoch: 1, protocol: 4})
 	current.startEpoch(1)
 	for range 3 {
 		before := current.dials.Load()
-		await.True(t, time.Minute, "it looks for somebody to ask", func() bool { return current.dials.Load() > before })
+		await.True(t, time.Minute, "the new replica dials again", func() bool { return current.dials.Load() > before })
 	}
 	if v := current.Version("eu"); v != (catalog.Version{}) {
 		t.Fatalf("expected nothing of the older sibling, found version %v", v)
 	}
-	n.cut("us-new", "eu-0", false)
-	await.True(t, time.Minute, "the region itself answers", func() bool { return current.holds(eu) && current.properties("eu") != nil })
+	n.reconnect("us-new", "eu-0")
+	await.True(t, time.Minute, "the region itself answers", func() bool { return current.isSyncedWith(eu) && current.properties("eu") != nil })
 	if got := old.metric("served_snapshots_total", "eu"); got != 0 {
 		t.Fatalf("the older sibling served %v snapshots", got)
 	}
 }
 
+// A partial snapshot is one whose records may lack fields. The cache is reopened after each step.
 func TestRegionInTheCacheIsPartialUntilAllOfItIsReplaced(t *testing.T) {
 	path := cachePath(t)
 	v := func(seq uint64) catalog.Version { return catalog.Version{Epoch: 1, Seq: seq} }
@@ -131,28 +135,28 @@ func TestRegionInTheCacheIsPartialUntilAllOfItIsReplaced(t *testing.T) {
 		return catalog.Snapshot{Region: "eu", Version: v(seq), Partial: partial, Records: []catalog.Record{setWithProperties(), set("api", 1)}}
 	}
 	for _, step := range []struct {
-		name string
-		do   func(*Cache)
-		want bool
+		name        string
+		do          func(*Cache)
+		wantPartial bool
 	}{
-		{"all of it", func(c *Cache) { c.Reset(snapshot(1, false)) }, false},
+		{"a complete snapshot", func(c *Cache) { c.Reset(snapshot(1, false)) }, false},
 		{"a change", func(c *Cache) { must(c.Apply(catalog.Delta{Region: "eu", Version: v(2)})) }, false},
-		{"part of it is no news", func(c *Cache) { c.Reset(snapshot(2, true)) }, false},
-		{"part of something newer", func(c *Cache) { c.Reset(snapshot(3, true)) }, true},
-		{"a change of a part", func(c *Cache) { must(c.Apply(catalog.Delta{Region: "eu", Version: v(4)})) }, true},
-		{"a part and a change at once", func(c *Cache) {
+		{"a partial snapshot of the same version is ignored", func(c *Cache) { c.Reset(snapshot(2, true)) }, false},
+		{"a newer partial snapshot", func(c *Cache) { c.Reset(snapshot(3, true)) }, true},
+		{"a delta to a partial copy", func(c *Cache) { must(c.Apply(catalog.Delta{Region: "eu", Version: v(4)})) }, true},
+		{"a partial snapshot and a delta in one batch", func(c *Cache) {
 			c.Reset(snapshot(5, true))
 			must(c.Apply(catalog.Delta{Region: "eu", Version: v(6)}))
 		}, true},
-		{"the same in whole", func(c *Cache) { c.Reset(snapshot(6, false)) }, false},
+		{"a complete snapshot of the same version", func(c *Cache) { c.Reset(snapshot(6, false)) }, false},
 	} {
 		c := openTestCache(t, path, nil)
 		c.Load()
 		step.do(c)
 		must(c.Close())
 		c = openTestCache(t, path, nil)
-		if held := c.Load(); len(held) != 1 || held[0].Partial != step.want {
-			t.Errorf("%s: expected partial %v, found %+v", step.name, step.want, held)
+		if held := c.Load(); len(held) != 1 || held[0].Partial != step.wantPartial {
+			t.Errorf("%s: expected partial %v, found %+v", step.name, step.wantPartial, held)
 		}
 		must(c.Close())
 	}

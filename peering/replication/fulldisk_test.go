@@ -23,7 +23,7 @@ func largeSnapshot(region string, n int) catalog.Snapshot {
 
 // A replica whose disk is full has to start and answer with what it knows.
 func TestCacheOpensOnAFullDisk(t *testing.T) {
-	for name, known := range map[string]bool{"with what it held": true, "and holds nothing yet": false} {
+	for name, exists := range map[string]bool{"an existing cache": true, "a new cache": false} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "small")
 			release, err := smalldisk.Make(dir, 2)
@@ -36,7 +36,7 @@ func TestCacheOpensOnAFullDisk(t *testing.T) {
 			defer func() { _ = release() }()
 			path := filepath.Join(dir, "imports.db")
 			want := 0
-			if known {
+			if exists {
 				c := openTestCache(t, path, nil)
 				c.Reset(largeSnapshot("us", 3))
 				if err := c.Close(); err != nil {

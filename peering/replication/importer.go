@@ -216,8 +216,7 @@ func (im *Importer) link(region string) *link {
 // Status returns the state of all links, ordered by region.
 func (im *Importer) Status() []LinkStatus {
 	im.mu.Lock()
-	links := make([]*link, 0, len(im.links))
-	links = slices.AppendSeq(links, maps.Values(im.links))
+	links := slices.Collect(maps.Values(im.links))
 	im.mu.Unlock()
 	out := make([]LinkStatus, len(links))
 	for i, l := range links {
@@ -227,12 +226,11 @@ func (im *Importer) Status() []LinkStatus {
 	return out
 }
 
-// Evidence returns when a region was last heard from on its stream. It is zero if that never
-// happened, or if the region last reported that it cannot hear this one; see
-// [LinkStatus.LastEvent].
+// Evidence returns when a region was last heard from on its stream, which shows that it was reachable then. It is zero if that never
+// happened, or if the region last reported that it cannot hear this one; see [LinkStatus.LastEvent].
 func (im *Importer) Evidence(region string) time.Time {
 	if l := im.link(region); l != nil {
-		return l.evidence()
+		return l.lastHeard()
 	}
 	return time.Time{}
 }

@@ -31,14 +31,14 @@ type link struct {
 	stalls           int  // sessions that stalled since the link was last caught up
 	current          *session
 	caughtUp         bool
-	working          string          // the upstream with which it last caught up, until that one fails
+	workingUpstream  string          // the upstream with which it last caught up, until that one fails
 	newErrors        rate.Sometimes  // limits the log lines about a link that stays broken
 	heard            time.Time       // see LinkStatus.LastEvent
 	unheard          bool            // the region last reported that it cannot hear us
 	target           catalog.Version // see LinkStatus.Announced
 	err              error
-	removed          uint64
-	leaderless       bool // see LinkStatus.Leaderless
+	removed          uint64 // see LinkStatus.RemovedEpoch
+	leaderless       bool   // see LinkStatus.Leaderless
 	divergence       divergence
 }
 
@@ -55,7 +55,6 @@ func newLink(im *Importer, region string) *link {
 	}
 }
 
-// directoryChanged tells the link that the directory changed.
 func (l *link) directoryChanged() {
 	wait.Wake(l.wake)
 }
@@ -77,22 +76,22 @@ func (l *link) run(ctx context.Context) {
 // preference returns which upstreams to try first. Local relays are preferred for the initial
 // catch-up, and the region's own replicas after that.
 func (l *link) preference(candidates []upstream) preference {
-	l.filling = l.filling && l.upstreamSelector.untried(candidates)
+	l.filling = l.filling && l.upstreamSelector.hasUnfailedRelay(candidates)
 	if l.filling {
-		return siblingsFirst
+		return relaysFirst
 	}
 	return directFirst
 }
 
-// connect tries upstreams until one responds. It returns nil if ctx ends first.
-func (l *link) connect(ctx, life context.Context, prefer func([]upstream) preference) *session {
+// connect tries upstreams until one responds. It returns nil if ctx ends first. The session lasts until sessionCtx ends.
+func (l *link) connect(ctx, sessionCtx context.Context, prefer func([]upstream) preference) *session {
 	for ctx.Err() == nil {
 		up, full, wait, ok := l.choose(prefer)
 		if !ok {
 			l.sleep(ctx, wait)
 			continue
 		}
-		s, err := l.open(ctx, life, up, full)
+		s, err := l.open(ctx, sessionCtx, up, full)
 		if err == nil {
 			return s
 		}
@@ -152,13 +151,13 @@ func (l *link) follow(ctx context.Context, s *session) *session {
 
 // findDirectUpstream finds a direct upstream to replace a relay. It lets the relay finish the
 // initial catch-up, and then ends the relay's session.
-func (l *link) findDirectUpstream(ctx, life context.Context, relay *session) *session {
+func (l *link) findDirectUpstream(ctx, sessionCtx context.Context, relay *session) *session {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-relay.filled:
+	case <-relay.caughtUp:
 	}
-	s := l.connect(ctx, life, func([]upstream) preference { return directOnly })
+	s := l.connect(ctx, sessionCtx, func([]upstream) preference { return directOnly })
 	if s != nil {
 		relay.cancel(errDirectUpstream)
 	}
@@ -167,7 +166,7 @@ func (l *link) findDirectUpstream(ctx, life context.Context, relay *session) *se
 
 // findUpstreamWithLeader replaces an upstream that has lost its Raft leader. That replica may be cut off from its own region,
 // and would then confirm its old data in every heartbeat. If the whole region has no leader, the session stays.
-func (l *link) findUpstreamWithLeader(ctx, life context.Context, current *session) *session {
+func (l *link) findUpstreamWithLeader(ctx, sessionCtx context.Context, current *session) *session {
 	for {
 		select {
 		case <-ctx.Done():
@@ -178,7 +177,7 @@ func (l *link) findUpstreamWithLeader(ctx, life context.Context, current *sessio
 			if up.relays || up.id() == current.up.id() {
 				continue
 			}
-			s, err := l.open(ctx, life, up, false)
+			s, err := l.open(ctx, sessionCtx, up, false)
 			if err == nil && !s.leaderless {
 				current.cancel(errLeaderless)
 				return s
@@ -198,7 +197,7 @@ func (l *link) drain(s *session) error {
 		if err != nil {
 			return err
 		}
-		e, err := s.core.handle(ev)
+		e, err := s.receiver.handle(ev)
 		if err == nil {
 			err = l.apply(s, e)
 		}
@@ -209,15 +208,14 @@ func (l *link) drain(s *session) error {
 		if err != nil {
 			return err
 		}
-		if s.up.relays && s.core.age > 2*l.im.cfg.Stall && l.otherRelay() {
+		if s.up.relays && s.receiver.age > 2*l.im.cfg.Stall && l.hasSeveralRelays() { // another relay may do better
 			return errors.New("the relaying replica cannot reach the region either")
 		}
-		l.note(s, ev)
+		l.updateStatus(s, ev)
 	}
 }
 
-// otherRelay reports whether more than one local replica can relay.
-func (l *link) otherRelay() bool {
+func (l *link) hasSeveralRelays() bool {
 	n := 0
 	for _, c := range l.im.candidates(l.region) {
 		if c.relays {
@@ -240,7 +238,7 @@ func (l *link) apply(s *session, e effect) error {
 			return err
 		}
 		if e.reset.Repair {
-			s.core.repair = false
+			s.receiver.repair = false
 			l.repaired()
 		}
 		m.snapshots.WithLabelValues(l.region).Inc()
@@ -253,53 +251,58 @@ func (l *link) apply(s *session, e effect) error {
 	default:
 		return nil
 	}
-	s.core.held, s.core.partial = sink.Version(l.region), sink.Partial(l.region)
+	s.receiver.held, s.receiver.partial = sink.Version(l.region), sink.Partial(l.region)
 	return nil
 }
 
 // begin makes a session the current one. It reads the sink's version again, because the previous session may have advanced
 // it since this one was opened.
 func (l *link) begin(s *session) {
-	s.core.held, s.core.partial = l.im.cfg.Sink.Version(l.region), l.im.cfg.Sink.Partial(l.region)
+	s.receiver.held, s.receiver.partial = l.im.cfg.Sink.Version(l.region), l.im.cfg.Sink.Partial(l.region)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.current, l.target, l.removed = s, s.core.target, 0
-	l.caughtUp = l.caughtUp && s.core.caughtUp()
+	l.current = s
+	l.target = s.receiver.target
+	l.removed = 0
+	l.caughtUp = l.caughtUp && s.receiver.caughtUp()
 	if !s.up.relays {
 		l.heard, l.unheard = l.im.cfg.Now(), false
 	}
 }
 
-// note updates the link's status after an event was applied.
-func (l *link) note(s *session, ev *pb.WatchEvent) {
+// updateStatus updates the link's status after an event was applied.
+func (l *link) updateStatus(s *session, ev *pb.WatchEvent) {
 	now := l.im.cfg.Now()
-	l.im.metrics.bytes.WithLabelValues(l.region).Add(float64(s.core.eventBytes))
+	l.im.metrics.bytes.WithLabelValues(l.region).Add(float64(s.receiver.eventBytes))
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.target, l.leaderless = s.core.target, s.leaderlessBeats > 0
-	if heard := now.Add(-s.core.age); (!s.up.relays || ev.GetHeartbeat() != nil && s.core.age < never) && heard.After(l.heard) {
+	l.target = s.receiver.target
+	l.leaderless = s.leaderlessBeats > 0
+	relayHasHeard := ev.GetHeartbeat() != nil && s.receiver.age < ageNeverHeard // only its heartbeats carry the age
+	if heard := now.Add(-s.receiver.age); (!s.up.relays || relayHasHeard) && heard.After(l.heard) {
 		l.heard = heard
 	}
-	// The server sends a heartbeat only after its backlog, so the first heartbeat proves that
-	// the session works.
-	if ev.GetHeartbeat() == nil || !s.core.caughtUp() {
+	// The server sends a heartbeat only after its backlog, so the first heartbeat proves that the session works.
+	if ev.GetHeartbeat() == nil || !s.receiver.caughtUp() {
 		return
 	}
 	if !l.caughtUp {
-		l.log.Info("link synced", "peer", s.up.Name, "direct", !s.up.relays, "version", s.core.held.String())
+		l.log.Info("link synced", "peer", s.up.Name, "direct", !s.up.relays, "version", s.receiver.held.String())
 	}
-	l.caughtUp, l.filling, l.full, l.stalls, l.err = true, false, false, 0, nil
-	l.working = s.up.Name
+	l.caughtUp = true
+	l.filling, l.full = false, false
+	l.stalls, l.err = 0, nil
+	l.workingUpstream = s.up.Name
 	l.upstreamSelector.worked(s.up)
-	s.fill()
+	s.markCaughtUp()
 }
 
 // end records that the link has no session.
-func (l *link) end(promoted bool) {
+func (l *link) end(replaced bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.current = nil
-	l.caughtUp = l.caughtUp && promoted
+	l.caughtUp = l.caughtUp && replaced
 }
 
 // failed records that a connection to an upstream could not be opened, or was lost.
@@ -323,8 +326,9 @@ func (l *link) failed(up upstream, err error) {
 	// problem region-unknown reports one that keeps failing.
 	level := slog.LevelDebug
 	switch {
-	case up.Name == l.working:
-		level, l.working = slog.LevelWarn, ""
+	case up.Name == l.workingUpstream:
+		level = slog.LevelWarn
+		l.workingUpstream = ""
 	case l.err == nil || l.err.Error() != err.Error():
 		l.newErrors.Do(func() { level = slog.LevelInfo })
 	}
@@ -340,9 +344,8 @@ func (l *link) stallTimeout() time.Duration {
 	return l.im.cfg.Stall << min(l.stalls, 3)
 }
 
-// evidence returns when the region was last heard from. It is zero if that never happened, or
-// if the region cannot hear this one.
-func (l *link) evidence() time.Time {
+// lastHeard returns when the region was last heard from. It is zero if that never happened, or if the region cannot hear this one.
+func (l *link) lastHeard() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.unheard {
@@ -376,7 +379,6 @@ func (l *link) status() LinkStatus {
 	return st
 }
 
-// unsyncedReason explains why the link is not synced.
 func (l *link) unsyncedReason() string {
 	switch {
 	case l.err != nil:

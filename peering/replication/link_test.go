@@ -21,9 +21,9 @@ func TestRegionIsImportedAndFollowed(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
-	await.True(t, time.Minute, "the snapshot is here", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "the snapshot is here", func() bool { return us.isSyncedWith(eu) })
 	eu.publish(set("web", 2), set("api", 2))
-	await.True(t, time.Minute, "the change is here", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "the change is here", func() bool { return us.isSyncedWith(eu) })
 	want, _ := eu.catalog.Snapshot("eu")
 	got, _ := us.catalog.Snapshot("eu")
 	if !reflect.DeepEqual(byKey(got), byKey(want)) {
@@ -32,10 +32,10 @@ func TestRegionIsImportedAndFollowed(t *testing.T) {
 	var s LinkStatus
 	await.True(t, time.Minute, "the link was heard from just now", func() bool { s = us.link("eu"); return s.Synced })
 	if s.Upstream != "eu-0" || !s.Direct || s.Error != "" || s.Version.Seq != 2 || s.Lag() != 0 || s.RemovedEpoch != 0 {
-		t.Fatalf("status %+v", s)
+		t.Fatalf("got %+v, want a direct link to eu-0 at sequence 2, without lag or error", s)
 	}
 	if time.Since(us.importer.Evidence("eu")) > 5*time.Second {
-		t.Fatal("no evidence")
+		t.Fatal("expected the region to have been heard from just now")
 	}
 	if n := us.metric("received_snapshots_total", "eu"); n != 1 {
 		t.Fatalf("%v snapshots, want 1", n)
@@ -57,20 +57,23 @@ func TestLinkResumesWithDeltasOrSnapshot(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
-	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	// A snapshot is counted just after it has been applied or sent, so tests wait for the counter.
 	snapshots := func() float64 { return us.metric("received_snapshots_total", "eu") }
 	for _, c := range []struct {
 		changes int
 		want    float64
-	}{{3, 1}, {feedDeltas + 1, 2}} {
-		n.cut("us-0", "eu-0", true)
+	}{
+		{changes: 3, want: 1},              // only the initial snapshot, because the feed still has the deltas
+		{changes: feedDeltas + 1, want: 2}, // one change more than the feed keeps
+	} {
+		n.disconnect("us-0", "eu-0")
 		await.True(t, time.Minute, "not synced", func() bool { return !us.importer.Synced("eu") && us.link("eu").Error != "" })
 		for i := range c.changes {
 			eu.publish(set("web", i))
 		}
-		n.cut("us-0", "eu-0", false)
-		await.True(t, time.Minute, "synced again", func() bool { return us.holds(eu) })
+		n.reconnect("us-0", "eu-0")
+		await.True(t, time.Minute, "synced again", func() bool { return us.isSyncedWith(eu) })
 		await.True(t, time.Minute, fmt.Sprintf("%v snapshots after %d changes", c.want, c.changes), func() bool {
 			return snapshots() == c.want
 		})
@@ -81,15 +84,15 @@ func TestLinkFailsOverToAnotherUpstream(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 3, set("web", 1))
 	us := n.region("us", 1)[0]
-	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu[0]) })
+	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu[0]) })
 	for range 3 {
 		lost := us.link("eu").Upstream
-		n.cut("us-0", lost, true)
+		n.disconnect("us-0", lost)
 		await.True(t, time.Minute, "another upstream", func() bool {
 			s := us.link("eu")
 			return s.Synced && s.Upstream != lost && s.Direct
 		})
-		n.cut("us-0", lost, false)
+		n.reconnect("us-0", lost)
 	}
 }
 
@@ -98,7 +101,7 @@ func TestLinkLeavesStalledUpstream(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 2, set("web", 1))
 	us := n.region("us", 1)[0]
-	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu[0]) })
+	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu[0]) })
 	silent := us.link("eu").Upstream
 	n.freeze("us-0", silent)
 	await.True(t, time.Minute, "another upstream", func() bool { s := us.link("eu"); return s.Synced && s.Upstream != silent })
@@ -109,24 +112,24 @@ func TestLinkUsesRelayOnlyWhileRegionIsUnreachable(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 2)
-	await.True(t, time.Minute, "synced", func() bool { return us[0].holds(eu) && us[1].holds(eu) })
-	n.cut("us-0", "eu-0", true)
+	await.True(t, time.Minute, "synced", func() bool { return us[0].isSyncedWith(eu) && us[1].isSyncedWith(eu) })
+	n.disconnect("us-0", "eu-0")
 	relayed := func() bool { s := us[0].link("eu"); return s.Synced && !s.Direct && s.Upstream == "us-1" }
 	await.True(t, time.Minute, "the other replica relays", relayed)
 	eu.publish(set("web", 2))
-	await.True(t, time.Minute, "a change came through the other replica", func() bool { return us[0].holds(eu) && relayed() })
+	await.True(t, time.Minute, "a change came through the other replica", func() bool { return us[0].isSyncedWith(eu) && relayed() })
 	if time.Since(us[0].importer.Evidence("eu")) > 5*time.Second {
-		t.Fatal("no evidence through the sibling")
+		t.Fatal("expected the relay to report that the region was heard from just now")
 	}
-	n.cut("us-1", "eu-0", true)
+	n.disconnect("us-1", "eu-0")
 	await.True(t, time.Minute, "a relay that heard nothing does not count as synced", func() bool {
 		return !us[0].importer.Synced("eu") && !us[1].importer.Synced("eu")
 	})
-	n.cut("us-0", "eu-0", false)
-	n.cut("us-1", "eu-0", false)
+	n.reconnect("us-0", "eu-0")
+	n.reconnect("us-1", "eu-0")
 	await.True(t, time.Minute, "direct again", func() bool {
 		s := us[0].link("eu")
-		return s.Synced && s.Direct && us[0].holds(eu)
+		return s.Synced && s.Direct && us[0].isSyncedWith(eu)
 	})
 }
 
@@ -134,12 +137,12 @@ func TestLinkFillsFromRelayAndThenGoesDirect(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 1)[0]
-	await.True(t, time.Minute, "the first is synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "the first is synced", func() bool { return us.isSyncedWith(eu) })
 	served := func(r *replica) float64 { return r.metric("served_snapshots_total", "eu") }
 	await.True(t, time.Minute, "the region has served one snapshot", func() bool { return served(eu) == 1 })
 	late := n.start("us", "us-late", options{epoch: 1})
 	late.startEpoch(1)
-	await.True(t, time.Minute, "direct", func() bool { return late.holds(eu) && late.link("eu").Direct })
+	await.True(t, time.Minute, "direct", func() bool { return late.isSyncedWith(eu) && late.link("eu").Direct })
 	await.True(t, time.Minute, "the first replica has relayed one snapshot", func() bool { return served(us) == 1 })
 	if served(eu) != 1 {
 		t.Fatalf("the region served %v snapshots, want none for the second replica", served(eu))
@@ -150,12 +153,12 @@ func TestLinkFollowsNewEpochAfterRestore(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 2, set("web", 1))
 	us := n.region("us", 1)[0]
-	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu[0]) })
+	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu[0]) })
 	for range 5 {
 		eu[0].publish(set("web", 2))
 		eu[1].publish(set("web", 2))
 	}
-	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu[0]) })
+	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu[0]) })
 	upstream := us.link("eu").Upstream
 	for _, r := range eu {
 		if r.self.Name == upstream {
@@ -163,7 +166,7 @@ func TestLinkFollowsNewEpochAfterRestore(t *testing.T) {
 		}
 	}
 	await.True(t, time.Minute, "the new epoch", func() bool { return us.Version("eu") == catalog.Version{Epoch: 2, Seq: 1} })
-	n.cut("us-0", upstream, true)
+	n.disconnect("us-0", upstream)
 	await.True(t, time.Minute, "the replica of the old epoch is refused", func() bool {
 		return strings.Contains(us.link("eu").Error, "epoch 1, but its region is at epoch 2")
 	})
@@ -180,14 +183,14 @@ func TestLinkReportsRemovalOfOwnRegion(t *testing.T) {
 	}})
 	eu.startEpoch(1, set("web", 1))
 	us := n.region("us", 1)[0]
-	await.True(t, time.Minute, "both synced", func() bool { return us.holds(eu) && eu.holds(us) })
+	await.True(t, time.Minute, "both synced", func() bool { return us.isSyncedWith(eu) && eu.isSyncedWith(us) })
 	removed.Store(true)
 	await.True(t, time.Minute, "the removed region knows", func() bool {
 		s := us.link("eu")
 		return s.RemovedEpoch == 1 && strings.Contains(s.Error, "removed")
 	})
-	n.cut("eu-0", "us-0", true)
-	n.cut("eu-0", "us-0", false)
+	n.disconnect("eu-0", "us-0")
+	n.reconnect("eu-0", "us-0")
 	await.True(t, time.Minute, "nothing is imported from it", func() bool {
 		return strings.Contains(eu.link("us").Error, "must join again")
 	})
@@ -199,18 +202,18 @@ func TestCacheServesAfterRestartDuringPartition(t *testing.T) {
 	path := cachePath(t)
 	us := n.start("us", "us-0", options{epoch: 1, cache: path})
 	us.startEpoch(1)
-	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	eu.publish(set("web", 2))
-	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	before, _ := us.catalog.Snapshot("eu")
 	us.stop()
-	n.cut("us-0", "eu-0", true)
+	n.disconnect("us-0", "eu-0")
 	us = n.start("us", "us-0", options{epoch: 1, cache: path})
 	after, _ := us.catalog.Snapshot("eu")
 	if after.Version != before.Version || !reflect.DeepEqual(byKey(after), byKey(before)) {
 		t.Fatalf("got %+v\nwant %+v", after, before)
 	}
-	n.cut("us-new", "eu-0", true)
+	n.disconnect("us-new", "eu-0")
 	empty := n.start("us", "us-new", options{epoch: 1})
 	await.True(t, time.Minute, "a replica added meanwhile has it from its sibling", func() bool {
 		return empty.Version("eu") == before.Version
@@ -218,9 +221,9 @@ func TestCacheServesAfterRestartDuringPartition(t *testing.T) {
 	if empty.importer.Synced("eu") || us.importer.Synced("eu") {
 		t.Fatal("the link counts as synced although the region was not heard from")
 	}
-	n.cut("us-0", "eu-0", false)
+	n.reconnect("us-0", "eu-0")
 	eu.publish(set("web", 3))
-	await.True(t, time.Minute, "synced again", func() bool { return us.holds(eu) && empty.Version("eu") == eu.Version("eu") })
+	await.True(t, time.Minute, "synced again", func() bool { return us.isSyncedWith(eu) && empty.Version("eu") == eu.Version("eu") })
 	if got := us.metric("received_snapshots_total", "eu"); got != 0 {
 		t.Fatalf("%v snapshots, although the cache was recent", got)
 	}
@@ -243,8 +246,9 @@ func TestSlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 	slow := &slowSink{held: make(chan struct{})}
 	us := n.start("us", "us-0", options{epoch: 1, sink: func(t *Tee) Sink { slow.Sink = t; return slow }})
 	us.startEpoch(1)
-	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
-	// The stream buffers as many deltas as its flow-control window allows, and that varies.
+	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
+	// Publish until the feed has dropped deltas that the server has neither sent nor read as part of a batch. The number varies
+	// with the stream's flow-control window. Reading the metric is slow, so it is checked only every 100 deltas.
 	published := 0
 	unsent := func() int { return published - int(eu.metric("served_deltas_total", "eu")) }
 	for published < feedDeltas || published%100 != 0 || unsent() < feedDeltas+2*feedBatch {
@@ -258,7 +262,7 @@ func TestSlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 		eu.publish(big...)
 	}
 	close(slow.held)
-	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	await.True(t, time.Minute, "a second snapshot", func() bool { return us.metric("received_snapshots_total", "eu") >= 2 })
 	if got := us.metric("received_deltas_total", "eu"); int(got) > published-feedDeltas {
 		t.Fatalf("%v of %d deltas came although a snapshot would do", got, published)
@@ -278,15 +282,16 @@ func (s *forgetfulSink) Apply(d catalog.Delta) error {
 	return s.Sink.Apply(d)
 }
 
+// The sink loses the last delta. The version in the next heartbeat reveals the gap.
 func TestGapIsHealedByACompleteSnapshot(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", 1, set("web", 1))[0]
 	sink := &forgetfulSink{}
 	us := n.start("us", "us-0", options{epoch: 1, sink: func(t *Tee) Sink { sink.Sink = t; return sink }})
-	await.True(t, time.Minute, "synced", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	sink.lose.Store(true)
 	eu.publish(set("web", 2))
-	await.True(t, time.Minute, "synced without another change", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "synced without another change", func() bool { return us.isSyncedWith(eu) })
 	if got := us.metric("resyncs_total", "eu"); got != 1 {
 		t.Fatalf("%v resyncs, want 1", got)
 	}
@@ -296,10 +301,10 @@ func TestImporterFollowsDirectory(t *testing.T) {
 	n := newNetwork(t)
 	us := n.region("us", 1)[0]
 	if len(us.importer.Status()) != 0 {
-		t.Fatal("links to nobody")
+		t.Fatal("expected no link while there is no other region")
 	}
 	eu := n.region("eu", 1, set("web", 1))[0]
-	await.True(t, time.Minute, "a new region is imported", func() bool { return us.holds(eu) })
+	await.True(t, time.Minute, "a new region is imported", func() bool { return us.isSyncedWith(eu) })
 	eu.stop()
 	n.signal()
 	await.True(t, time.Minute, "its link is gone", func() bool { return len(us.importer.Status()) == 0 })
@@ -307,7 +312,7 @@ func TestImporterFollowsDirectory(t *testing.T) {
 		t.Fatal("still synced")
 	}
 	if us.Version("eu").Seq == 0 {
-		t.Fatal("what was known is lost")
+		t.Fatal("expected the imported data to remain after the link is gone")
 	}
 }
 
@@ -316,7 +321,7 @@ func TestServerAuthorization(t *testing.T) {
 	eu := n.region("eu", 1, set("web", 1))[0]
 	us := n.region("us", 2)
 	asia := n.region("asia", 1)[0]
-	await.True(t, time.Minute, "synced", func() bool { return us[0].holds(eu) && asia.holds(eu) })
+	await.True(t, time.Minute, "synced", func() bool { return us[0].isSyncedWith(eu) && asia.isSyncedWith(eu) })
 	for name, c := range map[string]struct {
 		from, to *replica
 		region   string

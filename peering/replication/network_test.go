@@ -69,8 +69,12 @@ func newNetwork(t *testing.T) *network {
 	return &network{t: t, listeners: map[string]*bufconn.Listener{}, cuts: map[[2]string]bool{}, conns: map[*wire]bool{}}
 }
 
-// cut disconnects a from b, or reconnects them. The names may be regions.
-func (n *network) cut(from, to string, cut bool) {
+// disconnect closes and blocks the connections from one replica to another, until reconnect is called.
+func (n *network) disconnect(from, to string) { n.setCut(from, to, true) }
+
+func (n *network) reconnect(from, to string) { n.setCut(from, to, false) }
+
+func (n *network) setCut(from, to string, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cuts[[2]string{from, to}] = cut
@@ -305,8 +309,8 @@ func (r *replica) link(region string) LinkStatus {
 	return LinkStatus{}
 }
 
-// holds reports whether a replica is synced with a region, and has the same state as a replica of that region.
-func (r *replica) holds(o *replica) bool {
+// isSyncedWith reports whether a replica is synced with a region, and has the same state as a replica of that region.
+func (r *replica) isSyncedWith(o *replica) bool {
 	return r.importer.Synced(o.self.Region) && r.Version(o.self.Region) == o.Version(o.self.Region)
 }
 

@@ -51,10 +51,10 @@ func TestMessagesFromNewerRelease(t *testing.T) {
 			t.Errorf("%s: expected it to be refused, found %v", name, err)
 		}
 	}
-	core := &receiver{region: "north", removed: func(uint64) bool { return false }, greeted: true}
+	recv := &receiver{region: "north", removed: func(uint64) bool { return false }, greeted: true}
 	event := &pb.WatchEvent{}
 	event.ProtoReflect().SetUnknown(unknown())
-	if e, err := core.handle(event); err != nil || e != (effect{}) {
+	if e, err := recv.handle(event); err != nil || e != (effect{}) {
 		t.Errorf("an event that is new: expected it to be passed over, found %v, %v", e, err)
 	}
 }

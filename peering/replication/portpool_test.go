@@ -39,6 +39,7 @@ func copiesOfPorts(records []catalog.Record) int {
 	return len(copies)
 }
 
+// All sets have the same list of ports, and their endpoints override it with 8080 or 8081. So three values must be in memory.
 func TestImportedSetsShareEqualPorts(t *testing.T) {
 	o := newOrigin("eu", 1)
 	o.publish([]catalog.Record{setWithPorts("a", 8080, 8080, 0, 8081), setWithPorts("b", 8081, 8080)})

@@ -35,8 +35,8 @@ type receiver struct {
 	repair  bool                    // the sink holds wrong records, which the next snapshot replaces
 	target  catalog.Version         // the newest version the server announced
 	age     time.Duration           // how long ago a relay last heard from the region
-	greeted bool
-	part    *assembly
+	greeted bool                    // the server's hello has arrived
+	part    *assembly               // the snapshot that is arriving, or nil
 	ports   portPool
 	// eventBytes is the encoded size of the last event.
 	eventBytes int
@@ -200,7 +200,7 @@ func (r *receiver) chunk(c *pb.SnapshotChunk) error {
 	}
 	first := len(a.snapshot.Records)
 	for _, p := range c.GetRecords() {
-		rec, err := publishedWithin(r.eventBytes, r.region, p)
+		rec, err := publishedFromMessage(r.eventBytes, r.region, p)
 		if err != nil {
 			return within("snapshot_chunk", err)
 		}

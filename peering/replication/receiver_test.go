@@ -44,19 +44,19 @@ func newWatch(t interface{ Fatal(...any) }, o *origin, from catalog.Version, ful
 // follower is an importer without the I/O: a receiver, and the model it fills.
 type follower struct {
 	*model
-	core *receiver
-	full bool
+	receiver *receiver
+	full     bool
 }
 
-func newFollower() *follower { return &follower{model: newModel(), core: nil} }
+func newFollower() *follower { return &follower{model: newModel(), receiver: nil} }
 
 func (f *follower) connect(region string) {
-	f.core = &receiver{region: region, held: f.Version(region), removed: func(uint64) bool { return false }}
+	f.receiver = &receiver{region: region, held: f.Version(region), removed: func(uint64) bool { return false }}
 }
 
 // handle handles one event as a link does.
 func (f *follower) handle(ev *pb.WatchEvent) error {
-	e, err := f.core.handle(ev)
+	e, err := f.receiver.handle(ev)
 	switch {
 	case err != nil:
 	case e.reset != nil:
@@ -64,8 +64,8 @@ func (f *follower) handle(ev *pb.WatchEvent) error {
 	case e.delta != nil:
 		err = f.Apply(*e.delta, time.Time{})
 	}
-	f.core.held = f.Version(f.core.region)
-	f.full = f.full && !f.core.caughtUp() || errors.Is(err, catalog.ErrGap)
+	f.receiver.held = f.Version(f.receiver.region)
+	f.full = f.full && !f.receiver.caughtUp() || errors.Is(err, catalog.ErrGap)
 	return err
 }
 
@@ -108,7 +108,7 @@ func TestReceiverConvergesDespiteLossRepetitionAndReordering(t *testing.T) {
 		f := newFollower()
 		for range rapid.IntRange(1, 12).Draw(t, "sessions") {
 			f.connect("eu")
-			w, tape := newWatch(t, o, f.Version("eu"), f.full)
+			w, recorded := newWatch(t, o, f.Version("eu"), f.full)
 			must(w.hello())
 			for range rapid.IntRange(0, 8).Draw(t, "changes") {
 				mutate(t, o)
@@ -118,7 +118,7 @@ func TestReceiverConvergesDespiteLossRepetitionAndReordering(t *testing.T) {
 				}
 			}
 			before := f.Version("eu")
-			for _, e := range mangle(t, tape.events) {
+			for _, e := range mangle(t, recorded.events) {
 				if f.handle(e) != nil {
 					break // a link would reconnect here
 				}
@@ -126,11 +126,11 @@ func TestReceiverConvergesDespiteLossRepetitionAndReordering(t *testing.T) {
 			}
 		}
 		f.connect("eu")
-		w, tape := newWatch(t, o, f.Version("eu"), f.full)
+		w, recorded := newWatch(t, o, f.Version("eu"), f.full)
 		must(w.hello())
 		must(w.catchUp(context.Background()))
 		must(w.heartbeat())
-		for _, e := range tape.events {
+		for _, e := range recorded.events {
 			if err := f.handle(e); err != nil {
 				t.Fatalf("a clean stream is refused: %v", err)
 			}
@@ -160,18 +160,19 @@ func checkConsistent(t *rapid.T, o *origin, f *follower, before catalog.Version)
 func TestHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 	o, f := newOrigin("eu", 1), newFollower()
 	o.publish([]catalog.Record{set("web", 1)})
+	// replay opens a new stream, and delivers only its first n events.
 	replay := func(n int) {
 		f.connect("eu")
-		w, tape := newWatch(t, o, f.Version("eu"), false)
+		w, recorded := newWatch(t, o, f.Version("eu"), false)
 		must(w.hello())
 		must(w.catchUp(context.Background()))
-		for _, e := range tape.events[:min(n, len(tape.events))] {
+		for _, e := range recorded.events[:min(n, len(recorded.events))] {
 			if err := f.handle(e); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	replay(99)
+	replay(99) // all events
 	held := f.Version("eu")
 	o.startEpoch(2)
 	o.publish([]catalog.Record{set("api", 1)})
@@ -182,7 +183,7 @@ func TestHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 		}
 	}
 	if d := (catalog.Delta{Region: "eu", Version: catalog.Version{Epoch: 2, Seq: held.Seq + 1}}); !errors.Is(
-		f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Delta{Delta: DeltaToPB(d)}}), catalog.ErrGap) && f.core.part == nil {
+		f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Delta{Delta: DeltaToPB(d)}}), catalog.ErrGap) && f.receiver.part == nil {
 		t.Fatal("a delta of the new epoch was accepted before its snapshot")
 	}
 	replay(4)
@@ -239,13 +240,13 @@ func TestReceiverRejectsProtocolViolations(t *testing.T) {
 		"removed epoch":      {[]*pb.WatchEvent{hello, gone}, "does not follow"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			core := &receiver{region: "eu", held: catalog.Version{Epoch: 2, Seq: 1}, removed: func(e uint64) bool { return e == 9 }}
+			recv := &receiver{region: "eu", held: catalog.Version{Epoch: 2, Seq: 1}, removed: func(e uint64) bool { return e == 9 }}
 			var err error
 			for _, e := range c.events {
 				if err != nil {
 					t.Fatalf("too early: %v", err)
 				}
-				_, err = core.handle(e)
+				_, err = recv.handle(e)
 			}
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Fatalf("got %v, want %q", err, c.want)
@@ -255,8 +256,8 @@ func TestReceiverRejectsProtocolViolations(t *testing.T) {
 }
 
 func TestReceiverRejectsRemovedEpoch(t *testing.T) {
-	core := &receiver{region: "eu", removed: func(e uint64) bool { return e == 3 }}
-	_, err := core.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: &pb.Version{Epoch: 3, Seq: 1}}}})
+	recv := &receiver{region: "eu", removed: func(e uint64) bool { return e == 3 }}
+	_, err := recv.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{Region: "eu", Version: &pb.Version{Epoch: 3, Seq: 1}}}})
 	if err == nil || !strings.Contains(err.Error(), "must join again") {
 		t.Fatalf("got %v", err)
 	}
@@ -267,12 +268,12 @@ func TestWatchOmitsOnlyInvalidRecords(t *testing.T) {
 	bad := set("bad", 1)
 	bad.Set.Endpoints[0].Weight = 0
 	o.publish([]catalog.Record{set("web", 1), bad})
-	for _, full := range []bool{true, false} {
+	for _, full := range []bool{true, false} { // first in a snapshot, and then in a delta
 		f.connect("eu")
-		w, tape := newWatch(t, o, f.Version("eu"), full)
+		w, recorded := newWatch(t, o, f.Version("eu"), full)
 		must(w.hello())
 		must(w.catchUp(context.Background()))
-		for _, e := range tape.events {
+		for _, e := range recorded.events {
 			must(f.handle(e))
 		}
 		if got, _ := f.Snapshot("eu"); len(got.Records) != 1 {
@@ -285,7 +286,7 @@ func TestWatchOmitsOnlyInvalidRecords(t *testing.T) {
 func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
 	o, f := newOrigin("eu", 1), newFollower()
 	var sets []catalog.Record
-	for i := range 40 {
+	for i := range 40 { // 80,000 endpoints with IDs of 30 bytes exceed maxDeltaBytes
 		s := set(fmt.Sprint("s", i), i)
 		for n := range 2000 {
 			e := s.Set.Endpoints[0]
@@ -295,13 +296,13 @@ func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
 		sets = append(sets, s)
 	}
 	f.connect("eu")
-	w, tape := newWatch(t, o, o.Version("eu"), false)
+	w, recorded := newWatch(t, o, o.Version("eu"), false)
 	must(w.hello())
 	o.publish(sets)
 	must(f.model.Reset(catalog.Snapshot{Region: "eu", Version: catalog.Version{Epoch: 1, Seq: 1}}, time.Time{}))
 	f.connect("eu")
 	must(w.catchUp(context.Background()))
-	for _, e := range tape.events {
+	for _, e := range recorded.events {
 		must(f.handle(e))
 		if e.GetDelta() != nil {
 			t.Fatal("sent as a delta")
@@ -315,14 +316,14 @@ func TestWatchSendsOversizedDeltaAsSnapshot(t *testing.T) {
 func FuzzReceiver(f *testing.F) {
 	o := newOrigin("eu", 1)
 	o.publish([]catalog.Record{set("web", 1)})
-	w, tape := newWatch(f, o, catalog.Version{}, false)
+	w, recorded := newWatch(f, o, catalog.Version{}, false)
 	must(w.hello())
 	must(w.catchUp(context.Background()))
 	o.publish([]catalog.Record{set("web", 2)})
 	must(w.catchUp(context.Background()))
 	must(w.heartbeat())
 	var seed []byte
-	for _, e := range tape.events {
+	for _, e := range recorded.events {
 		b, err := proto.Marshal(e)
 		must(err)
 		seed = protowire.AppendBytes(seed, b)

@@ -40,10 +40,10 @@ func (l *link) digest(v catalog.Version) *pb.Digest {
 // but a repair whose snapshot never arrived is requested again at once.
 func (l *link) compareDigests(s *session, beat *pb.Heartbeat) error {
 	theirs := beat.GetDigest()
-	if theirs.GetFormat() != digestFormat || VersionFromPB(beat.GetVersion()) != s.core.held || s.core.age > l.im.cfg.Stall {
+	if theirs.GetFormat() != digestFormat || VersionFromPB(beat.GetVersion()) != s.receiver.held || s.receiver.age > l.im.cfg.Stall {
 		return nil
 	}
-	ours := l.digest(s.core.held)
+	ours := l.digest(s.receiver.held)
 	if ours == nil {
 		return nil
 	}
@@ -62,11 +62,13 @@ func (l *link) compareDigests(s *session, beat *pb.Heartbeat) error {
 	if !d.due && now.Sub(d.requested) < repairPause {
 		return nil
 	}
-	d.requested, d.due, l.full = now, true, true
+	d.requested, d.due = now, true
+	l.full = true
 	return errDiverged
 }
 
-// claimedDigest returns the digest for a request. A copy that is known to be wrong says nothing about the region's history.
+// claimedDigest returns the digest to send when a stream is opened, and whether a repair is due. The server takes a different digest
+// as a sign that its own history has forked, so none is sent for a copy that is already known to be wrong.
 func (l *link) claimedDigest(held catalog.Version) (digest *pb.Digest, repair bool) {
 	l.mu.Lock()
 	d := l.divergence

@@ -6,9 +6,8 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// resync is [Tee.Reset] for a snapshot that was just received, and whose records it may replace. Most
-// records of such a snapshot are usually unchanged. They are found before the view is locked, and
-// the cache writes only the others.
+// resync is a faster [Tee.Reset] for a snapshot that was just received. Most of its records are usually unchanged, so it replaces
+// those in s.Records by the ones already held, before the view is locked. The cache then writes only the others.
 func (t *Tee) resync(s catalog.Snapshot) error {
 	held, ok := t.View.Snapshot(s.Region)
 	if !ok || held.Partial || s.Partial || s.Repair || !s.Replaces(held.Version, false) {

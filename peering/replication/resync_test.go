@@ -43,7 +43,8 @@ func TestResyncLeavesTheSameStateAsAReset(t *testing.T) {
 		fast.Forget("eu")
 		plain.Forget("eu")
 		for range rapid.IntRange(1, 6).Draw(rt, "snapshots") {
-			seq, contents := 2*rapid.IntRange(1, 10).Draw(rt, "seq"), rapid.SliceOfN(rapid.IntRange(0, 2), 4, 4).Draw(rt, "contents")
+			seq := 2 * rapid.IntRange(1, 10).Draw(rt, "seq") // odd numbers are for changes that only the view gets
+			contents := rapid.SliceOfN(rapid.IntRange(0, 2), 4, 4).Draw(rt, "contents")
 			must(fast.resync(snapshotOf(seq, contents...)))
 			must(plain.Reset(snapshotOf(seq, contents...)))
 			switch rapid.IntRange(0, 4).Draw(rt, "then") {
@@ -71,10 +72,10 @@ func TestResyncLeavesTheSameStateAsAReset(t *testing.T) {
 func TestResyncKeepsAndDoesNotRewriteUnchangedRecords(t *testing.T) {
 	tee := cachedTee(cachePath(t))
 	defer tee.Cache.Close()
-	first := snapshotOf(1, 1, 1, 1, 1)
+	first := snapshotOf(1, 1, 1, 1, 1) // sequence 1, with four services
 	must(tee.resync(first))
 	must(tee.Cache.Flush())
-	must(tee.resync(snapshotOf(9, 1, 1, 2, 0)))
+	must(tee.resync(snapshotOf(9, 1, 1, 2, 0))) // sequence 9: the third has changed, and the fourth is deleted
 	if pending := tee.Cache.pending["eu"]; pending.replace || len(pending.records) != 2 {
 		t.Errorf("the cache is to write %+v, want one changed and one deleted record", pending)
 	}
@@ -153,13 +154,14 @@ func TestTimeToApplyASnapshotIsNotAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, events := &session{stallTimeout: stall}, make(chan *pb.WatchEvent, 1)
 		s.ctx, s.cancel = context.WithCancelCause(t.Context())
-		s.stream, s.timer = queuedStream{ctx: s.ctx, events: events}, time.AfterFunc(stall, func() { s.cancel(errStalled) })
+		s.stream = queuedStream{ctx: s.ctx, events: events}
+		s.timer = time.AfterFunc(stall, func() { s.cancel(errStalled) })
 		for range 2 {
 			events <- &pb.WatchEvent{}
 			if _, err := s.recv(); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(10 * stall)
+			time.Sleep(10 * stall) // as if applying the event took that long
 		}
 		began := time.Now()
 		if _, err := s.recv(); !errors.Is(err, errStalled) || time.Since(began) != stall {

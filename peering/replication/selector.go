@@ -7,8 +7,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// upstream is a source of a region's state: a replica of that region, or a local replica that
-// relays it.
+// upstream is a source of a region's state: a replica of that region, or a local replica that relays it.
 type upstream struct {
 	catalog.Replica
 	relays bool
@@ -16,8 +15,7 @@ type upstream struct {
 
 func (u upstream) id() string { return u.Region + "/" + u.Name + "@" + u.PeerAddress }
 
-// upstreamSelector tracks the failures of upstreams and selects the next one. Time and
-// randomness are passed in.
+// upstreamSelector tracks the failures of upstreams and selects the next one. Time and randomness are passed in.
 type upstreamSelector struct {
 	entries map[string]*upstreamStats
 	base    time.Duration // the first delay after a failure
@@ -35,9 +33,9 @@ type upstreamStats struct {
 type preference uint8
 
 const (
-	directFirst   preference = iota // relays only while no replica of the region is reachable
-	siblingsFirst                   // to fill an empty or old cache
-	directOnly                      // to leave a relay
+	directFirst preference = iota // relays only while no replica of the region is reachable
+	relaysFirst                   // to fill an empty or old cache
+	directOnly                    // to leave a relay
 )
 
 func newUpstreamSelector(base, limit time.Duration) *upstreamSelector {
@@ -47,9 +45,9 @@ func newUpstreamSelector(base, limit time.Duration) *upstreamSelector {
 // pick chooses a candidate that is not in backoff. If all are, wait is the time until the first becomes ready. It is 0 if
 // there are no candidates.
 func (l *upstreamSelector) pick(now time.Time, candidates []upstream, p preference, random func() float64) (best upstream, wait time.Duration, ok bool) {
-	l.keep(candidates, random)
+	l.syncEntries(candidates, random)
 	if p == directFirst && l.relaysAreDue(candidates) {
-		p = siblingsFirst
+		p = relaysFirst
 	}
 	wait = math.MaxInt64
 	for _, c := range candidates {
@@ -88,8 +86,8 @@ func (l *upstreamSelector) relaysAreDue(candidates []upstream) bool {
 	return true
 }
 
-// keep drops the entries of upstreams that are no longer candidates.
-func (l *upstreamSelector) keep(candidates []upstream, random func() float64) {
+// syncEntries drops the entries of upstreams that are no longer candidates.
+func (l *upstreamSelector) syncEntries(candidates []upstream, random func() float64) {
 	next := make(map[string]*upstreamStats, len(candidates))
 	for _, c := range candidates {
 		a := l.entries[c.id()]
@@ -105,7 +103,7 @@ func (l *upstreamSelector) keep(candidates []upstream, random func() float64) {
 // tried for longest, then at random.
 func (l *upstreamSelector) better(a, b upstream, p preference) bool {
 	if a.relays != b.relays {
-		return a.relays == (p == siblingsFirst)
+		return a.relays == (p == relaysFirst)
 	}
 	x, y := l.entries[a.id()], l.entries[b.id()]
 	switch {
@@ -117,8 +115,8 @@ func (l *upstreamSelector) better(a, b upstream, p preference) bool {
 	return x.rank < y.rank
 }
 
-// untried reports whether a local relay remains that has not failed.
-func (l *upstreamSelector) untried(candidates []upstream) bool {
+// hasUnfailedRelay reports whether a local relay remains that has not failed.
+func (l *upstreamSelector) hasUnfailedRelay(candidates []upstream) bool {
 	for _, c := range candidates {
 		if a := l.entries[c.id()]; c.relays && (a == nil || a.failures == 0) {
 			return true
@@ -127,7 +125,6 @@ func (l *upstreamSelector) untried(candidates []upstream) bool {
 	return false
 }
 
-// tried notes that an upstream is being tried.
 func (l *upstreamSelector) tried(u upstream, now time.Time) {
 	if a := l.entries[u.id()]; a != nil {
 		a.tried = now

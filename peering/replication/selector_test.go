@@ -10,10 +10,10 @@ import (
 
 func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 	direct := func(name string) upstream { return upstream{Replica: catalog.Replica{Name: name, Region: "eu"}} }
-	sibling := func(name string) upstream {
+	relay := func(name string) upstream {
 		return upstream{Replica: catalog.Replica{Name: name, Region: "us"}, relays: true}
 	}
-	d1, d2, s1 := direct("d1"), direct("d2"), sibling("s1")
+	d1, d2, s1 := direct("d1"), direct("d2"), relay("s1")
 	all := []upstream{s1, d1, d2}
 	start := time.Unix(1000, 0)
 	zero := func() float64 { return 0 }
@@ -25,15 +25,15 @@ func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 		wait   time.Duration
 	}{
 		"a replica of the region first": {among: all, prefer: directFirst, past: func(*upstreamSelector) {}, want: "d1", wait: 0},
-		"a sibling first to fill":       {among: all, prefer: siblingsFirst, past: func(*upstreamSelector) {}, want: "s1", wait: 0},
-		"never a sibling to leave one": {
+		"a relay first if preferred":    {among: all, prefer: relaysFirst, past: func(*upstreamSelector) {}, want: "s1", wait: 0},
+		"never a relay with directOnly": {
 			among:  []upstream{s1},
 			prefer: directOnly,
 			past:   func(*upstreamSelector) {},
 			want:   "",
 			wait:   0,
 		},
-		"nobody": {prefer: directFirst, past: func(*upstreamSelector) {}, want: "", wait: 0},
+		"no candidates": {prefer: directFirst, past: func(*upstreamSelector) {}, want: "", wait: 0},
 		"the one that did not fail": {
 			among:  all,
 			prefer: directFirst,
@@ -55,7 +55,7 @@ func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 			want:   "d1",
 			wait:   0,
 		},
-		"a sibling while all others must wait": {
+		"a relay while all others are in backoff": {
 			among:  all,
 			prefer: directFirst,
 			past:   func(l *upstreamSelector) { l.failed(d1, start, 0.5); l.failed(d2, start, 0.5) },
@@ -76,7 +76,7 @@ func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newUpstreamSelector(100*time.Millisecond, time.Second)
-			l.keep(c.among, zero)
+			l.syncEntries(c.among, zero)
 			c.past(l)
 			got, wait, ok := l.pick(start, c.among, c.prefer, zero)
 			if got.Name != c.want || ok != (c.want != "") || !ok && wait != c.wait {
@@ -89,10 +89,10 @@ func TestSelectorPicksBestAvailableUpstream(t *testing.T) {
 func TestSelectorBackoffDoublesUpToLimit(t *testing.T) {
 	u := upstream{Replica: catalog.Replica{Name: "d1", Region: "eu"}}
 	l := newUpstreamSelector(100*time.Millisecond, time.Second)
-	l.keep([]upstream{u}, func() float64 { return 0 })
+	l.syncEntries([]upstream{u}, func() float64 { return 0 })
 	now := time.Unix(1000, 0)
 	for i, want := range []time.Duration{100, 200, 400, 800, 1000, 1000} {
-		l.failed(u, now, 0.5)
+		l.failed(u, now, 0.5) // 0.5 means no jitter
 		if _, wait, ok := l.pick(now, []upstream{u}, directFirst, nil); ok || wait != want*time.Millisecond {
 			t.Fatalf("failure %d: wait %s, want %dms", i+1, wait, want)
 		}
@@ -101,7 +101,7 @@ func TestSelectorBackoffDoublesUpToLimit(t *testing.T) {
 		l.failed(u, now, 0.99)
 	}
 	if _, wait, _ := l.pick(now, []upstream{u}, directFirst, nil); wait > 1500*time.Millisecond || wait <= 0 {
-		t.Fatalf("after many failures: wait %s", wait)
+		t.Fatalf("after many failures: wait %s, want at most the limit plus half of it as jitter", wait)
 	}
 }
 

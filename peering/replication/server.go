@@ -165,7 +165,7 @@ func isAddress(s string) bool {
 
 // codeUnheard ends a stream to a region from which nothing arrives. In a one-way partition,
 // our data still reaches that region for as long as TCP retransmits, and makes this region
-// look reachable. This code tells the consumer to discard that evidence.
+// look reachable. This code tells the consumer that the link does not work in both directions.
 const codeUnheard = codes.Aborted
 
 var (
@@ -173,8 +173,7 @@ var (
 	errUnheard      = errors.New("nothing arrives there from this region any more")
 )
 
-// reachabilityCheckInterval is how often a stream checks that its consumer's region is
-// reachable.
+// reachabilityCheckInterval is how often a stream checks that its consumer's region is reachable.
 const reachabilityCheckInterval = 200 * time.Millisecond
 
 // guard runs a watch, and ends it when the consumer stops reading or its region becomes
@@ -185,27 +184,27 @@ func (s *Server) guard(ctx context.Context, w *watch) error {
 	go func() { done <- w.run(ctx) }()
 	ticker := time.NewTicker(s.cfg.SendTimeout)
 	defer ticker.Stop()
-	listen := wait.NextPoll(ctx, reachabilityCheckInterval)
-	// A region that was unreachable when it opened the stream is recovering.
+	nextCheck := wait.NextPoll(ctx, reachabilityCheckInterval)
+	// Only a change to unreachable ends the stream. A region that opens one while it counts as unreachable is recovering.
 	unheard := s.unheard(w.caller)
-	for before := int64(-1); ; {
+	for sentAtLastTick := int64(-1); ; {
 		select {
 		case err := <-done:
 			return err
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
-		case <-listen:
-			listen = wait.NextPoll(ctx, reachabilityCheckInterval)
-			was := unheard
-			if unheard = s.unheard(w.caller); unheard && !was {
+		case <-nextCheck:
+			nextCheck = wait.NextPoll(ctx, reachabilityCheckInterval)
+			wasUnheard := unheard
+			if unheard = s.unheard(w.caller); unheard && !wasUnheard {
 				return status.Error(codeUnheard, errUnheard.Error())
 			}
 		case <-ticker.C:
-			if sent := w.sent.Load(); sent == before {
+			if sent := w.sent.Load(); sent == sentAtLastTick {
 				s.cfg.Logger.Warn("replication stream ended", "region", w.region, "error", errSlowConsumer)
 				return status.Error(codes.DeadlineExceeded, errSlowConsumer.Error())
 			} else {
-				before = sent
+				sentAtLastTick = sent
 			}
 		}
 	}

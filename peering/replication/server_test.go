@@ -51,20 +51,21 @@ func TestServerClosesStreamOfBlockedConsumer(t *testing.T) {
 	}
 }
 
+// The consumer never reads. So if the reachability check does not end the stream, the send timeout does, with DeadlineExceeded.
 func TestServerClosesStreamWhenRegionBecomesUnreachable(t *testing.T) {
 	for name, c := range map[string]struct {
 		caller string
 		heard  []bool // the result of each reachability check; the last one repeats
 		want   codes.Code
 	}{
-		"falls silent":                         {"us", []bool{true, true, false}, codeUnheard},
-		"was silent when it asked":             {"us", []bool{false}, codes.DeadlineExceeded},
-		"comes back and falls silent":          {"us", []bool{false, true, false}, codeUnheard},
-		"a sibling of the server is not asked": {"eu", []bool{true, false}, codes.DeadlineExceeded},
+		"falls silent":                  {"us", []bool{true, true, false}, codeUnheard},
+		"was silent when it asked":      {"us", []bool{false}, codes.DeadlineExceeded},
+		"comes back and falls silent":   {"us", []bool{false, true, false}, codeUnheard},
+		"the own region is not checked": {"eu", []bool{true, false}, codes.DeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			looks := 0
+			checks := 0
 			s := testServer(t, func(cfg *ServerConfig) {
 				cfg.SendTimeout = 4 * reachabilityCheckInterval
 				if c.want == codeUnheard {
@@ -75,8 +76,8 @@ func TestServerClosesStreamWhenRegionBecomesUnreachable(t *testing.T) {
 					if region != c.caller {
 						t.Errorf("asked of %s, want %s", region, c.caller)
 					}
-					looks++
-					return !c.heard[min(looks, len(c.heard))-1]
+					checks++
+					return !c.heard[min(checks, len(c.heard))-1]
 				}
 			})
 			ctx, cancel := context.WithCancel(context.Background())
@@ -89,6 +90,8 @@ func TestServerClosesStreamWhenRegionBecomesUnreachable(t *testing.T) {
 	}
 }
 
+// The time when a region was last heard from is evidence that it is reachable. That time survives an ordinary failure of the stream,
+// but not the region's report that it receives nothing from here (codeUnheard).
 func TestEvidenceIsDiscardedInOneWayPartition(t *testing.T) {
 	im, err := NewImporter(ImporterConfig{Region: "us", Sink: newOrigin("us", 1).Tee})
 	if err != nil {
@@ -96,23 +99,23 @@ func TestEvidenceIsDiscardedInOneWayPartition(t *testing.T) {
 	}
 	l := newLink(im, "eu")
 	direct := func() *session {
-		return &session{up: upstream{}, core: &receiver{region: "eu"}, ctx: context.Background()}
+		return &session{up: upstream{}, receiver: &receiver{region: "eu"}, ctx: context.Background()}
 	}
 	s := direct()
 	l.begin(s)
-	if l.evidence().IsZero() {
+	if l.lastHeard().IsZero() {
 		t.Fatal("expected a stream to be evidence")
 	}
 	l.failed(s.up, s.cause(status.Error(codes.Unavailable, "gone")))
-	if l.evidence().IsZero() {
+	if l.lastHeard().IsZero() {
 		t.Fatal("expected a stream that broke to have been evidence")
 	}
 	l.failed(s.up, s.cause(status.Error(codeUnheard, "")))
-	if at := l.evidence(); !at.IsZero() {
+	if at := l.lastHeard(); !at.IsZero() {
 		t.Fatalf("expected none, found %v", at)
 	}
 	l.begin(direct())
-	if l.evidence().IsZero() {
+	if l.lastHeard().IsZero() {
 		t.Fatal("expected a new stream to be evidence again")
 	}
 }
@@ -144,6 +147,7 @@ func TestCallerWithoutAnIdentityIsRefused(t *testing.T) {
 	}
 }
 
+// The timeout starts at the default of 3 s, and doubles with each stall, at most three times.
 func TestStallTimeoutGrowsUntilCaughtUp(t *testing.T) {
 	im, err := NewImporter(ImporterConfig{Region: "us", Sink: newOrigin("us", 1).Tee})
 	if err != nil {
@@ -163,7 +167,12 @@ func TestLagCountsMissingChanges(t *testing.T) {
 	for _, c := range []struct {
 		held, announced catalog.Version
 		want            uint64
-	}{{v(1, 5), v(1, 5), 0}, {v(1, 5), v(1, 9), 4}, {v(1, 5), v(2, 3), 3}, {v(2, 1), v(1, 9), 0}} {
+	}{
+		{held: v(1, 5), announced: v(1, 5), want: 0},
+		{held: v(1, 5), announced: v(1, 9), want: 4},
+		{held: v(1, 5), announced: v(2, 3), want: 3}, // all changes of the new epoch
+		{held: v(2, 1), announced: v(1, 9), want: 0},
+	} {
 		if got := (LinkStatus{Version: c.held, Announced: c.announced}).Lag(); got != c.want {
 			t.Errorf("held %s, announced %s: lag %d, want %d", c.held, c.announced, got, c.want)
 		}

@@ -26,15 +26,15 @@ var (
 // session is one open stream from an upstream, whose hello has been received.
 type session struct {
 	up           upstream
-	core         *receiver
+	receiver     *receiver
 	stream       grpc.ServerStreamingClient[pb.WatchEvent]
 	conn         io.Closer
 	ctx          context.Context
 	cancel       context.CancelCauseFunc
 	timer        *time.Timer
 	stallTimeout time.Duration
-	filled       chan struct{} // closed once caught up for the first time
-	filling      sync.Once
+	caughtUp     chan struct{} // closed once caught up for the first time
+	caughtUpOnce sync.Once
 	// leaderless is true if the upstream's hello reported no Raft leader. leaderlessBeats counts the consecutive heartbeats
 	// that did.
 	leaderless      bool
@@ -43,9 +43,9 @@ type session struct {
 	outdated chan struct{}
 }
 
-// open connects to an upstream and reads the hello. The session ends with the context life, and ctx limits only the opening.
-func (l *link) open(ctx, life context.Context, up upstream, full bool) (_ *session, err error) {
-	s := &session{up: up, filled: make(chan struct{}), outdated: make(chan struct{}, 1), core: &receiver{
+// open connects to an upstream and reads the hello. The session ends with sessionCtx, and ctx limits only the opening.
+func (l *link) open(ctx, sessionCtx context.Context, up upstream, full bool) (_ *session, err error) {
+	s := &session{up: up, caughtUp: make(chan struct{}), outdated: make(chan struct{}, 1), receiver: &receiver{
 		region:  l.region,
 		relayed: up.relays,
 		removed: func(epoch uint64) bool { return l.im.cfg.Removed(l.region, epoch) },
@@ -53,8 +53,8 @@ func (l *link) open(ctx, life context.Context, up upstream, full bool) (_ *sessi
 		partial: l.im.cfg.Sink.Partial(l.region),
 	}}
 	var digest *pb.Digest
-	digest, s.core.repair = l.claimedDigest(s.core.held)
-	s.ctx, s.cancel = context.WithCancelCause(life)
+	digest, s.receiver.repair = l.claimedDigest(s.receiver.held)
+	s.ctx, s.cancel = context.WithCancelCause(sessionCtx)
 	defer context.AfterFunc(ctx, func() { s.cancel(context.Cause(ctx)) })()
 	s.timer = time.AfterFunc(l.im.cfg.Stall, func() { s.cancel(errNoAnswer) })
 	defer func() {
@@ -70,8 +70,8 @@ func (l *link) open(ctx, life context.Context, up upstream, full bool) (_ *sessi
 	s.conn = closer
 	s.stream, err = pb.NewReplicationClient(conn).Watch(s.ctx, &pb.WatchRequest{
 		Region:      l.region,
-		From:        VersionToPB(s.core.held),
-		Full:        full || s.core.partial,
+		From:        VersionToPB(s.receiver.held),
+		Full:        full || s.receiver.partial,
 		CallerEpoch: l.im.cfg.Epoch(),
 		Digest:      digest,
 
@@ -85,7 +85,7 @@ func (l *link) open(ctx, life context.Context, up upstream, full bool) (_ *sessi
 	if err != nil {
 		return nil, err
 	}
-	if _, err = s.core.handle(ev); err != nil {
+	if _, err = s.receiver.handle(ev); err != nil {
 		return nil, err
 	}
 	s.leaderless = ev.GetHello().GetLeaderless()
@@ -138,9 +138,8 @@ func (s *session) noteLeader(beat *pb.Heartbeat) {
 	}
 }
 
-// fill records that the session has caught up.
-func (s *session) fill() {
-	s.filling.Do(func() { close(s.filled) })
+func (s *session) markCaughtUp() {
+	s.caughtUpOnce.Do(func() { close(s.caughtUp) })
 }
 
 func (s *session) close() {

@@ -19,8 +19,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// watch is one stream that is being served. It reads what the consumer lacks on demand, so a
-// slow consumer needs no buffer.
+// watch is one stream that is being served. It reads what the consumer lacks on demand, so a slow consumer needs no buffer.
 type watch struct {
 	server  *Server
 	region  string
@@ -131,13 +130,13 @@ func (w *watch) heartbeat() error {
 	return w.send(&pb.WatchEvent{Event: &pb.WatchEvent_Heartbeat{Heartbeat: beat}})
 }
 
-// never is the age reported for a region that was never heard from.
-const never = 100 * 365 * 24 * time.Hour
+// ageNeverHeard is the age reported for a region that was never heard from.
+const ageNeverHeard = 100 * 365 * 24 * time.Hour
 
 // age returns the time since a region was last heard from.
 func age(now, heard time.Time) time.Duration {
 	if heard.IsZero() {
-		return never
+		return ageNeverHeard
 	}
 	return max(0, now.Sub(heard))
 }
@@ -152,7 +151,7 @@ func (w *watch) delta(d catalog.Delta) error {
 		if p, ok := w.record(&d.Upserts[i]); ok {
 			out.Upserts = append(out.Upserts, p)
 		} else {
-			out.Deletes = append(out.Deletes, string(d.Upserts[i].Key()))
+			out.Deletes = append(out.Deletes, string(d.Upserts[i].Key())) // or the consumer would keep the old record
 		}
 	}
 	if proto.Size(out) > maxDeltaBytes && len(out.Upserts)+len(out.Deletes) > 1 {
@@ -200,7 +199,8 @@ func (w *watch) snapshot() error {
 	if err := c.end(); err != nil {
 		return err
 	}
-	w.held, w.full = snap.Version, false
+	w.held = snap.Version
+	w.full = false
 	w.server.metrics.snapshots.WithLabelValues(w.region).Inc()
 	return nil
 }

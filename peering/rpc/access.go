@@ -50,7 +50,7 @@ func (a *Access) Authorise(ctx context.Context, method string) error {
 	if !ok {
 		return denied("the caller is not authenticated")
 	}
-	if (p.Protocol == port.Enroll) != (need == anonymous) {
+	if (p.Protocol == port.Enroll) != (need == anonymous) { // that protocol serves all anonymous methods, and no others
 		return denied(fmt.Sprintf("%s is not served on this kind of connection (%s)", method, cmp.Or(p.Protocol, "socket")))
 	}
 	var err error

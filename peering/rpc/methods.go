@@ -148,7 +148,6 @@ var methods = map[string]need{
 	rolloutpb.Rollouts_Command_FullMethodName: operator,
 	routespb.Routes_Explain_FullMethodName:    viewer,
 
-	// Apply and Delete also require the role that each kind declares.
 	supportpb.Support_GetConfig_FullMethodName:  operator,
 	supportpb.Support_GetMetrics_FullMethodName: viewer,
 	supportpb.Support_GetProfile_FullMethodName: operator,
@@ -159,6 +158,7 @@ var methods = map[string]need{
 	whatifpb.WhatIf_Analyze_FullMethodName:      viewer,
 	whatifpb.CallGraph_ListCalls_FullMethodName: replica,
 
+	// Apply and Delete also require the role that each kind declares.
 	kindspb.Objects_List_FullMethodName:   viewer,
 	kindspb.Objects_Apply_FullMethodName:  operator,
 	kindspb.Objects_Delete_FullMethodName: operator,

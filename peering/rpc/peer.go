@@ -86,7 +86,8 @@ func peerOf(c any) (Peer, bool) {
 		p := Peer{CommonAuthInfo: secure, Protocol: c.Protocol(), ID: id, Issuer: c.Issuer()}
 		if t, ok := c.Conn.(*tls.Conn); ok {
 			if chain := t.ConnectionState().PeerCertificates; len(chain) > 1 {
-				p.Key, p.CA, p.Grant = identity.CertKeyID(chain[0]), identity.CertKeyID(chain[1]), chain[0].Subject.SerialNumber
+				p.Key, p.CA = identity.CertKeyID(chain[0]), identity.CertKeyID(chain[1])
+				p.Grant = chain[0].Subject.SerialNumber
 			}
 		}
 		return p, true

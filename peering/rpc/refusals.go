@@ -45,7 +45,7 @@ func isRefusal(err error) bool {
 	case codes.ResourceExhausted:
 		return Reason(err) == "" // an oversized message has no reason, unlike a rate limit
 	}
-	return strings.HasPrefix(Reason(err), "TOKEN_")
+	return strings.HasPrefix(Reason(err), "TOKEN_") // an expired or reused join token
 }
 
 func (refusals) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context   { return ctx }

@@ -239,6 +239,7 @@ func TestAuthorization(t *testing.T) {
 	}
 }
 
+// The test server returns the caller's Actor in the field Version, and its Origin in Platform.
 func TestActorAndOriginIdentifyCaller(t *testing.T) {
 	w := newWorld(t)
 	vera := w.domain.Operator("us-west", "vera")
@@ -258,6 +259,7 @@ func TestActorAndOriginIdentifyCaller(t *testing.T) {
 	}
 }
 
+// The test server's Check and Backup panic. The panic of Check has the word "secret", which the client must not see.
 func TestPanicFailsOneCallAndIsLogged(t *testing.T) {
 	w := newWorld(t)
 	c := pb.NewOperatorClient(w.local())
@@ -282,7 +284,7 @@ func TestPanicFailsOneCallAndIsLogged(t *testing.T) {
 
 func TestFailureLogIsRateLimited(t *testing.T) {
 	w := newWorld(t)
-	c := pb.NewOperatorClient(w.as(w.domain.Operator("us-west", "mallory")))
+	c := pb.NewOperatorClient(w.as(w.domain.Operator("us-west", "mallory"))) // has no role, so every call fails
 	start := time.Now()
 	for range 200 {
 		_, _ = c.Version(t.Context(), &pb.VersionRequest{})

@@ -19,7 +19,7 @@ type Servers struct {
 	Main, Enroll *grpc.Server
 }
 
-// NewServers creates both servers. metrics may be nil.
+// NewServers creates both servers. r may be nil.
 func NewServers(a *Access, r prometheus.Registerer) (*Servers, error) { return NewServersWith(a, r) }
 
 // NewServersWith is like [NewServers], and passes more options to both servers.

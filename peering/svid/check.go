@@ -34,7 +34,8 @@ func (o CheckOptions) Check(dir string, now time.Time) (*x509.Certificate, error
 	if err != nil {
 		return nil, fmt.Errorf("%w; pass the --out directory of \"federator svid\", and run as the user who owns its key", err)
 	}
-	leaf, advice := pair.Leaf, `check that "federator svid ... --renew" is running, and read its log`
+	leaf := pair.Leaf
+	advice := `check that "federator svid ... --renew" is running, and read its log`
 	if failure := RenewalFailure(dir); failure != "" {
 		advice = failure
 	}
@@ -76,13 +77,13 @@ func verify(pair tls.Certificate, version string, now time.Time) error {
 // RenewalFailure says since when and why the renewal of the certificate in dir fails. It is empty
 // if no renewal of that certificate has failed.
 func RenewalFailure(dir string) string {
-	text, _ := files.Read(filepath.Join(dir, current, failure), maxFile)
+	text, _ := files.Read(filepath.Join(dir, currentLink, failureFile), maxFile)
 	return string(text)
 }
 
-// recordFailure stores the text for [RenewalFailure] in the current version, so that it disappears
+// recordFailure stores the text for [RenewalFailure] in the directory of the current certificate, so that it disappears
 // with the next certificate and does not disturb programs that watch dir.
 func recordFailure(dir string, since time.Time, cause error) {
 	text := fmt.Appendf(nil, "renewal has been failing since %s: %.1000s", since.UTC().Format(time.RFC3339), cause)
-	_ = files.WriteIfChanged(filepath.Join(dir, current, failure), text, public) // the log has the error too
+	_ = files.WriteIfChanged(filepath.Join(dir, currentLink, failureFile), text, publicMode) // the log has the error too
 }

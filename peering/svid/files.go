@@ -29,11 +29,11 @@ const (
 )
 
 const (
-	current      = "..data"     // the symbolic link to the version in use
-	next         = "..data-new" // the new link, until it is renamed to current
-	versions     = "..svid-"    // the prefix of each version's directory
-	reloadMarker = "..reload"   // exists in a version until the workload has been reloaded
-	failure      = "..error"    // exists in a version while its renewal fails, and holds the last error
+	currentLink   = "..data"     // the symbolic link to the version in use
+	nextLink      = "..data-new" // the new link, until it is renamed to currentLink
+	versionPrefix = "..svid-"    // the prefix of each version's directory
+	reloadMarker  = "..reload"   // exists in a version until the workload has been reloaded
+	failureFile   = "..error"    // exists in a version while its renewal fails, and holds the last error
 )
 
 // maxFile limits the size of a file that is read back from the directory, in bytes.
@@ -74,7 +74,7 @@ func write(dir string, b Bundle, format Format, more ...file) error {
 	if err != nil {
 		return err
 	}
-	before, _ := os.Readlink(filepath.Join(dir, current)) // the link does not exist before the first write
+	before, _ := os.Readlink(filepath.Join(dir, currentLink)) // the link does not exist before the first write
 	if err := link(dir, filepath.Base(version), format.names()); err != nil {
 		return errors.Join(err, os.RemoveAll(version))
 	}
@@ -90,7 +90,7 @@ func write(dir string, b Bundle, format Format, more ...file) error {
 // formatIn adds the PKCS #12 files to a format if dir already has them. A run without the flag must
 // not take the stores from a JVM that reads them.
 func formatIn(dir string, format Format) Format {
-	if target, _ := os.Readlink(filepath.Join(dir, KeyStoreFile)); target == filepath.Join(current, KeyStoreFile) {
+	if target, _ := os.Readlink(filepath.Join(dir, KeyStoreFile)); target == filepath.Join(currentLink, KeyStoreFile) {
 		format.PKCS12 = true
 	}
 	return format
@@ -127,14 +127,14 @@ func notifyEnvoy(dir string) {
 	for _, name := range []string{"envoy-svid.json", "envoy-bundle.json"} {
 		path := filepath.Join(dir, name)
 		if content, err := files.Read(path, maxFile); err == nil {
-			_ = identity.WriteFile(path, content, public) // the certificate is in place regardless
+			_ = identity.WriteFile(path, content, publicMode) // the certificate is in place regardless
 		}
 	}
 }
 
 // writeVersion writes the files into a new directory below dir.
 func writeVersion(dir string, contents []file, owner *Owner) (_ string, err error) {
-	version, err := os.MkdirTemp(dir, versions)
+	version, err := os.MkdirTemp(dir, versionPrefix)
 	if err != nil {
 		return "", err
 	}
@@ -150,15 +150,15 @@ func writeVersion(dir string, contents []file, owner *Owner) (_ string, err erro
 	// Unchanged files are linked first, so that writing the others syncs the directory for them too. Linking also keeps the
 	// modification time of a pending reload's marker file, which [Check] reads.
 	contents = slices.DeleteFunc(contents, func(f file) bool {
-		old := filepath.Join(dir, current, f.name)
-		return f.mode == public && files.Matches(old, f.content, f.mode) && os.Link(old, filepath.Join(version, f.name)) == nil
+		old := filepath.Join(dir, currentLink, f.name)
+		return f.mode == publicMode && files.Matches(old, f.content, f.mode) && os.Link(old, filepath.Join(version, f.name)) == nil
 	})
 	for _, f := range contents {
 		path := filepath.Join(version, f.name)
 		if err := identity.WriteFile(path, f.content, f.mode); err != nil {
 			return version, err
 		}
-		if owner != nil && f.mode == secret {
+		if owner != nil && f.mode == secretMode {
 			if err := os.Lchown(path, owner.UID, -1); err != nil {
 				return version, fmt.Errorf("change the owner of the key to user %d: %w; run the command as root or as that user", owner.UID, err)
 			}
@@ -170,7 +170,7 @@ func writeVersion(dir string, contents []file, owner *Owner) (_ string, err erro
 // link makes a version the current one. If it fails, the previous version remains current.
 func link(dir, version string, names []string) error {
 	for _, name := range names {
-		target := filepath.Join(current, name)
+		target := filepath.Join(currentLink, name)
 		if old, err := os.Readlink(filepath.Join(dir, name)); err == nil && old == target {
 			continue
 		}
@@ -178,7 +178,7 @@ func link(dir, version string, names []string) error {
 			return err
 		}
 	}
-	return replaceLink(dir, version, next, current)
+	return replaceLink(dir, version, nextLink, currentLink)
 }
 
 func replaceLink(dir, target, temporary, name string) error {
@@ -194,14 +194,14 @@ func replaceLink(dir, target, temporary, name string) error {
 
 // clean removes all versions except the current and the previous one, which a reader may still
 // be using. That includes versions left by a crash.
-func clean(dir string, but ...string) error {
+func clean(dir string, keep ...string) error {
 	all, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, f := range all {
-		if strings.HasPrefix(f.Name(), versions) && !slices.Contains(but, f.Name()) {
+		if strings.HasPrefix(f.Name(), versionPrefix) && !slices.Contains(keep, f.Name()) {
 			errs = append(errs, os.RemoveAll(filepath.Join(dir, f.Name())))
 		}
 	}

@@ -26,11 +26,11 @@ func names(t *testing.T, dir string) []string {
 	must.OK(t, err)
 	var out []string
 	for _, f := range all {
-		if !strings.HasPrefix(f.Name(), versions) {
+		if !strings.HasPrefix(f.Name(), versionPrefix) {
 			out = append(out, f.Name())
 			continue
 		}
-		out = append(out, versions)
+		out = append(out, versionPrefix)
 	}
 	return out
 }
@@ -48,7 +48,7 @@ func TestFilesAreReadableByOtherSoftware(t *testing.T) {
 	if id, _, err := x509svid.Verify(svid.Certificates, bundle); err != nil || id.String() != web().String() || len(svid.Certificates) != 2 {
 		t.Errorf("found %s of %d, %v", id, len(svid.Certificates), err)
 	}
-	for name, want := range map[string]os.FileMode{CertificateFile: 0o644, KeyFile: 0o600, BundleFile: 0o644, current: 0o755} {
+	for name, want := range map[string]os.FileMode{CertificateFile: 0o644, KeyFile: 0o600, BundleFile: 0o644, currentLink: 0o755} {
 		info, err := os.Stat(filepath.Join(dir, name))
 		must.OK(t, err)
 		if info.Mode().Perm() != want {
@@ -61,15 +61,15 @@ func TestWriteKeepsCurrentAndPreviousVersion(t *testing.T) {
 	dir := t.TempDir()
 	k := newAuthority(t).keeper(dir)
 	// A crash can leave these behind.
-	must.OK(t, os.Mkdir(filepath.Join(dir, versions+"half"), 0o700))
-	must.OK(t, os.Symlink("nowhere", filepath.Join(dir, next)))
+	must.OK(t, os.Mkdir(filepath.Join(dir, versionPrefix+"half"), 0o700))
+	must.OK(t, os.Symlink("nowhere", filepath.Join(dir, nextLink)))
 	must.OK(t, os.Symlink("nowhere", filepath.Join(dir, KeyFile+"-new")))
 	for i := range 4 {
 		_, err := k.Once(t.Context())
 		must.OK(t, err)
-		want := []string{current, versions, BundleFile, KeyFile, CertificateFile}
+		want := []string{currentLink, versionPrefix, BundleFile, KeyFile, CertificateFile}
 		if i > 0 {
-			want = slices.Insert(want, 1, versions)
+			want = slices.Insert(want, 1, versionPrefix)
 		}
 		if got := names(t, dir); !slices.Equal(got, want) {
 			t.Fatalf("expected %v, found %v", want, got)
@@ -84,7 +84,7 @@ func TestWriteIsAtomicForReaders(t *testing.T) {
 	_, err := k.Once(t.Context())
 	must.OK(t, err)
 	read := func() error {
-		version, err := os.Readlink(filepath.Join(dir, current))
+		version, err := os.Readlink(filepath.Join(dir, currentLink))
 		if err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // StorePassword is the password of the PKCS #12 files, which the JVM requires. It is not
-// secret: the file mode protects the key, as it does for the PEM file.
+// secretMode: the file mode protects the key, as it does for the PEM file.
 const StorePassword = "changeit"
 
 // Format selects the files to write, and their owner. The zero value writes PEM files for the current user.
@@ -35,7 +35,7 @@ type file struct {
 }
 
 // PostgreSQL and its clients refuse a key that a group may read.
-const public, secret fs.FileMode = 0o644, 0o600
+const publicMode, secretMode fs.FileMode = 0o644, 0o600
 
 func (f Format) names() []string {
 	names := []string{CertificateFile, KeyFile, BundleFile}
@@ -53,9 +53,9 @@ func (f Format) encode(b Bundle) ([]file, error) {
 	defer clear(key)
 	b.Chain = b.Sent()
 	files := []file{
-		{CertificateFile, identity.PEM(b.Chain...), public},
-		{KeyFile, identity.KeyPEM(key), secret},
-		{BundleFile, identity.PEM(identity.DER(b.Roots)...), public},
+		{CertificateFile, identity.PEM(b.Chain...), publicMode},
+		{KeyFile, identity.KeyPEM(key), secretMode},
+		{BundleFile, identity.PEM(identity.DER(b.Roots)...), publicMode},
 	}
 	if !f.PKCS12 {
 		return files, nil
@@ -82,7 +82,7 @@ func javaStores(b Bundle) ([]file, error) {
 	// nothing here: both the content and the password are public.
 	salts := rand.NewChaCha8(sha256.Sum256(identity.PEM(identity.DER(b.Roots)...)))
 	roots, err := pkcs12.Modern2023.WithRand(salts).EncodeTrustStoreEntries(entries, StorePassword)
-	return []file{{KeyStoreFile, keys, secret}, {TrustStoreFile, roots, public}}, err
+	return []file{{KeyStoreFile, keys, secretMode}, {TrustStoreFile, roots, publicMode}}, err
 }
 
 // isIn reports whether dir has all files of the format, with the right owner.

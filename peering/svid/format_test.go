@@ -13,18 +13,22 @@ import (
 	"github.com/federator/federator/internal/test/must"
 )
 
+// The keeper runs twice with each format. The first run must fetch a certificate, because the files do not have that format yet. The
+// second must keep it.
 func TestNewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
 	dir, owner := t.TempDir(), &Owner{UID: os.Getuid()}
 	formats := []Format{{}, {PKCS12: true}}
 	if owner.UID == 0 {
-		owner.UID, formats = 65534, append(formats, Format{PKCS12: true, Owner: owner})
+		owner.UID = 65534 // nobody; only root can give files to another user
+		formats = append(formats, Format{PKCS12: true, Owner: owner})
 	}
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
 		k := a.keeper(dir)
 		for _, k.Format = range formats {
 			runFor(t, k, time.Minute)
-			if runFor(t, k, time.Minute); a.made.Swap(0) != 1 {
+			runFor(t, k, time.Minute)
+			if a.issued.Swap(0) != 1 {
 				t.Errorf("%+v: expected one certificate in two runs", k.Format)
 			}
 		}
@@ -40,9 +44,9 @@ func TestNewFormatIsWrittenAtOnceAndOnlyOnce(t *testing.T) {
 	}
 	store, err := os.ReadFile(filepath.Join(dir, KeyStoreFile))
 	must.OK(t, err)
-	_, stored, above, err := pkcs12.DecodeChain(store, StorePassword)
+	_, stored, intermediates, err := pkcs12.DecodeChain(store, StorePassword)
 	must.OK(t, err)
-	if leaf, err := Load(dir, web()); !stored.Equal(leaf) || len(above) != 1 {
-		t.Errorf("expected the chain of %s in the key store, found %s below %d; %v", CertificateFile, stored.Subject, len(above), err)
+	if leaf, err := Load(dir, web()); !stored.Equal(leaf) || len(intermediates) != 1 {
+		t.Errorf("expected the chain of %s in the key store, found %s below %d; %v", CertificateFile, stored.Subject, len(intermediates), err)
 	}
 }

@@ -85,7 +85,7 @@ func (k *Keeper) replace(ctx context.Context) (Fetched, error) {
 	}
 	var mark []file
 	if k.Reload != nil {
-		mark = []file{{name: reloadMarker, mode: public}}
+		mark = []file{{name: reloadMarker, mode: publicMode}}
 	}
 	if err = write(k.Dir, b, k.Format, mark...); errors.Is(err, errCleanup) {
 		k.Log.Warn("the new certificate is in place, but old files remain", "dir", k.Dir, "error", err)
@@ -126,7 +126,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 			return unlessCanceled(ctx, err)
 		}
 		leaf = got.Leaf
-		k.told(got)
+		k.logInstalled(got)
 	}
 	due := k.renewAt(leaf)
 	if kept {
@@ -140,14 +140,15 @@ func (k *Keeper) Run(ctx context.Context) error {
 			return nil
 		}
 		leaf = got.Leaf
-		k.told(got)
-		// If this machine's clock is behind, every new certificate appears not to be valid yet, so back off.
+		k.logInstalled(got)
+		// A certificate that is still not valid after gracePeriod is replaced. If this machine's clock is behind, that applies
+		// to every new one, so back off.
 		if k.Now().Before(leaf.NotBefore) {
 			gracePeriod = wait.Backoff(gracePeriod, pollInterval, identity.Life(leaf))
 		} else {
 			gracePeriod = pollInterval
 		}
-		// If the clocks are apart, a new certificate may look old.
+		// If this machine's clock is ahead, a new certificate may be due at once. Do not renew in a tight loop.
 		earliest := k.Now().Add(min(minRenewalInterval, max(firstPause, identity.Life(leaf)/4)))
 		if due = k.renewAt(leaf); due.Before(earliest) {
 			due = earliest
@@ -164,7 +165,7 @@ func (k *Keeper) renewAt(leaf *x509.Certificate) time.Time {
 	return due
 }
 
-// usable returns the certificate in the directory, or nil if a new one is needed.
+// usable returns the certificate in the directory, and false if a new one is needed.
 func (k *Keeper) usable() (*x509.Certificate, bool) {
 	if k.Take != nil {
 		return nil, false
@@ -181,7 +182,8 @@ func (k *Keeper) renew(ctx context.Context, old *x509.Certificate, due time.Time
 	if !k.waitUntil(ctx, old, due, gracePeriod) {
 		return Fetched{}, false
 	}
-	pause, since := firstPause, k.Now()
+	pause := firstPause
+	since := k.Now()
 	for {
 		got, err := k.attempt(ctx)
 		if err == nil {
@@ -190,7 +192,8 @@ func (k *Keeper) renew(ctx context.Context, old *x509.Certificate, due time.Time
 		if ctx.Err() != nil {
 			return Fetched{}, false
 		}
-		level, left := slog.LevelWarn, old.NotAfter.Sub(k.Now())
+		level := slog.LevelWarn
+		left := old.NotAfter.Sub(k.Now())
 		if left <= 0 {
 			level = slog.LevelError
 		}
@@ -201,11 +204,11 @@ func (k *Keeper) renew(ctx context.Context, old *x509.Certificate, due time.Time
 		if !wait.For(ctx, pause+time.Duration(k.Jitter()*float64(pause))) {
 			return Fetched{}, false
 		}
-		pause = wait.Backoff(pause, firstPause, min(maxPause, max(firstPause, identity.Life(old)/32)))
+		pause = wait.Backoff(pause, firstPause, min(maxPause, max(firstPause, identity.Life(old)/32))) // many attempts before it expires
 	}
 }
 
-func (k *Keeper) told(got Fetched) {
+func (k *Keeper) logInstalled(got Fetched) {
 	k.Log.Info("installed a certificate", "id", k.ID.String(), "dir", k.Dir, "until", got.Leaf.NotAfter.Format(time.RFC3339), "from", got.From)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/internal/test/must"
 )
 
+// Certificates last an hour, so one is fetched at the start and another every 30 minutes: 12 in five and a half hours.
 func TestKeeperRenewsAtHalfLifeWithNewKey(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -24,23 +25,23 @@ func TestKeeperRenewsAtHalfLifeWithNewKey(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- a.keeper(dir).Run(ctx) }()
 		synctest.Wait()
-		if a.made.Load() != 1 {
-			t.Fatalf("%d certificates at once", a.made.Load())
+		if a.issued.Load() != 1 {
+			t.Fatalf("%d certificates at once", a.issued.Load())
 		}
 		time.Sleep(29 * time.Minute)
 		synctest.Wait()
-		if a.made.Load() != 1 {
-			t.Errorf("%d certificates before half of the life", a.made.Load())
+		if a.issued.Load() != 1 {
+			t.Errorf("%d certificates before half of the life", a.issued.Load())
 		}
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
-		if a.made.Load() != 2 {
-			t.Errorf("%d certificates after half of the life", a.made.Load())
+		if a.issued.Load() != 2 {
+			t.Errorf("%d certificates after half of the life", a.issued.Load())
 		}
 		time.Sleep(5 * time.Hour)
 		synctest.Wait()
-		if a.made.Load() != 12 {
-			t.Errorf("%d certificates in five and a half hours", a.made.Load())
+		if a.issued.Load() != 12 {
+			t.Errorf("%d certificates in five and a half hours", a.issued.Load())
 		}
 		if n := len(slices.Compact(keyIDs(t, a))); n != 12 {
 			t.Errorf("%d keys for 12 certificates", n)
@@ -64,6 +65,7 @@ func keyIDs(t *testing.T, a *authority) []string {
 	return out
 }
 
+// Renewal is due after 30 minutes, and its first 20 attempts fail. With backoff, at most ten of them fall in the first five minutes.
 func TestKeeperRetriesAndKeepsOldFiles(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -72,16 +74,16 @@ func TestKeeperRetriesAndKeepsOldFiles(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- a.keeper(dir).Run(ctx) }()
 		synctest.Wait()
-		a.fail.Store(20) // the retries take about twelve minutes
+		a.failuresLeft.Store(20) // the retries take about twelve minutes
 		time.Sleep(35 * time.Minute)
 		synctest.Wait()
-		if leaf, err := Load(dir, web()); err != nil || leaf == nil || a.made.Load() != 1 || a.fail.Load() == 20 || a.fail.Load() < 10 {
-			t.Errorf("expected the old certificate and few attempts, found %v, %v, %d left to fail", leaf, err, a.fail.Load())
+		if leaf, err := Load(dir, web()); err != nil || leaf == nil || a.issued.Load() != 1 || a.failuresLeft.Load() == 20 || a.failuresLeft.Load() < 10 {
+			t.Errorf("expected the old certificate and few attempts, found %v, %v, %d left to fail", leaf, err, a.failuresLeft.Load())
 		}
 		time.Sleep(20 * time.Minute)
 		synctest.Wait()
-		if a.made.Load() != 2 {
-			t.Errorf("%d certificates once it is back", a.made.Load())
+		if a.issued.Load() != 2 {
+			t.Errorf("%d certificates once it is back", a.issued.Load())
 		}
 		cancel()
 		if err := <-done; err != nil {
@@ -92,18 +94,19 @@ func TestKeeperRetriesAndKeepsOldFiles(t *testing.T) {
 
 func TestKeeperExitsIfFirstFetchFails(t *testing.T) {
 	a := newAuthority(t)
-	a.fail.Store(1)
-	if err := a.keeper(t.TempDir()).Run(t.Context()); !errors.Is(err, errAway) {
+	a.failuresLeft.Store(1)
+	if err := a.keeper(t.TempDir()).Run(t.Context()); !errors.Is(err, errUnavailable) {
 		t.Errorf("found %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	a.fail.Store(1)
+	a.failuresLeft.Store(1)
 	if err := a.keeper(t.TempDir()).Run(ctx); err != nil {
 		t.Errorf("cancellation must not be an error: %v", err)
 	}
 }
 
+// The keeper starts when a certificate of one hour is 10 minutes old, so renewal is due 20 minutes later.
 func TestKeeperReusesExistingCertificateUntilDue(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -118,14 +121,14 @@ func TestKeeperReusesExistingCertificateUntilDue(t *testing.T) {
 		keeper.Log = slog.New(slog.NewTextHandler(&logs, nil))
 		go func() { done <- keeper.Run(ctx) }()
 		synctest.Wait()
-		if a.made.Load() != 1 {
-			t.Errorf("%d certificates", a.made.Load())
+		if a.issued.Load() != 1 {
+			t.Errorf("%d certificates", a.issued.Load())
 		}
 		due := time.Now().Add(20 * time.Minute).UTC().Format(time.RFC3339)
 		time.Sleep(21 * time.Minute)
 		synctest.Wait()
-		if a.made.Load() != 2 {
-			t.Errorf("%d certificates once it is due", a.made.Load())
+		if a.issued.Load() != 2 {
+			t.Errorf("%d certificates once it is due", a.issued.Load())
 		}
 		cancel()
 		must.OK(t, <-done)
@@ -135,13 +138,14 @@ func TestKeeperReusesExistingCertificateUntilDue(t *testing.T) {
 		}
 
 		time.Sleep(2 * time.Hour) // the certificate expires
-		a.fail.Store(1)
-		if err := a.keeper(dir).Run(t.Context()); !errors.Is(err, errAway) {
+		a.failuresLeft.Store(1)
+		if err := a.keeper(dir).Run(t.Context()); !errors.Is(err, errUnavailable) {
 			t.Errorf("an expired certificate was kept: %v", err)
 		}
 	})
 }
 
+// The clock jumps past the renewal time of 30 minutes, as when a machine wakes from sleep.
 func TestKeeperNoticesClockJump(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -156,14 +160,14 @@ func TestKeeperNoticesClockJump(t *testing.T) {
 		asleep.Store(int64(31 * time.Minute))
 		time.Sleep(pollInterval)
 		synctest.Wait()
-		if a.made.Load() != 2 {
-			t.Errorf("%d certificates", a.made.Load())
+		if a.issued.Load() != 2 {
+			t.Errorf("%d certificates", a.issued.Load())
 		}
-		// The authority's clock has not jumped: whatever it signs looks due.
+		// The authority's clock has not jumped: whatever it signs looks due. The keeper renews at most once a minute.
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
-		if a.made.Load() < 3 || a.made.Load() > 12 {
-			t.Errorf("%d certificates in ten minutes of clocks that are apart", a.made.Load())
+		if a.issued.Load() < 3 || a.issued.Load() > 12 {
+			t.Errorf("%d certificates in ten minutes of clocks that are apart", a.issued.Load())
 		}
 		cancel()
 		must.OK(t, <-done)
@@ -183,9 +187,10 @@ func TestKeeperRenewsOnTimeWhenClockIsSetBack(t *testing.T) {
 		synctest.Wait()
 		back.Store(int64(10 * time.Hour))
 		advance(2 * time.Hour) // every certificate now looks early, and the keeper backs off
-		before := a.made.Swap(0)
-		if advance(time.Hour); before > 15 || a.made.Load() != 2 {
-			t.Errorf("expected a few early renewals and then one each half lifetime, found %d and then %d in an hour", before, a.made.Load())
+		before := a.issued.Swap(0)
+		advance(time.Hour)
+		if before > 15 || a.issued.Load() != 2 {
+			t.Errorf("expected a few early renewals and then one each half lifetime, found %d and then %d in an hour", before, a.issued.Load())
 		}
 		cancel()
 		must.OK(t, <-done)

@@ -48,7 +48,7 @@ func load(dir string) (pair tls.Certificate, version string, err error) {
 // is not a symbolic link.
 func versionIn(dir string) string {
 	if _, err := os.Readlink(filepath.Join(dir, CertificateFile)); err == nil {
-		if version, err := filepath.EvalSymlinks(filepath.Join(dir, current)); err == nil {
+		if version, err := filepath.EvalSymlinks(filepath.Join(dir, currentLink)); err == nil {
 			return version
 		}
 	}

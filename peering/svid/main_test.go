@@ -21,18 +21,18 @@ func web() identity.ID { return identity.WorkloadID("acme.example", "shop", "web
 
 // authority is a fake issuer. It signs for the identity web by default, and can fail on demand.
 type authority struct {
-	t     *testing.T
-	ca    *identity.Intermediate
-	ttl   time.Duration
-	fail  atomic.Int64 // the number of calls that will fail
-	made  atomic.Int64
-	keys  []crypto.PublicKey
-	ahead atomic.Int64 // how far its clock is ahead
+	t            *testing.T
+	ca           *identity.Intermediate
+	ttl          time.Duration
+	failuresLeft atomic.Int64 // the number of calls that will fail
+	issued       atomic.Int64
+	keys         []crypto.PublicKey
+	ahead        atomic.Int64 // how far its clock is ahead
 }
 
 func (a *authority) now() time.Time { return time.Now().Add(time.Duration(a.ahead.Load())) }
 
-var errAway = errors.New("the API server is away")
+var errUnavailable = errors.New("the API server is away")
 
 func newAuthority(t *testing.T) *authority {
 	t.Helper()
@@ -50,16 +50,16 @@ func newAuthority(t *testing.T) *authority {
 }
 
 func (a *authority) fetch(_ context.Context, key crypto.Signer) (Fetched, error) {
-	if a.fail.Load() > 0 {
-		a.fail.Add(-1)
-		return Fetched{}, errAway
+	if a.failuresLeft.Load() > 0 {
+		a.failuresLeft.Add(-1)
+		return Fetched{}, errUnavailable
 	}
 	chain, err := a.ca.SignWorkload(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: key.Public(), TTL: a.ttl}, a.now())
 	if err != nil {
 		return Fetched{}, err
 	}
 	leaf, err := identity.ParseCertificate(chain[0])
-	a.made.Add(1)
+	a.issued.Add(1)
 	a.keys = append(a.keys, key.Public())
 	return Fetched{Chain: chain, Leaf: leaf, Roots: []*x509.Certificate{a.ca.Root}, From: "test"}, err
 }

@@ -29,24 +29,25 @@ func advance(d time.Duration) {
 	synctest.Wait()
 }
 
+// The certificate lasts an hour. Renewal fails from minute 30, and is overdue from minute 40, when a third of the lifetime is left.
 func TestCheckFailsWhenRenewalIsOverdue(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
 		runInBackground(t, a.keeper(dir))
-		a.fail.Store(1000)
+		a.failuresLeft.Store(1000)
 		advance(35 * time.Minute)
-		if _, err := Check(dir, time.Now()); err != nil || !strings.Contains(RenewalFailure(dir), errAway.Error()) {
+		if _, err := Check(dir, time.Now()); err != nil || !strings.Contains(RenewalFailure(dir), errUnavailable.Error()) {
 			t.Errorf("expected only a warning during a short outage, found %v and %q", err, RenewalFailure(dir))
 		}
 		advance(6 * time.Minute)
-		if _, err := Check(dir, time.Now()); !strings.Contains(fmt.Sprint(err), "overdue") || !strings.Contains(fmt.Sprint(err), errAway.Error()) {
+		if _, err := Check(dir, time.Now()); !strings.Contains(fmt.Sprint(err), "overdue") || !strings.Contains(fmt.Sprint(err), errUnavailable.Error()) {
 			t.Errorf("expected a failure that names the cause, found %v", err)
 		}
 		if _, err := (CheckOptions{MinRemaining: new(time.Duration)}).Check(dir, time.Now()); err != nil {
 			t.Errorf("with no minimum: %v", err)
 		}
-		a.fail.Store(0)
+		a.failuresLeft.Store(0)
 		advance(2 * time.Minute)
 		if _, err := Check(dir, time.Now()); err != nil || RenewalFailure(dir) != "" {
 			t.Errorf("after the outage: found %v and %q", err, RenewalFailure(dir))
@@ -66,14 +67,15 @@ func TestCheckFailsWhenTheFilesCannotWork(t *testing.T) {
 		"no bundle":      {change: func(dir string) error { return os.Remove(filepath.Join(dir, BundleFile)) }, want: "missing or empty"},
 		"empty store":    {change: func(dir string) error { return os.Truncate(filepath.Join(dir, KeyStoreFile), 0) }, want: "missing or empty"},
 		"another bundle": {
-			change: func(dir string) error { return os.WriteFile(filepath.Join(dir, BundleFile), otherRoot, public) },
+			change: func(dir string) error { return os.WriteFile(filepath.Join(dir, BundleFile), otherRoot, publicMode) },
 			want:   "does not verify",
 		},
 	} {
 		k := newAuthority(t).keeper(t.TempDir())
 		k.Format.PKCS12 = true
 		_, err := k.Once(t.Context())
-		if must.OK(t, err); tt.change != nil {
+		must.OK(t, err)
+		if tt.change != nil {
 			must.OK(t, tt.change(k.Dir))
 		}
 		if _, err := Check(k.Dir, time.Now().Add(tt.after)); !strings.Contains(fmt.Sprint(err), tt.want) {
@@ -103,7 +105,10 @@ func TestBundleFilesChangeOnlyWithTheRoots(t *testing.T) {
 		return found
 	}
 	a := newAuthority(t)
-	first, _, third, rotated := renew(a), renew(a), renew(a), renew(newAuthority(t))
+	first := renew(a)
+	renew(a)
+	third := renew(a) // this removes the directory of the first version
+	rotated := renew(newAuthority(t))
 	for name, was := range first {
 		if is := third[name]; !bytes.Equal(was.content, is.content) || !os.SameFile(was.info, is.info) ||
 			!was.info.ModTime().Equal(is.info.ModTime()) {
@@ -115,6 +120,7 @@ func TestBundleFilesChangeOnlyWithTheRoots(t *testing.T) {
 	}
 }
 
+// The existing directory must keep its unusual mode, and all that the keeper creates must ignore the strict umask.
 func TestModesDoNotDependOnTheUmask(t *testing.T) {
 	top := t.TempDir()
 	must.OK(t, os.Chmod(top, 0o710))
@@ -125,10 +131,11 @@ func TestModesDoNotDependOnTheUmask(t *testing.T) {
 	must.OK(t, err)
 	for name, want := range map[string]os.FileMode{
 		".": 0o710, "a": 0o755, "a/b": 0o755, "a/b/..data": 0o755,
-		"a/b/svid.pem": public, "a/b/bundle.pem": public, "a/b/bundle.p12": public, "a/b/key.pem": secret, "a/b/svid.p12": secret,
+		"a/b/svid.pem": publicMode, "a/b/bundle.pem": publicMode, "a/b/bundle.p12": publicMode, "a/b/key.pem": secretMode, "a/b/svid.p12": secretMode,
 	} {
 		info, err := os.Stat(filepath.Join(top, name))
-		if must.OK(t, err); info.Mode().Perm() != want {
+		must.OK(t, err)
+		if info.Mode().Perm() != want {
 			t.Errorf("%s: expected mode %o, found %o", name, want, info.Mode().Perm())
 		}
 	}
@@ -138,7 +145,7 @@ func TestRemovedFilesAreReplacedLongBeforeTheNextRenewal(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "out")
 	synctest.Test(t, func(t *testing.T) {
 		runInBackground(t, newAuthority(t).keeper(dir))
-		for _, path := range []string{dir, filepath.Join(dir, BundleFile), filepath.Join(dir, current)} {
+		for _, path := range []string{dir, filepath.Join(dir, BundleFile), filepath.Join(dir, currentLink)} {
 			must.OK(t, os.RemoveAll(path))
 			advance(pollInterval)
 			if _, err := Check(dir, time.Now()); err != nil {
@@ -148,9 +155,10 @@ func TestRemovedFilesAreReplacedLongBeforeTheNextRenewal(t *testing.T) {
 	})
 }
 
+// A file blocks the output directory for an hour. The only certificate must be the one requested after that.
 func TestKeeperRequestsNothingThatItCannotStore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "out")
-	must.OK(t, os.WriteFile(dir, nil, secret))
+	must.OK(t, os.WriteFile(dir, nil, secretMode))
 	synctest.Test(t, func(t *testing.T) {
 		a := newAuthority(t)
 		k := a.keeper(dir)
@@ -158,8 +166,9 @@ func TestKeeperRequestsNothingThatItCannotStore(t *testing.T) {
 		runInBackground(t, k)
 		advance(time.Hour)
 		must.OK(t, os.Remove(dir))
-		if advance(10 * time.Second); a.made.Load() != 1 {
-			t.Errorf("expected one certificate, found %d", a.made.Load())
+		advance(10 * time.Second)
+		if a.issued.Load() != 1 {
+			t.Errorf("expected one certificate, found %d", a.issued.Load())
 		}
 	})
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// reload notifies the workload of a new version once. A marker file records the pending reload, so a restart neither loses
-// nor repeats it.
+// reload notifies the workload once of the files in the directory version; see [versionIn]. A marker file there records the pending
+// reload, so a restart neither loses nor repeats it.
 func (k *Keeper) reload(ctx context.Context, version string) error {
 	mark := filepath.Join(version, reloadMarker)
 	if _, err := os.Stat(mark); k.Reload == nil || errors.Is(err, fs.ErrNotExist) {

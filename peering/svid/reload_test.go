@@ -15,20 +15,22 @@ import (
 )
 
 // runFor runs a keeper for a while of virtual time.
-func runFor(t *testing.T, k *Keeper, while time.Duration) {
+func runFor(t *testing.T, k *Keeper, duration time.Duration) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), while)
+	ctx, cancel := context.WithTimeout(t.Context(), duration)
 	defer cancel()
 	must.OK(t, k.Run(ctx))
 }
 
+// The cases are consecutive runs on one directory. The reload that fails in the first run is still pending in the second.
 func TestReloadRunsOncePerCertificate(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		k, failures, reloads := newAuthority(t).keeper(dir), 0, 0
+		k := newAuthority(t).keeper(dir)
+		var failures, reloads int
 		k.Reload = func(context.Context) error {
 			if failures--; failures >= 0 {
-				return errAway
+				return errUnavailable
 			}
 			reloads++
 			return nil
@@ -36,15 +38,16 @@ func TestReloadRunsOncePerCertificate(t *testing.T) {
 		for _, start := range []struct {
 			what           string
 			failures, want int
-			while          time.Duration
+			duration       time.Duration
 		}{
-			{what: "while the workload is away", failures: 1000, want: 0, while: time.Minute},
-			{what: "with a reload that is owed, and fails at first", failures: 3, want: 1, while: time.Minute},
-			{what: "with nothing new", failures: 0, want: 0, while: time.Minute},
-			{what: "through three renewals", failures: 0, want: 3, while: 100 * time.Minute},
+			{what: "while the workload is away", failures: 1000, want: 0, duration: time.Minute},
+			{what: "with a reload that is owed, and fails at first", failures: 3, want: 1, duration: time.Minute},
+			{what: "with nothing new", failures: 0, want: 0, duration: time.Minute},
+			{what: "through three renewals", failures: 0, want: 3, duration: 100 * time.Minute},
 		} {
 			failures, reloads = start.failures, 0
-			if runFor(t, k, start.while); reloads != start.want {
+			runFor(t, k, start.duration)
+			if reloads != start.want {
 				t.Errorf("a run %s: expected %d reloads, found %d", start.what, start.want, reloads)
 			}
 		}
@@ -57,8 +60,9 @@ func TestReloadThatHangsDelaysNoRenewal(t *testing.T) {
 		a := newAuthority(t)
 		k := a.keeper(dir)
 		k.Reload = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
-		if runFor(t, k, 100*time.Minute); a.made.Load() != 4 {
-			t.Errorf("expected 4 certificates, found %d", a.made.Load())
+		runFor(t, k, 100*time.Minute)
+		if a.issued.Load() != 4 {
+			t.Errorf("expected 4 certificates (at 0, 30, 60 and 90 minutes), found %d", a.issued.Load())
 		}
 	})
 }
@@ -72,11 +76,11 @@ func TestCheckExplainsUnusableCertificate(t *testing.T) {
 		}
 	}
 	expectCheck(0, "no such file")
-	k.Reload = func(context.Context) error { return errAway }
-	if _, err := k.Once(t.Context()); !errors.Is(err, errAway) {
+	k.Reload = func(context.Context) error { return errUnavailable }
+	if _, err := k.Once(t.Context()); !errors.Is(err, errUnavailable) {
 		t.Fatalf("expected the error of the reload, found %v", err)
 	}
-	expectCheck(0, "<nil>")
+	expectCheck(0, "<nil>") // no error: a reload may be pending for slowReload
 	expectCheck(2*time.Minute, "no reload has succeeded")
 	k.Reload = func(context.Context) error { return nil }
 	_, err := k.Once(t.Context())
@@ -94,18 +98,18 @@ func TestRenewalDoesNotHideThatReloadsFail(t *testing.T) {
 			t.Fatalf("expected %v, found %v", reloadErr, err)
 		}
 	}
-	renew(errAway)
+	renew(errUnavailable)
 	failingSince := time.Now().Add(-2 * slowReload)
-	must.OK(t, os.Chtimes(filepath.Join(k.Dir, current, reloadMarker), failingSince, failingSince))
+	must.OK(t, os.Chtimes(filepath.Join(k.Dir, currentLink, reloadMarker), failingSince, failingSince))
 	for range 3 {
-		renew(errAway)
+		renew(errUnavailable)
 		if _, err := Check(k.Dir, time.Now()); !strings.Contains(fmt.Sprint(err), "no reload has succeeded") {
 			t.Fatalf("expected the check to fail after a renewal, found %v", err)
 		}
 	}
 	renew(nil)
 	renewed := time.Now()
-	renew(errAway)
+	renew(errUnavailable)
 	if _, err := Check(k.Dir, renewed.Add(slowReload/2)); err != nil {
 		t.Errorf("expected a new grace period after a reload has succeeded, found %v", err)
 	}

@@ -12,10 +12,10 @@ import (
 // Table holds a token bucket for each of the most recently seen addresses, up to a fixed
 // number. An evicted address starts again with a full bucket.
 type Table struct {
-	rate  rate.Limit
-	burst int
-	half  int
-	now   func() time.Time
+	rate           rate.Limit
+	burst          int
+	generationSize int
+	now            func() time.Time
 
 	mu       sync.Mutex
 	new, old map[netip.Addr]*rate.Limiter
@@ -25,7 +25,7 @@ type Table struct {
 // returns the current time.
 func New(perSecond float64, burst, size int, now func() time.Time) *Table {
 	return &Table{
-		rate: rate.Limit(perSecond), burst: burst, half: max(size/2, 1), now: now,
+		rate: rate.Limit(perSecond), burst: burst, generationSize: max(size/2, 1), now: now,
 		new: map[netip.Addr]*rate.Limiter{},
 	}
 }
@@ -47,7 +47,7 @@ func (t *Table) bucket(a netip.Addr) *rate.Limiter {
 	if !ok {
 		b = rate.NewLimiter(t.rate, t.burst)
 	}
-	if len(t.new) >= t.half {
+	if len(t.new) >= t.generationSize {
 		t.new, t.old = map[netip.Addr]*rate.Limiter{}, t.new
 	}
 	t.new[a] = b

@@ -33,6 +33,8 @@ func TestTableAllowsBurstAndThenRate(t *testing.T) {
 	}
 }
 
+// Address 0 uses up its only token, and keeps calling while 10,000 others pass through a table of 100. If it were evicted, it would
+// get a full bucket and be allowed again.
 func TestTableKeepsActiveAddressDuringFlood(t *testing.T) {
 	now := time.Unix(0, 0)
 	table := throttle.New(0.001, 1, 100, func() time.Time { return now })
@@ -40,7 +42,7 @@ func TestTableKeepsActiveAddressDuringFlood(t *testing.T) {
 	for n := range uint32(10_000) {
 		table.Allow(addr(n + 1))
 		if n%20 == 0 && table.Allow(addr(0)) {
-			t.Fatalf("after %d strangers: expected the first to be known still", n)
+			t.Fatalf("after %d other addresses: expected the first to be known still", n)
 		}
 	}
 }

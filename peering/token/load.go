@@ -17,7 +17,7 @@ func Load(arg string, stdin io.Reader) (Token, error) {
 	if arg == "-" {
 		return Read(stdin)
 	}
-	if strings.HasPrefix(arg, family) || len(arg) > MaxLength {
+	if strings.HasPrefix(arg, unversionedPrefix) || len(arg) > MaxLength {
 		return Parse(arg)
 	}
 	f, err := os.Open(arg)

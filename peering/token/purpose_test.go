@@ -44,7 +44,10 @@ func TestPurposeAllows(t *testing.T) {
 	if err := p.Allows("eu", "eu-1"); err != nil {
 		t.Error(err)
 	}
-	if p.Allows("us", "eu-1") == nil || p.Allows("eu", "eu-2") == nil || (JoinPurpose{}).Allows("us", "x") != nil {
-		t.Error("the wrong replica was admitted, or the right one was not")
+	if p.Allows("us", "eu-1") == nil || p.Allows("eu", "eu-2") == nil {
+		t.Error("expected another region and another cluster to be refused")
+	}
+	if err := (JoinPurpose{}).Allows("us", "x"); err != nil {
+		t.Errorf("expected an unrestricted token to allow any replica, found %v", err)
 	}
 }

@@ -32,9 +32,9 @@ const (
 	// Prefix begins every token of this version.
 	Prefix = "fedjoin1_"
 
-	family       = "fedjoin"
-	headerSize   = 3 // bytes: 4 characters of base64
-	checksumSize = 6
+	unversionedPrefix = "fedjoin"
+	headerSize        = 3 // bytes: 4 characters of base64
+	checksumSize      = 6
 )
 
 var encoding = base64.RawURLEncoding.Strict()
@@ -113,7 +113,7 @@ func checkPrefix(text string) error {
 		return nil
 	case strings.HasPrefix(Prefix, text):
 		return ErrTruncated
-	case strings.HasPrefix(text, family) && isVersion(text[len(family):]):
+	case strings.HasPrefix(text, unversionedPrefix) && isVersion(text[len(unversionedPrefix):]):
 		return ErrVersion
 	}
 	return ErrGarbage

@@ -78,7 +78,7 @@ func TestParseDetectsEveryChangedCharacter(t *testing.T) {
 	s := text(t, sample(t))
 	for i := range len(s) {
 		b := []byte(s)
-		if b[i]++; b[i] == '{' {
+		if b[i]++; b[i] == '{' { // the character after 'z'
 			b[i] = 'a'
 		}
 		if _, err := token.Parse(string(b)); err == nil {
@@ -226,7 +226,7 @@ func TestTokenLoadsFromArgumentFileAndStandardInput(t *testing.T) {
 }
 
 func TestLoadErrorsNeverRepeatTheArgument(t *testing.T) {
-	arg := "fedjion1_" + secretText
+	arg := "fedjion1_" + secretText // a mistyped prefix, so it is taken for a file name
 	_, err := token.Load(arg, nil)
 	if !errors.Is(err, token.ErrGarbage) || strings.Contains(err.Error(), secretText) {
 		t.Errorf("expected ErrGarbage without the argument, found %v", err)
