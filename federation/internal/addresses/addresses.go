@@ -31,9 +31,8 @@ import (
 // the old address if the machine gets that back.
 
 const (
-	whereEvery = time.Second
-	// awayFor is how long an address must be gone: an interface may come up late, or go
-	// down for a moment.
+	addressPollInterval = time.Second
+	// awayFor is how long an address must be gone before the replica moves. An interface may come up late, or go down briefly.
 	awayFor = 5 * time.Second
 )
 
@@ -75,7 +74,7 @@ type Tracker struct {
 // its release does not test addresses.
 type untried struct {
 	address     string
-	from, heard time.Time
+	from, heard time.Time // its first and its latest answer without a result
 }
 
 // untriedFor is well above the time that a replica of this release takes to test an address.
@@ -130,8 +129,7 @@ func (w *Tracker) Away(duration time.Duration, now time.Time) bool {
 	return w.gone != "" && now.Sub(w.since) >= duration
 }
 
-// lostAddress returns an address that the replica listens at and the machine does not
-// have; false if there is none.
+// lostAddress returns an address that the replica listens at and the machine does not have; false if there is none.
 func (w *Tracker) lostAddress(m interfaces.Machine) (netip.Addr, bool) {
 	for _, a := range w.Bound {
 		at, err := netip.ParseAddrPort(a.String())
@@ -142,7 +140,7 @@ func (w *Tracker) lostAddress(m interfaces.Machine) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// Note stores the result of another replica's test.
+// Note stores the result of another replica's test. found is nil if that replica answered without a result.
 func (w *Tracker) Note(sibling string, found *pb.AddressTrial, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -162,8 +160,8 @@ func (w *Tracker) Note(sibling string, found *pb.AddressTrial, now time.Time) {
 	w.untried[sibling] = m
 }
 
-// older returns the other replicas in the region whose release does not try addresses.
-func (w *Tracker) older(now time.Time) (names []string) {
+// olderReplicas returns the other replicas in the region whose release does not try addresses.
+func (w *Tracker) olderReplicas(now time.Time) (names []string) {
 	for sibling, m := range w.untried {
 		if m.address == w.At.PeerAddress && m.heard.Sub(m.from) > untriedFor && now.Sub(m.heard) < trialValid {
 			names = append(names, sibling)
@@ -226,7 +224,7 @@ func (w *Tracker) Displaced(now time.Time) string {
 		return fmt.Sprintf("its address: %s was this machine's and no longer is, and its interface has no other; if the replica has moved, start it with --peer-address, --gossip-address and --dns-address", w.gone)
 	}
 	text := fmt.Sprintf("another replica to reach it at %s: its region looks for it at %s, which is no longer this machine's", w.At.PeerAddress, w.gone)
-	if names := w.older(now); len(names) > 0 {
+	if names := w.olderReplicas(now); len(names) > 0 {
 		text += fmt.Sprintf("; the release of %s is older and does not try the new address: upgrade it, or start this replica with --peer-address %s --gossip-address %s", strings.Join(names, ", "), w.At.PeerAddress, w.At.GossipAddress)
 	}
 	return text

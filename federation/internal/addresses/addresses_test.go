@@ -15,7 +15,6 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// machineWith returns a machine with the given addresses.
 func machineWith(addresses ...string) interfaces.Machine {
 	m := interfaces.Machine{Default4: "eth0"}
 	for _, a := range addresses {
@@ -29,9 +28,9 @@ func TestTrackerDetectsAddressChange(t *testing.T) {
 		return catalog.Replica{PeerAddress: net.JoinHostPort(host, "7443"), GossipAddress: net.JoinHostPort(host, "7946")}
 	}
 	for name, tt := range map[string]struct {
-		self       string
-		first, now interfaces.Machine
-		want, gone string
+		self       string             // the host in the replica's record
+		first, now interfaces.Machine // the machine at the first and at the second start
+		want, gone string             // the expected current host, and the expected lost host
 	}{
 		"the address is unchanged": {
 			self:  "10.0.0.3",
@@ -90,7 +89,7 @@ func TestTrackerDetectsAddressChange(t *testing.T) {
 				t.Fatal(err)
 			}
 			now, gone := w.Now()
-			if m.Addresses[0] != tt.now.Addresses[0] {
+			if m.Addresses[0] != tt.now.Addresses[0] { // the first start only records what the machine had
 				continue
 			}
 			if !membership.SameAddress(now, record(tt.want)) || gone != tt.gone {
@@ -100,14 +99,15 @@ func TestTrackerDetectsAddressChange(t *testing.T) {
 	}
 }
 
+// Replica c announces its addresses again and again. A trial is a connection test of the announced addresses.
 func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
 	var all Trials
 	now := time.Unix(1000, 0)
-	hear := func(peer string) *pb.AddressTrial { return all.Hear("c", peer, "10.0.0.3:7946", now) }
-	if hear("") != nil || len(all.due(now)) != 0 {
-		t.Error("a sibling that says nothing of itself: expected no trial")
+	announce := func(peer string) *pb.AddressTrial { return all.Hear("c", peer, "10.0.0.3:7946", now) }
+	if announce("") != nil || len(all.due(now)) != 0 {
+		t.Error("expected no trial for a replica that announces no address")
 	}
-	if hear("10.0.0.3:7443") != nil {
+	if announce("10.0.0.3:7443") != nil {
 		t.Error("expected nothing to be known before it was tried")
 	}
 	due := all.due(now)
@@ -115,24 +115,24 @@ func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
 		t.Fatalf("expected one trial, and no second beside it; found %d", len(due))
 	}
 	all.end(due[0], errors.New("TCP: refused"), nil, now)
-	if got := hear("10.0.0.3:7443"); got.GetPeerError() != "TCP: refused" || got.GetGossipError() != "" {
-		t.Errorf("found %v", got)
+	if got := announce("10.0.0.3:7443"); got.GetPeerError() != "TCP: refused" || got.GetGossipError() != "" {
+		t.Errorf("expected only the TCP error, found %v", got)
 	}
 	now = now.Add(trialRetry + time.Second)
-	hear("10.0.0.3:7443")
+	announce("10.0.0.3:7443")
 	if due = all.due(now); len(due) != 1 {
 		t.Fatalf("expected that a failed one is made again, found %d", len(due))
 	}
 	all.end(due[0], nil, nil, now)
 	now = now.Add(trialRetry + time.Second)
-	if got := hear("10.0.0.3:7443"); got == nil || got.GetPeerError() != "" || len(all.due(now)) != 0 {
+	if got := announce("10.0.0.3:7443"); got == nil || got.GetPeerError() != "" || len(all.due(now)) != 0 {
 		t.Errorf("expected that a good address is left alone, found %v", got)
 	}
-	if hear("10.0.0.33:7443") != nil || len(all.due(now)) != 1 {
+	if announce("10.0.0.33:7443") != nil || len(all.due(now)) != 1 {
 		t.Error("expected that a new address is tried")
 	}
 	if all.due(now.Add(trialValid + time.Second)); len(all.all) != 0 {
-		t.Error("expected that a sibling is forgotten which says nothing any more")
+		t.Error("expected that a replica is forgotten after its announcements stop")
 	}
 }
 
@@ -158,6 +158,7 @@ func TestDisplacedAdviceWithOlderReplicas(t *testing.T) {
 	expectAdvice(&pb.AddressTrial{PeerAddress: "10.0.0.33:7443", GossipAddress: "10.0.0.33:7946", PeerError: "refused"}, false)
 }
 
+// An address is lost once the machine has had it, and has then lacked it for awayFor (5 seconds) without interruption.
 func TestBindingDetectsLostAddress(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {

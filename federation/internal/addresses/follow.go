@@ -40,7 +40,7 @@ func (w *Tracker) LocateSelf() (interfaces.Machine, error) {
 	if err != nil {
 		return m, err
 	}
-	known, err := w.updateHomes(m)
+	known, err := w.updateHistories(m)
 	if err != nil && w.Log != nil {
 		w.Log.Debug("could not record the interfaces of this replica's addresses", "error", err)
 	}
@@ -62,7 +62,7 @@ func (w *Tracker) move(recorded catalog.Replica, known addressHistories, m inter
 // the replica must restart for that.
 func (w *Tracker) FollowAddress(ctx context.Context) error {
 	f := follower{Tracker: w}
-	for !w.Configured && wait.Poll(ctx, whereEvery) {
+	for !w.Configured && wait.Poll(ctx, addressPollInterval) {
 		if f.step(ctx, time.Now()) {
 			return ErrMoved
 		}
@@ -70,12 +70,11 @@ func (w *Tracker) FollowAddress(ctx context.Context) error {
 	return nil
 }
 
-// follower is the state of [Tracker.FollowAddress].
 type follower struct {
 	*Tracker
 	logged           string    // the last reason that was logged
 	duplicateChecked time.Time // when it last checked for a duplicate
-	formerAbsent     time.Time // the last step before a former address came back
+	formerAbsent     time.Time // the last time at which the machine had none of the replica's former addresses
 }
 
 // step checks the machine's addresses once, and reports whether the replica must restart.
@@ -87,7 +86,7 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 	}
 	f.logDisplacement(now)
 	recorded := f.Info.Replica
-	back := returned(recorded, f.histories, m)
+	back := withRegainedAddresses(recorded, f.histories, m)
 	if membership.SameRecord(back, recorded) || f.formerAbsent.IsZero() {
 		f.formerAbsent = now
 	}
@@ -128,7 +127,7 @@ func (f *follower) logDisplacement(now time.Time) {
 func (f *follower) commit(to catalog.Replica, m interfaces.Machine) bool {
 	info := *f.Info
 	info.Replica = to
-	err := f.storeHomes(f.histories.afterMove(f.Info.Replica, to, m))
+	err := f.storeHistories(f.histories.afterMove(f.Info.Replica, to, m))
 	if err == nil {
 		err = datadir.WriteJSON(f.Dir.ReplicaFile(), info)
 	}
@@ -140,8 +139,8 @@ func (f *follower) commit(to catalog.Replica, m interfaces.Machine) bool {
 	return true
 }
 
-// recentLook is how long [Tracker.offline] relies on a list of the machine's addresses.
-const recentLook = 20 * time.Millisecond
+// addressCacheTTL is how long [Tracker.offline] relies on a list of the machine's addresses.
+const addressCacheTTL = 20 * time.Millisecond
 
 // MarkOffline wraps the dial function of health checks. While the machine lacks the replica's own
 // address, a missing route says nothing about an endpoint, so the error becomes
@@ -170,7 +169,7 @@ func (w *Tracker) offline() bool {
 	if gone != "" {
 		return true
 	}
-	if age > recentLook {
+	if age > addressCacheTTL {
 		m, _ = w.machine()
 	}
 	_, lost := w.lostAddress(m)

@@ -38,28 +38,31 @@ func (p phase) look() (m interfaces.Machine, err error) {
 	return m, nil
 }
 
+// The replica starts at home, on eth0 of a machine with two interfaces. Each case says where it moves, or does not move.
 func TestFollowAddress(t *testing.T) {
-	const home, eth0, eth1 = "10.1.0.5", "eth0=10.1.0.5/24 ", "eth1=10.2.0.5/24 "
+	const home = "10.1.0.5"
+	const eth0, eth1 = "eth0=10.1.0.5/24 ", "eth1=10.2.0.5/24 "
+	const rebooted, running = true, false
 	const short, long = 20 * time.Second, otherInterfaceAfter + 20*time.Second
 	for name, phases := range map[string][]phase{
-		"not to another interface":            {{"eth0= " + eth1, short, false, home}, {eth0 + eth1, short, false, home}},
-		"not at boot":                         {{"eth0= " + eth1, short, true, home}, {eth0 + eth1, short, false, home}},
-		"not before its interface is created": {{eth1, short, true, home}},
-		"not to the same network elsewhere":   {{"eth0= eth1=10.1.0.6/24", short, false, home}},
-		"not to another address family":       {{"eth0=2001:db8::5/64", short, false, home}},
-		"not when the list cannot be read":    {{"", long, false, home}},
-		"to a new lease":                      {{"eth0=10.7.0.9/24 " + eth1, short, false, "10.7.0.9"}},
-		"to a renamed interface":              {{eth1 + "ens3=10.1.0.9/24", short, true, "10.1.0.9"}},
+		"not to another interface":            {{"eth0= " + eth1, short, running, home}, {eth0 + eth1, short, running, home}},
+		"not at boot":                         {{"eth0= " + eth1, short, rebooted, home}, {eth0 + eth1, short, running, home}},
+		"not before its interface is created": {{eth1, short, rebooted, home}},
+		"not to the same network elsewhere":   {{"eth0= eth1=10.1.0.6/24", short, running, home}},
+		"not to another address family":       {{"eth0=2001:db8::5/64", short, running, home}},
+		"not when the list cannot be read":    {{"", long, running, home}},
+		"to a new lease":                      {{"eth0=10.7.0.9/24 " + eth1, short, running, "10.7.0.9"}},
+		"to a renamed interface":              {{eth1 + "ens3=10.1.0.9/24", short, rebooted, "10.1.0.9"}},
 		"to another interface in the end, and back": {
-			{"eth0= " + eth1, long, false, "10.2.0.5"}, {eth0 + eth1, short, true, home}, {eth0 + eth1, long, false, home},
+			{"eth0= " + eth1, long, running, "10.2.0.5"}, {eth0 + eth1, short, rebooted, home}, {eth0 + eth1, long, running, home},
 		},
 		"back from a second address of its interface": {
-			{"eth0=10.1.0.100/24", short, false, "10.1.0.100"}, {"eth0=10.1.0.101/24", short, false, "10.1.0.101"},
-			{"eth0=10.1.0.101/24 " + eth0, short, false, home},
+			{"eth0=10.1.0.100/24", short, running, "10.1.0.100"}, {"eth0=10.1.0.101/24", short, running, "10.1.0.101"},
+			{"eth0=10.1.0.101/24 " + eth0, short, running, home},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { runPhases(t, slices.Insert(phases, 0, phase{eth0 + eth1, short, true, home})) })
+			synctest.Test(t, func(t *testing.T) { runPhases(t, slices.Insert(phases, 0, phase{eth0 + eth1, short, rebooted, home})) })
 		})
 	}
 }
@@ -94,8 +97,8 @@ func runPhases(t *testing.T, phases []phase) {
 		if current.reboot {
 			start(&Tracker{})
 		}
-		for range current.lasts / whereEvery {
-			if time.Sleep(whereEvery); f.step(t.Context(), time.Now()) {
+		for range current.lasts / addressPollInterval {
+			if time.Sleep(addressPollInterval); f.step(t.Context(), time.Now()) {
 				start(f.Tracker)
 			}
 		}
@@ -109,7 +112,7 @@ func TestOwnAddressesSurviveListingError(t *testing.T) {
 	current := phase{addresses: "eth0=10.1.0.5/24"}
 	w := &Tracker{Log: slog.New(slog.DiscardHandler), Look: func() (interfaces.Machine, error) { return current.look() }}
 	want := w.OwnAddresses()
-	current = phase{}
+	current = phase{} // listing the addresses now fails
 	if got := w.OwnAddresses(); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -24,9 +24,9 @@ const (
 	otherInterfaceAfter = 5 * time.Minute
 	// maxFormer limits the addresses that a replica remembers in order to return to them.
 	maxFormer = 8
-	// homesFile stores an [addressHistory] for each host. Releases up to 0.2 read only homes.json, which lists the hosts, and
+	// historiesFile stores an [addressHistory] for each host. Releases up to 0.2 read only homes.json, which lists the hosts, and
 	// ignore this file.
-	homesFile = "interfaces.json"
+	historiesFile = "interfaces.json"
 )
 
 // addressHistory is what is known of an address that the machine has, or had.
@@ -51,8 +51,8 @@ func relocated(self catalog.Replica, known addressHistories, m interfaces.Machin
 	for _, address := range addressesOf(&self) {
 		host, port, err := net.SplitHostPort(*address)
 		old, notIP := netip.ParseAddr(host)
-		was, isHome := known[host]
-		if err != nil || notIP != nil || m.Has(old) || !isHome {
+		was, wasLocal := known[host]
+		if err != nil || notIP != nil || m.Has(old) || !wasLocal {
 			continue
 		}
 		gone = host
@@ -83,8 +83,8 @@ func successor(old netip.Addr, was addressHistory, m interfaces.Machine, anywher
 	return netip.Addr{}, false
 }
 
-// returned returns the replica with the former addresses that the machine has again.
-func returned(self catalog.Replica, known addressHistories, m interfaces.Machine) catalog.Replica {
+// withRegainedAddresses returns the replica with the former addresses that the machine has again.
+func withRegainedAddresses(self catalog.Replica, known addressHistories, m interfaces.Machine) catalog.Replica {
 	for _, address := range addressesOf(&self) {
 		host, port, _ := net.SplitHostPort(*address)
 		if i := slices.IndexFunc(known[host].Former, m.Has); i >= 0 {
@@ -115,12 +115,12 @@ func (h addressHistories) afterMove(from, to catalog.Replica, m interfaces.Machi
 	return next
 }
 
-// updateHomes records on which interfaces the replica's addresses are. The result is valid even
+// updateHistories records on which interfaces the replica's addresses are. The result is valid even
 // with an error: what is known stays in memory while the data directory cannot be used.
-func (w *Tracker) updateHomes(m interfaces.Machine) (addressHistories, error) {
+func (w *Tracker) updateHistories(m interfaces.Machine) (addressHistories, error) {
 	var readErr error
 	if w.stored == nil {
-		w.stored, readErr = readHomes(w.Dir.Path(homesFile))
+		w.stored, readErr = readHistories(w.Dir.Path(historiesFile))
 	}
 	listed, listErr := w.Dir.Homes(w.Info.Replica, m)
 	next := addressHistories{}
@@ -141,21 +141,21 @@ func (w *Tracker) updateHomes(m interfaces.Machine) (addressHistories, error) {
 		return next, readErr // do not overwrite or hide a file that can be read later
 	}
 	w.histories = next
-	return next, errors.Join(listErr, w.storeHomes(next))
+	return next, errors.Join(listErr, w.storeHistories(next))
 }
 
-func (w *Tracker) storeHomes(h addressHistories) error {
+func (w *Tracker) storeHistories(h addressHistories) error {
 	if reflect.DeepEqual(h, w.stored) {
 		return nil
 	}
-	if err := datadir.WriteJSON(w.Dir.Path(homesFile), h); err != nil {
+	if err := datadir.WriteJSON(w.Dir.Path(historiesFile), h); err != nil {
 		return err
 	}
 	w.stored = h
 	return nil
 }
 
-func readHomes(path string) (addressHistories, error) {
+func readHistories(path string) (addressHistories, error) {
 	data, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

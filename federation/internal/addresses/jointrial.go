@@ -77,7 +77,7 @@ func (j JoinTrial) TryUDP(ctx context.Context, trial *enroll.Trial, a *enroll.Re
 		return nil
 	}
 	found := udpTrial{port: portOf(j.Self.GossipAddress)}
-	found.arrived, found.known = trial.Arrived()
+	found.arrived, found.inboundTested = trial.Arrived()
 	here := trial.GossipAddr().String()
 	trial.Close()
 	by, ok := admittedBy(a, tokenRegion)
@@ -130,15 +130,15 @@ func (j JoinTrial) askGossip(ctx context.Context, here, trustDomain string, othe
 
 // udpTrial is the result of a UDP test between this machine and another replica.
 type udpTrial struct {
-	port, other     string
-	known, arrived  bool // whether the inbound direction was tested, and whether a packet arrived
-	asked, answered bool // whether a heartbeat was sent to the other replica, and whether it replied
+	port, other            string
+	inboundTested, arrived bool // whether the inbound direction was tested, and whether a packet arrived
+	asked, answered        bool // whether a heartbeat was sent to the other replica, and whether it replied
 }
 
 // warnings describes each direction in which UDP does not pass.
 func (u udpTrial) warnings() (list []string) {
 	const advice = ", while TCP does: open it in the firewalls between them, both ways; until then health and membership go over TCP"
-	if u.known && !u.arrived {
+	if u.inboundTested && !u.arrived {
 		list = append(list, fmt.Sprintf("UDP %s from %s to this machine does not arrive%s", u.port, u.other, advice))
 	}
 	switch {

@@ -111,7 +111,7 @@ func (w *Tracker) DNSAddress(ctx context.Context) (string, error) {
 	advertised := cmp.Or(at.DNSAddress, w.Info.Replica.DNSAddress)
 	w.dnsOpenedAt = advertised
 	host, _, _ := net.SplitHostPort(advertised)
-	if _, isHome := w.histories[host]; isHome {
+	if _, wasLocal := w.histories[host]; wasLocal {
 		if address, err := netip.ParseAddrPort(advertised); err == nil {
 			return address.String(), nil
 		}
@@ -212,7 +212,7 @@ func LookUp(ctx context.Context, lookup func(ctx context.Context, network, host 
 	if len(ips) == 0 {
 		return netip.AddrPort{}, fmt.Errorf("host %s: expected an address that others can reach, found none; check its DNS records and /etc/hosts", host)
 	}
-	at := max(slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() }), 0)
+	at := max(slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() }), 0) // the first IPv4 address, or else the first
 	return netip.AddrPortFrom(ips[at].Unmap(), uint16(port)), nil
 }
 

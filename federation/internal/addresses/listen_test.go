@@ -12,6 +12,7 @@ import (
 	"time"
 )
 
+// The result has the first address of each family. An expected value is the printed list, followed by the error if any.
 func TestHostAddresses(t *testing.T) {
 	lookup := func(_ context.Context, _, host string) ([]netip.Addr, error) {
 		if host != "dns.test" {
@@ -39,6 +40,7 @@ func TestHostAddresses(t *testing.T) {
 	}
 }
 
+// LookUp prefers IPv4, and rejects answers that other machines cannot use. An expected value of "" means an error.
 func TestLookUp(t *testing.T) {
 	ip := netip.MustParseAddr
 	known := map[string][]netip.Addr{
@@ -96,6 +98,8 @@ func TestOwnEndpoint(t *testing.T) {
 	}
 }
 
+// A configured address wins. Otherwise the replica listens at the advertised address if the machine has it, or else on all
+// addresses.
 func TestListenAddressResolvesHostName(t *testing.T) {
 	r := &Tracker{Log: slog.New(slog.DiscardHandler)}
 	for _, tt := range []struct{ configured, advertised, want string }{
@@ -115,6 +119,7 @@ func TestListenAddressResolvesHostName(t *testing.T) {
 	}
 }
 
+// Only an unintended loopback address is reported. An operator who passes localhost or 127.0.0.1 means it.
 func TestResolvesToLoopback(t *testing.T) {
 	for _, tt := range []struct {
 		host, found string

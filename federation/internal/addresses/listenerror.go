@@ -16,23 +16,23 @@ import (
 // portOwner finds the process that listens at an address, like [interfaces.HolderOf].
 type portOwner func(netip.AddrPort) (interfaces.Holder, bool)
 
-// Obstacle explains why a server cannot listen at HOST:PORT, and what to do. others tells the operator how to
-// choose another address.
-func Obstacle(server, address, others string, err error, holder portOwner) string {
-	waits := fmt.Sprintf("%s to listen at %s: ", server, address)
+// Obstacle explains why a server cannot listen at HOST:PORT, and what to do. The text completes "waiting for ...". alternative
+// tells the operator how to choose another address.
+func Obstacle(server, address, alternative string, err error, holder portOwner) string {
+	prefix := fmt.Sprintf("%s to listen at %s: ", server, address)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		by := "another server"
 		if h, ok := holder(heldAt(address, err)); ok {
 			by = h.String()
 		}
-		return waits + "the port is taken by " + by + "; stop that server, or " + others
+		return prefix + "the port is taken by " + by + "; stop that server, or " + alternative
 	case errors.Is(err, syscall.EACCES):
-		return waits + fmt.Sprintf("this process may not open port %s; give it CAP_NET_BIND_SERVICE, as deploy/systemd/federator.service does, or %s", portOf(address), others)
+		return prefix + fmt.Sprintf("this process may not open port %s; give it CAP_NET_BIND_SERVICE, as deploy/systemd/federator.service does, or %s", portOf(address), alternative)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return waits + "this machine does not have that address now; check its network, or " + others
+		return prefix + "this machine does not have that address now; check its network, or " + alternative
 	}
-	return waits + err.Error() + "; or " + others
+	return prefix + err.Error() + "; or " + alternative
 }
 
 // Occupied extends a listen error of the peer or gossip port with the process that has the port, if any, and

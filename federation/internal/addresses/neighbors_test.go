@@ -21,7 +21,7 @@ func TestJoinWarnsOfUnreachableNeighbors(t *testing.T) {
 		network   string
 		endpoints []netip.AddrPort
 		prefixes  []netip.Prefix
-		want      []string
+		want      []string // parts of the single warning; nil if there must be no warning
 	}{
 		"one endpoint answers": {endpoints: []netip.AddrPort{closed, open}},
 		"nothing to try":       {},
@@ -34,7 +34,7 @@ func TestJoinWarnsOfUnreachableNeighbors(t *testing.T) {
 			Neighbors: []enroll.Neighbor{{Region: "west", Cluster: "west-1", Endpoints: tt.endpoints, Prefixes: tt.prefixes}},
 		})
 		if len(warnings) != min(len(tt.want), 1) {
-			t.Fatalf("%s: found %q", name, warnings)
+			t.Fatalf("%s: expected a warning only for %q, found %q", name, tt.want, warnings)
 		}
 		for _, text := range tt.want {
 			if !strings.Contains(warnings[0], text) {

@@ -18,7 +18,7 @@ func (w *Tracker) Rebind(ctx context.Context) error {
 		return nil
 	}
 	var bound binding
-	for wait.Poll(ctx, whereEvery) {
+	for wait.Poll(ctx, addressPollInterval) {
 		m, err := w.machine()
 		if err != nil {
 			continue

@@ -71,8 +71,9 @@ func (t *Trials) due(now time.Time) (list []*trial) {
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.all, func(_ string, one *trial) bool { return now.Sub(one.heard) > trialValid })
 	for _, one := range t.all {
-		failed := one.PeerErr+one.GossipErr != ""
-		if one.begun.IsZero() || failed && !one.ended.Before(one.begun) && now.Sub(one.ended) > trialRetry {
+		failed := one.PeerErr != "" || one.GossipErr != ""
+		finished := !one.ended.Before(one.begun)
+		if one.begun.IsZero() || failed && finished && now.Sub(one.ended) > trialRetry {
 			one.begun = now
 			list = append(list, one)
 		}
@@ -80,7 +81,6 @@ func (t *Trials) due(now time.Time) (list []*trial) {
 	return list
 }
 
-// end records the result of a test.
 func (t *Trials) end(one *trial, peerErr, gossipErr error, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -99,7 +99,6 @@ func (t *Trials) List() (out []trial) {
 	return out
 }
 
-// maxTrialError limits the length of a reported error.
 const maxTrialError = 300
 
 func textOf(err error) string {
@@ -112,11 +111,11 @@ func textOf(err error) string {
 
 // TryAddresses runs the tests that are due, until ctx ends.
 func (w *Tracker) TryAddresses(ctx context.Context) error {
-	var going sync.WaitGroup
-	defer going.Wait()
+	var running sync.WaitGroup
+	defer running.Wait()
 	for wait.Poll(ctx, trialEvery) {
 		for _, one := range w.Trials.due(time.Now()) {
-			going.Go(func() {
+			running.Go(func() {
 				short, cancel := context.WithTimeout(ctx, trialTimeout)
 				defer cancel()
 				peerErr, gossipErr := w.tryBoth(short, one.Replica, one.Peer, one.Gossip)

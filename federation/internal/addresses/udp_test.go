@@ -13,31 +13,32 @@ func TestWithoutUDP(t *testing.T) {
 	now := time.Unix(1000, 0)
 	var w Tracker
 	w.At.PeerAddress, w.At.GossipAddress = "10.0.0.9:7443", "10.0.0.9:7946"
+	// note records the errors that replica b got when it tested this replica, and returns the warning.
 	note := func(tcp, udp string) string {
 		w.Note("b", &pb.AddressTrial{PeerAddress: "10.0.0.9:7443", GossipAddress: "10.0.0.9:7946", PeerError: tcp, GossipError: udp}, now)
 		return w.WithoutUDP(now)
 	}
 	for _, tt := range []struct {
-		tcp, udp string
-		named    bool
+		tcp, udp    string
+		wantWarning bool
 	}{{"", "no UDP reply", true}, {"refused", "no UDP reply", false}, {"", "", false}} {
-		if got := note(tt.tcp, tt.udp); strings.Contains(got, "UDP between b and this replica (10.0.0.9:7946) does not pass") != tt.named {
+		if got := note(tt.tcp, tt.udp); strings.Contains(got, "UDP between b and this replica (10.0.0.9:7946) does not pass") != tt.wantWarning {
 			t.Errorf("TCP %q, UDP %q: found %q", tt.tcp, tt.udp, got)
 		}
 	}
 }
 
 func TestUDPTrialWarnings(t *testing.T) {
-	const here, there, unsure = "UDP 7946 from b (10.0.0.4) to this machine does not arrive",
+	const inboundBlocked, outboundBlocked, noReply = "UDP 7946 from b (10.0.0.4) to this machine does not arrive",
 		"UDP from this machine to b (10.0.0.4) does not arrive", "UDP from this machine to b (10.0.0.4) gets no answer"
 	for name, tt := range map[string]struct {
 		trial udpTrial
 		want  []string
 	}{
-		"UDP passes":                         {udpTrial{known: true, arrived: true, asked: true, answered: true}, nil},
-		"nothing arrives here":               {udpTrial{known: true, asked: true, answered: true}, []string{here}},
-		"nothing arrives there":              {udpTrial{known: true, arrived: true, asked: true}, []string{there}},
-		"neither":                            {udpTrial{known: true, asked: true}, []string{here, unsure}},
+		"UDP passes":                         {udpTrial{inboundTested: true, arrived: true, asked: true, answered: true}, nil},
+		"nothing arrives here":               {udpTrial{inboundTested: true, asked: true, answered: true}, []string{inboundBlocked}},
+		"nothing arrives there":              {udpTrial{inboundTested: true, arrived: true, asked: true}, []string{outboundBlocked}},
+		"neither":                            {udpTrial{inboundTested: true, asked: true}, []string{inboundBlocked, noReply}},
 		"the admitting replica sent nothing": {udpTrial{asked: true, answered: true}, nil},
 		"nothing could be tried":             {udpTrial{}, nil},
 	} {

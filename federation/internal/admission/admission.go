@@ -66,14 +66,13 @@ func (a *Admission) Describe() enroll.Description {
 	}
 }
 
-// tokenArrival is how long a token that another replica made may take to arrive
-// here.
-const tokenArrival = 2 * time.Second
+// tokenReplicationWait is how long a token that another replica created may take to arrive here.
+const tokenReplicationWait = 2 * time.Second
 
 // Token looks up a token; one that was made a moment ago on another replica may
 // still be on its way here.
 func (a *Admission) Token(ctx context.Context, id string) (enroll.TokenRecord, bool, error) {
-	deadline := time.Now().Add(tokenArrival)
+	deadline := time.Now().Add(tokenReplicationWait)
 	for {
 		var t state.Token
 		var ok bool
@@ -148,7 +147,7 @@ func (a *Admission) Admit(ctx context.Context, j enroll.Admission) (*pb.EnrollRe
 	case j.Replica.Region == a.Members.Self.Region:
 		answer, err := a.AdmitHere(ctx, j.Replica, j.CSR)
 		return answer, consensus.EnrollError(err)
-	case a.founds(j.Replica):
+	case a.createsRegion(j.Replica):
 		return a.createRegion(ctx, j)
 	}
 	return a.admitElsewhere(ctx, j)
@@ -163,13 +162,13 @@ func (a *Admission) admitElsewhere(ctx context.Context, j enroll.Admission) (*pb
 		})
 	})
 	if err != nil {
-		return nil, decided(err, j.Replica.Region)
+		return nil, refusalOrUnavailable(err, j.Replica.Region)
 	}
 	return answer.GetAdmission(), nil
 }
 
-// decided returns another region's refusal unchanged, and marks every other error as retryable.
-func decided(err error, region string) error {
+// refusalOrUnavailable returns another region's refusal unchanged, and marks every other error as retryable.
+func refusalOrUnavailable(err error, region string) error {
 	if rpc.Reason(err) != "" {
 		return enroll.FromStatus(err)
 	}
@@ -269,7 +268,7 @@ func (a *Admission) register(ctx context.Context, j enroll.Admission) (*pb.Regis
 		return pb.NewFederationClient(c).RegisterRegion(ctx, req)
 	})
 	if err != nil {
-		return nil, decided(err, a.Members.Authority())
+		return nil, refusalOrUnavailable(err, a.Members.Authority())
 	}
 	return answer, nil
 }

@@ -37,20 +37,20 @@ func (a *Admission) Check(ctx context.Context, j enroll.Admission) error {
 	if j.Replica.Region == a.Members.Self.Region {
 		return cmp.Or(a.nameFree(j.Replica.Name, j.Replica.PublicKey), a.withinLimits(j.Replica.Region, j.Replica.Cluster, j.Replica.Name))
 	}
-	founding := a.founds(j.Replica)
-	decides := j.Replica.Region
+	founding := a.createsRegion(j.Replica)
+	approver := j.Replica.Region
 	if founding {
-		if decides = a.Members.Authority(); decides == a.Members.Self.Region {
+		if approver = a.Members.Authority(); approver == a.Members.Self.Region {
 			return cmp.Or(a.regionFree(j.Replica.Region, j.Replica.PublicKey), a.withinLimits(j.Replica.Region, j.Replica.Cluster, j.Replica.Name))
 		}
 	}
-	answer, err := membership.Ask(ctx, a.Peers, a.Members.Of(decides), 5*time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.CheckAdmissionResponse, error) {
+	answer, err := membership.Ask(ctx, a.Peers, a.Members.Of(approver), 5*time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.CheckAdmissionResponse, error) {
 		return pb.NewFederationClient(c).CheckAdmission(ctx, &pb.CheckAdmissionRequest{
 			Region: j.Replica.Region, Cluster: j.Replica.Cluster, Name: j.Replica.Name, PublicKey: j.Replica.PublicKey, Founding: founding,
 		})
 	})
 	if err != nil {
-		return fmt.Errorf("%w: region %s must approve the join, and did not answer: %w", enroll.ErrUnavailable, decides, err)
+		return fmt.Errorf("%w: region %s must approve the join, and did not answer: %w", enroll.ErrUnavailable, approver, err)
 	}
 	if answer.GetCode() == "" {
 		return nil
@@ -105,9 +105,9 @@ func (a *Admission) regionFree(region string, key []byte) error {
 	return nil
 }
 
-// founds reports whether a join creates its region: the region is not a member yet, or this replica created
+// createsRegion reports whether a join creates its region: the region is not a member yet, or this replica created
 // it and is retrying.
-func (a *Admission) founds(r catalog.Replica) bool {
+func (a *Admission) createsRegion(r catalog.Replica) bool {
 	for _, rec := range a.Members.Registry() {
 		if rec.Name == r.Region && !rec.Removed {
 			return rec.Founder == identity.SPKIKeyID(r.PublicKey).String()

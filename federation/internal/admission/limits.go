@@ -12,7 +12,7 @@ import (
 func (a *Admission) withinLimits(region, cluster, name string) error {
 	regions := a.Members.Regions()
 	join := limits.Join{NewRegion: !slices.Contains(regions, region), NewCluster: true}
-	join.NewReplica = join.NewRegion || region == a.Members.Self.Region // otherwise a founder repeats its join
+	join.NewReplica = join.NewRegion || region == a.Members.Self.Region // false if a region's first replica retries its join
 	for _, r := range a.Members.Registry() {
 		if r.Name == region && slices.Contains(r.Clusters, cluster) {
 			join.NewCluster = false

@@ -168,7 +168,6 @@ func (a *Admission) SignPod(ctx context.Context, r identity.WorkloadRequest, pod
 	})
 }
 
-// attestError turns the result of a token review into an enrolment error.
 func attestError(err error) error {
 	if errors.Is(err, attest.ErrRefused) {
 		return fmt.Errorf("%w: %w", enroll.ErrNotAttested, err)
@@ -176,7 +175,6 @@ func attestError(err error) error {
 	return fmt.Errorf("%w: %w", enroll.ErrUnavailable, err)
 }
 
-// logIssued logs which pod got which identity.
 func (a *Admission) logIssued(pod attest.Pod, chain [][]byte, origin string) {
 	leaf, err := identity.ParseCertificate(chain[0])
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 
 // Unauthenticated callers can cause refusals, so these must not displace other entries of the audit trail. At
 // this rate a replica needs two months to fill the trail.
-const refusalsAtOnce, refusalEvery = 32, 10 * time.Minute
+const refusalBurst, refusalEvery = 32, 10 * time.Minute
 
 // Refusals writes refused requests for certificates into the audit trail.
 type Refusals struct {
@@ -28,7 +28,7 @@ type refusal struct{ actor, origin, call, reason string }
 
 // NewRefusals returns a Refusals that writes while [Refusals.Run] runs.
 func NewRefusals(region *consensus.Region) *Refusals {
-	return &Refusals{region: region, limit: rate.NewLimiter(rate.Every(refusalEvery), refusalsAtOnce), queue: make(chan refusal, refusalsAtOnce)}
+	return &Refusals{region: region, limit: rate.NewLimiter(rate.Every(refusalEvery), refusalBurst), queue: make(chan refusal, refusalBurst)}
 }
 
 // Note queues a refusal without blocking. Refusals above the rate limit are only counted, in the next entry.
@@ -50,12 +50,12 @@ func (r *Refusals) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case one := <-r.queue:
-			detail, before := fmt.Sprintf("%.512s", one.reason), r.leftOut.Swap(0)
-			if before > 0 {
-				detail = fmt.Sprintf("(after %d more) %s", before, detail)
+			detail, skipped := fmt.Sprintf("%.512s", one.reason), r.leftOut.Swap(0)
+			if skipped > 0 {
+				detail = fmt.Sprintf("(after %d more) %s", skipped, detail)
 			}
 			if _, err := r.region.Propose(ctx, state.Meta{Actor: one.actor, From: one.origin}, &state.Audit{Action: "refuse-certificate", Target: one.call, Detail: detail}); err != nil {
-				r.leftOut.Add(before + 1)
+				r.leftOut.Add(skipped + 1)
 			}
 		}
 	}

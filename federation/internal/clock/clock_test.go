@@ -10,7 +10,10 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
+// wrong is the error of a faulty clock, far beyond the tolerance.
 const wrong = 15 * brief.Day
+
+const isTrusted, inDoubt = true, false
 
 // trueTime is the time of a synctest bubble, moved past the earliest date that a clock may show.
 func trueTime() time.Time { return time.Now().Round(0).AddDate(30, 0, 0) }
@@ -35,6 +38,7 @@ func (m *machine) clock() *Clock {
 	})
 }
 
+// expect checks how far the clock's corrected time is from the true time, and whether the machine's clock is trusted.
 func expect(t *testing.T, c *Clock, offset time.Duration, trusted bool) {
 	t.Helper()
 	if found, err := c.Now().Sub(trueTime()), c.Err(); found != offset || (err == nil) != trusted {
@@ -45,9 +49,9 @@ func expect(t *testing.T, c *Clock, offset time.Duration, trusted bool) {
 func TestClockFollowsMajorityOfRegions(t *testing.T) {
 	type regions = map[string][]time.Duration
 	for name, c := range map[string]struct {
-		own     time.Duration
-		peers   regions
-		offset  time.Duration
+		own     time.Duration // the error of the local clock, in region west
+		peers   regions       // the errors of the other replicas' clocks
+		offset  time.Duration // the expected error after the correction
 		trusted bool
 	}{
 		"all agree": {own: 0, peers: regions{"west": {0, 0}, "east": {0}}, offset: 0, trusted: true},
@@ -101,9 +105,9 @@ func TestClockDetectsJump(t *testing.T) {
 		m := &machine{peers: map[string][]time.Duration{"west": {0, 0}}}
 		c, errRan := m.clock(), errors.New("the task ran")
 		task := c.Guard(func(context.Context) error { return errRan })
-		expect(t, c, 0, true)
+		expect(t, c, 0, isTrusted)
 		m.offset = wrong
-		expect(t, c, 0, false)
+		expect(t, c, 0, inDoubt)
 		if err := task(t.Context()); err != nil {
 			t.Errorf("with a wrong clock: %v", err)
 		}
@@ -114,22 +118,23 @@ func TestClockDetectsJump(t *testing.T) {
 	})
 }
 
+// Without peers, a forward jump is ignored until it has lasted for jumpGrace.
 func TestClockOfSingleReplicaAcceptsJumpAfterGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{}
 		c := m.clock()
-		expect(t, c, 0, true)
+		expect(t, c, 0, isTrusted)
 		m.offset = wrong
-		expect(t, c, 0, false)
+		expect(t, c, 0, inDoubt)
 		time.Sleep(10 * time.Second)
-		expect(t, c, 0, false)
+		expect(t, c, 0, inDoubt)
 		m.offset = 0
-		expect(t, c, 0, true)
+		expect(t, c, 0, isTrusted)
 
 		m.offset = wrong // as after a long suspension
-		expect(t, c, 0, false)
+		expect(t, c, 0, inDoubt)
 		time.Sleep(jumpGrace)
-		expect(t, c, wrong, true)
+		expect(t, c, wrong, isTrusted)
 	})
 }
 
@@ -137,17 +142,17 @@ func TestClockIsUntrustedUntilSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{offset: time.Unix(0, 0).Sub(trueTime())}
 		c := m.clock()
-		expect(t, c, m.offset, false)
+		expect(t, c, m.offset, inDoubt)
 		m.offset = 0
-		expect(t, c, 0, true)
+		expect(t, c, 0, isTrusted)
 	})
 }
 
 func TestClockWaitsForPeersAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := (&machine{silent: 2}).clock()
-		expect(t, c, 0, false)
+		expect(t, c, 0, inDoubt)
 		time.Sleep(startGrace)
-		expect(t, c, 0, true)
+		expect(t, c, 0, isTrusted)
 	})
 }

@@ -33,7 +33,7 @@ func offsetsByRegion(peers []Peer, wall time.Time) map[string][]time.Duration {
 // Each region has one vote, which is that of most of its replicas. So a single region cannot move the time of another one, however
 // many replicas it has.
 func vote(ownRegion string, offsets map[string][]time.Duration) (time.Duration, error) {
-	own, united := majority(append(offsets[ownRegion], 0))
+	own, ownRegionAgrees := majority(append(offsets[ownRegion], 0)) // 0 is this replica's own offset
 	votes := []time.Duration{own}
 	for region, replicas := range offsets {
 		if offset, ok := majority(replicas); ok && region != ownRegion {
@@ -49,7 +49,7 @@ func vote(ownRegion string, offsets map[string][]time.Duration) (time.Duration, 
 		return agreed, fmt.Errorf("the clock is %s behind those of the other replicas", brief.About(agreed))
 	case agreed < -tolerance:
 		return agreed, fmt.Errorf("the clock is %s ahead of those of the other replicas", brief.About(-agreed))
-	case !ok, !united && len(votes) == 1:
+	case !ok, !ownRegionAgrees && len(votes) == 1:
 		return 0, errNoMajority
 	}
 	return 0, nil

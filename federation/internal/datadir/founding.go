@@ -98,7 +98,11 @@ func (d Dir) foundingKeyFile() string { return d.Path("identity", "founding.seal
 
 // RemoveFoundingKey deletes the key of [Dir.FoundingKey] once the join has succeeded.
 func (d Dir) RemoveFoundingKey() error {
-	if err := os.Remove(d.foundingKeyFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	return removeIfExists(d.foundingKeyFile())
+}
+
+func removeIfExists(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -148,17 +152,12 @@ func (d Dir) Ring(key *identity.SealKey) (*gossip.Keyring, error) {
 }
 
 // RemoveFounding deletes the region's initial state once it is in Raft.
-func (d Dir) RemoveFounding() error {
-	if err := os.Remove(d.FoundingFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
+func (d Dir) RemoveFounding() error { return removeIfExists(d.FoundingFile()) }
 
 // removeStaleFounding removes the initial region state that an interrupted init or join left.
 func (d Dir) removeStaleFounding() error {
 	for _, file := range d.SealedFiles() {
-		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := removeIfExists(file); err != nil {
 			return err
 		}
 	}

@@ -15,19 +15,19 @@ func (d Dir) HomesFile() string { return d.Path("homes.json") }
 
 // Homes records which hosts in the replica's addresses belong to this machine, and returns all that ever did.
 func (d Dir) Homes(self catalog.Replica, m interfaces.Machine) ([]string, error) {
-	var homes []string
+	var stored []string
 	if b, err := os.ReadFile(d.HomesFile()); err == nil {
-		_ = json.Unmarshal(b, &homes) // a damaged file is rewritten
+		_ = json.Unmarshal(b, &stored) // a damaged file is rewritten
 	}
-	var now []string
+	var hosts []string
 	for _, address := range []string{self.PeerAddress, self.GossipAddress, self.DNSAddress} {
 		host, _, _ := net.SplitHostPort(address)
-		if !slices.Contains(now, host) && (m.HasHost(host) || slices.Contains(homes, host)) {
-			now = append(now, host)
+		if !slices.Contains(hosts, host) && (m.HasHost(host) || slices.Contains(stored, host)) {
+			hosts = append(hosts, host)
 		}
 	}
-	if slices.Equal(now, homes) {
-		return now, nil
+	if slices.Equal(hosts, stored) {
+		return hosts, nil
 	}
-	return now, WriteJSON(d.HomesFile(), now)
+	return hosts, WriteJSON(d.HomesFile(), hosts)
 }

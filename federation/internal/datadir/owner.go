@@ -61,7 +61,7 @@ func changeOwner(root *os.Root, name string, to *syscall.Stat_t) error {
 	if err != nil {
 		return err
 	}
-	if is := info.Sys().(*syscall.Stat_t); is.Uid != 0 || !info.IsDir() && is.Nlink > 1 {
+	if stat := info.Sys().(*syscall.Stat_t); stat.Uid != 0 || !info.IsDir() && stat.Nlink > 1 {
 		return nil
 	}
 	return f.Chown(int(to.Uid), int(to.Gid))

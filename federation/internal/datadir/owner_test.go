@@ -8,15 +8,16 @@ import (
 	"testing"
 )
 
+// Closing the lock gives root's files to the directory's owner. Links must not let that user obtain root's files elsewhere.
 func TestReturnToOwner(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("requires root")
 	}
 	const user = 54321
 	d, outside := Dir(t.TempDir()), t.TempDir()
-	linked, pointed := filepath.Join(outside, "linked"), filepath.Join(outside, "pointed")
-	err := errors.Join(os.Chown(string(d), user, user), WriteFile(linked, nil), WriteFile(pointed, nil),
-		os.Link(linked, d.Path("hard")), os.Symlink(pointed, d.Path("soft")))
+	hardLinkTarget, symlinkTarget := filepath.Join(outside, "linked"), filepath.Join(outside, "pointed")
+	err := errors.Join(os.Chown(string(d), user, user), WriteFile(hardLinkTarget, nil), WriteFile(symlinkTarget, nil),
+		os.Link(hardLinkTarget, d.Path("hard")), os.Symlink(symlinkTarget, d.Path("soft")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,13 +28,13 @@ func TestReturnToOwner(t *testing.T) {
 	if err := errors.Join(os.Mkdir(d.Raft(), 0o700), WriteFile(d.Path("raft", "raft.db"), nil), lock.Close()); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]uint32{d.Path("lock"): user, d.Raft(): user, d.Path("raft", "raft.db"): user, linked: 0, pointed: 0} {
+	for path, want := range map[string]uint32{d.Path("lock"): user, d.Raft(): user, d.Path("raft", "raft.db"): user, hardLinkTarget: 0, symlinkTarget: 0} {
 		info, err := os.Stat(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if is := info.Sys().(*syscall.Stat_t); is.Uid != want || is.Gid != want {
-			t.Errorf("%s belongs to %d:%d, want %d", path, is.Uid, is.Gid, want)
+		if stat := info.Sys().(*syscall.Stat_t); stat.Uid != want || stat.Gid != want {
+			t.Errorf("%s belongs to %d:%d, want %d", path, stat.Uid, stat.Gid, want)
 		}
 	}
 }

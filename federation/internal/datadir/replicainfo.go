@@ -20,6 +20,7 @@ func decodeReplicaInfo(text []byte, info *ReplicaInfo) error {
 		return err
 	}
 	for _, at := range addressField.FindAllSubmatchIndex(text, -1) {
+		// at has the start and end of the whole match, and then of each of the three groups.
 		key, kind, address := string(text[at[2]:at[3]]), string(text[at[4]:at[5]]), string(text[at[6]:at[7]])
 		if want := strings.ToLower(kind) + "Address"; !strings.EqualFold(key, want) {
 			return fmt.Errorf("line %d: unknown field %q, expected %q", files.LineAt(text, at[0]), key, want)

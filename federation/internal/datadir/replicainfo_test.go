@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-const goodCard = `{
+const validReplicaFile = `{
   "format": 1,
   "replica": {
     "name": "a",
@@ -17,6 +17,7 @@ const goodCard = `{
 }
 `
 
+// Each case edits a valid replica.json. want is a part of the error, or "" if the file is still valid.
 func TestReplicaInfoExplainsEditingErrors(t *testing.T) {
 	for _, tt := range []struct{ old, edited, want string }{
 		{`7443",`, `7443"`, "comma is probably missing on line 5"},
@@ -26,7 +27,7 @@ func TestReplicaInfoExplainsEditingErrors(t *testing.T) {
 		{`10.0.0.1:7443`, `host.example:https`, ""},
 	} {
 		d := Dir(t.TempDir())
-		if err := os.WriteFile(d.ReplicaFile(), []byte(strings.Replace(goodCard, tt.old, tt.edited, 1)), 0o600); err != nil {
+		if err := os.WriteFile(d.ReplicaFile(), []byte(strings.Replace(validReplicaFile, tt.old, tt.edited, 1)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		_, err := d.ReplicaInfo()
@@ -36,6 +37,7 @@ func TestReplicaInfoExplainsEditingErrors(t *testing.T) {
 			}
 			continue
 		}
+		// The advice to join again loses data, so it may appear only after "only if".
 		harmless, _, _ := strings.Cut(err.Error(), "only if")
 		if !strings.Contains(harmless, tt.want) || !strings.Contains(harmless, "edited by hand") || strings.Contains(harmless, "join again") {
 			t.Errorf("%s: expected %q and the harmless remedy first, found %v", tt.edited, tt.want, err)

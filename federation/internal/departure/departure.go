@@ -33,10 +33,10 @@ const (
 	leavePoll = 50 * time.Millisecond
 	// handoverWait limits how long Leave waits for other replicas to take over the leadership and the vote.
 	handoverWait = 15 * time.Second
-	// introduction is how long clients need to hear of a new replica.
-	introduction = 2 * time.Second
-	// dismissal is how long a removed replica needs to send its clients to the others.
-	dismissal = 600 * time.Millisecond
+	// clientDiscoveryDelay is how long clients need to hear of a new replica.
+	clientDiscoveryDelay = 2 * time.Second
+	// clientRedirectDelay is how long a removed replica needs to send its clients to the others.
+	clientRedirectDelay = 600 * time.Millisecond
 )
 
 // Service removes replicas from their region. The fields are documented on operator.Config.
@@ -74,7 +74,7 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 			return nil, err
 		}
 	}
-	dismissed := time.Now().Add(dismissal)
+	redirectedAt := time.Now().Add(clientRedirectDelay)
 	if self && !s.isNeeded(leaver) {
 		s.MarkLeft() // before waiting, because the process may be killed
 	}
@@ -94,7 +94,7 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 				"no longer lists it as a voter", leaver.Name, s.Self.Region)
 	}
 	if servesClients { // its machine may be switched off as soon as the command returns
-		wait.For(ctx, time.Until(dismissed))
+		wait.For(ctx, time.Until(redirectedAt))
 	}
 	if self {
 		s.Left()
@@ -141,7 +141,7 @@ func (s *Service) handOver(ctx context.Context, leaver catalog.Replica, compromi
 	}
 	if !compromised && s.answers(leaver) {
 		oldest := slices.MinFunc(others, func(a, b catalog.Replica) int { return a.JoinedAt.Compare(b.JoinedAt) })
-		wait.For(ctx, min(introduction, introduction-s.Now().Sub(oldest.JoinedAt)))
+		wait.For(ctx, min(clientDiscoveryDelay, clientDiscoveryDelay-s.Now().Sub(oldest.JoinedAt)))
 	}
 	return nil
 }
@@ -226,19 +226,19 @@ func (s *Service) isNeeded(leaver catalog.Replica) bool {
 	}
 	voters := 0
 	others := 0
-	votes := false
+	leaverVotes := false
 	for _, m := range s.Stats().Servers {
 		switch {
 		case !m.Voter:
 			continue
 		case m.ID == leaver.RaftID():
-			votes = true
+			leaverVotes = true
 		case staying[m.ID] && s.Alive(catalog.ReplicaName(m.ID)):
 			others++
 		}
 		voters++
 	}
-	return votes && others <= voters/2
+	return leaverVotes && others <= voters/2
 }
 
 // rekey starts replacing the keys that a compromised replica knew, and returns what is left for the
@@ -311,13 +311,13 @@ func (s *Service) afterLoss(leaver catalog.Replica, replicas []catalog.Replica) 
 }
 
 // lossWarnings implements [Service.afterLoss]. Of the remaining replicas, usable are reachable; voters
-// is the current number of voters, and votes says whether the leaver is one.
-func lossWarnings(region, leaver string, remaining, usable, voters int, votes bool) []string {
-	switch need := (max(voters-1, 1))/2 + 1; {
+// is the current number of voters, and leaverVotes says whether the leaver is one.
+func lossWarnings(region, leaver string, remaining, usable, voters int, leaverVotes bool) []string {
+	switch need := (max(voters-1, 1))/2 + 1; { // a majority of the voters that remain
 	case remaining == 0:
 		return []string{fmt.Sprintf("%s is the last replica of region %s, so no replica would be left to serve it; "+
 			"to remove the region, run federator region remove %s in another region", leaver, region, region)}
-	case votes && usable < need:
+	case leaverVotes && usable < need:
 		return []string{fmt.Sprintf("without %s only %d of the %d other replicas of region %s answer, and %d are needed for a quorum",
 			leaver, usable, remaining, region, need)}
 	}

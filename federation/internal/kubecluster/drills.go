@@ -80,12 +80,12 @@ func (i Intents) StartDrill(ctx context.Context, d catalog.Drill) error {
 }
 
 // has reports whether the region's state has an object that is not deleted.
-func (i Intents) has(key catalog.ObjectKey) (is bool) {
+func (i Intents) has(key catalog.ObjectKey) (exists bool) {
 	i.Region.Read(func(s *state.State) {
 		o := s.Object(key)
-		is = o != nil && !o.Deleted
+		exists = o != nil && !o.Deleted
 	})
-	return is
+	return exists
 }
 
 // StopDrill implements [intents.Federation].

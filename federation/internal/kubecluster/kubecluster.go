@@ -69,8 +69,8 @@ type Cluster struct {
 	zones    atomic.Pointer[map[string]int]
 	// ownPermissions tracks the permissions, if this Cluster has to run the tracker. It is nil if the caller runs
 	// it.
-	ownPermissions *kube.Rights
-	before         string // what Foundation was before this start; "" if it was not known yet
+	ownPermissions     *kube.Rights
+	previousFoundation string // what Foundation was before this start; "" if it was not known yet
 }
 
 // DefaultNamespace holds the Lease of the writer where no other is configured.
@@ -119,8 +119,8 @@ func Open(c Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if before, err := os.ReadFile(c.FoundationFile); err == nil { // an unreadable file is treated as missing
-		k.before = string(before)
+	if previousFoundation, err := os.ReadFile(c.FoundationFile); err == nil { // an unreadable file is treated as missing
+		k.previousFoundation = string(previousFoundation)
 	}
 	log := c.Log.WithGroup("kube")
 	if k.Rights == nil {
@@ -167,7 +167,7 @@ func Open(c Config) (*Cluster, error) {
 		Zones:   k.countedZones,
 		May:     c.Region.MayWrite,
 		Settled: func() bool {
-			return k.countedZones() != nil && placed(c.Catalog.Conditions(), c.Members.Others()) && c.PathsKnown()
+			return k.countedZones() != nil && latenciesKnown(c.Catalog.Conditions(), c.Members.Others()) && c.PathsKnown()
 		},
 		Verdict: k.verdict, Notices: k.notices, Logger: log, Metrics: c.Metrics,
 	})
@@ -190,7 +190,7 @@ func (k *Cluster) OpenSigner(ca podsigner.CA, trust *identity.Verifier, denied f
 // Foundation identifies the federation; see [consensus.Region.Foundation]. Until the region's state is
 // loaded, it returns the value from the previous run, so that a replica can update its cluster's imports
 // while its region has no leader.
-func (k *Cluster) Foundation() string { return cmp.Or(k.Region.Foundation(), k.before) }
+func (k *Cluster) Foundation() string { return cmp.Or(k.Region.Foundation(), k.previousFoundation) }
 
 // Run reads and writes the cluster until ctx ends.
 func (k *Cluster) Run(ctx context.Context) error {
@@ -275,9 +275,9 @@ func (k *Cluster) countedZones() map[string]int {
 	return *z
 }
 
-// placed reports whether every other region has a measured latency or is known to be unreachable. Until then,
+// latenciesKnown reports whether every other region has a measured latency or is known to be unreachable. Until then,
 // all regions are treated as reachable and equally distant.
-func placed(cond *catalog.Conditions, others []string) bool {
+func latenciesKnown(cond *catalog.Conditions, others []string) bool {
 	return cond.Isolated || !slices.ContainsFunc(others, func(region string) bool {
 		_, measured := cond.RTT[region]
 		return !measured && cond.Reach[region] < catalog.ControlPlaneLost
@@ -302,7 +302,7 @@ func (k *Cluster) writeImports(ctx context.Context) error {
 			return nil
 		}
 	}
-	if id := k.Foundation(); id != k.before {
+	if id := k.Foundation(); id != k.previousFoundation {
 		if err := identity.WriteFile(k.FoundationFile, []byte(id), 0o600); err != nil {
 			k.Log.Warn("after a restart without a leader this replica will not write imports", "error", err)
 		}

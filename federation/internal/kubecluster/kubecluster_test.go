@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// The local cluster is c. want is the start of the reason why its export of shop/web is refused, or "" if it is accepted.
 func TestExportRefusal(t *testing.T) {
 	name := catalog.ServiceName{Namespace: "shop", Name: "web"}
 	self := catalog.Replica{Name: "a", Region: "r", Cluster: "c"}
@@ -41,6 +42,7 @@ func TestExportRefusal(t *testing.T) {
 	}
 }
 
+// Imports are ordered by latency, so they are written only once every other region is measured or known to be unreachable.
 func TestImportsWaitForRegionLatencies(t *testing.T) {
 	near := map[string]time.Duration{"eu": time.Millisecond}
 	for what, c := range map[string]struct {
@@ -57,7 +59,7 @@ func TestImportsWaitForRegionLatencies(t *testing.T) {
 		"only its control plane is lost":    {catalog.Conditions{RTT: near, Reach: map[string]catalog.Reach{"us": catalog.ControlPlaneLost}}, []string{"eu", "us"}, true},
 		"nobody answers: the fault is here": {catalog.Conditions{Isolated: true}, []string{"eu", "us"}, true},
 	} {
-		if got := placed(&c.cond, c.others); got != c.want {
+		if got := latenciesKnown(&c.cond, c.others); got != c.want {
 			t.Errorf("%s: found %v, expected %v", what, got, c.want)
 		}
 	}

@@ -59,9 +59,7 @@ func (i Intents) Policies() []*catalog.Object {
 	}
 	keep(i.Catalog.Objects())
 	i.Region.Read(func(s *state.State) { keep(s.Objects()) })
-	out := make([]*catalog.Object, 0, len(best))
-	out = slices.AppendSeq(out, maps.Values(best))
-	return out
+	return slices.AppendSeq(make([]*catalog.Object, 0, len(best)), maps.Values(best))
 }
 
 // PutPolicy implements [intents.Federation].

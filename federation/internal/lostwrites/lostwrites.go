@@ -143,7 +143,7 @@ func (t *Tracker) judge(ctx context.Context) error {
 	var errs []error
 	for _, r := range batch {
 		switch {
-		case answers.edited[r.id()], answers.outdated && !r.isSurelyLost():
+		case answers.edited[r.id()], answers.outdated && !r.isSurelyLost(): // not lost, or an older release cannot tell
 		case !slices.Contains(known, r.winner.Version.Region) && !r.isSurelyLost() && now.Sub(r.At) < waitForRegions:
 			// Its writer has joined while this region was cut off from the authority region, and so was not asked.
 			errs = []error{fmt.Errorf("region %s is not known yet", r.winner.Version.Region)}

@@ -19,12 +19,13 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 	self, members, synced := d.Members.Self.Region, d.Members.Regions(), d.allSynced()
 	epoch, now := d.Members.Catalog.Version(self).Epoch, time.Now()
 	merge := &state.MergeObjects{Regions: members}
-	var due, dueLater, suspect, refused bool
+	var sweepDue, hasTombstonesToSweep, suspect, refused bool
 	d.Region.Read(func(s *state.State) {
-		dueLater, suspect = s.SweepDue(members, now.Add(farAhead)), s.About().ObjectsSuspect
-		due = dueLater && s.SweepDue(members, now)
+		hasTombstonesToSweep, suspect = s.SweepDue(members, now.Add(farAhead)), s.About().ObjectsSuspect
+		sweepDue = hasTombstonesToSweep && s.SweepDue(members, now)
 	})
 	switch {
+	// A restored region's objects are suspect: they may have been deleted since the backup. The other regions' copies replace them.
 	case suspect && len(members) == 1:
 		merge.Trusted = true
 	case suspect && synced:
@@ -39,9 +40,9 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 	}
 	d.Region.Read(func(s *state.State) { merge.Protocol = s.ProtocolDue(merge.Objects) })
 	switch {
-	case len(merge.Objects) > 0 || merge.Protocol != 0 || merge.Trusted || merge.Replace || due:
+	case len(merge.Objects) > 0 || merge.Protocol != 0 || merge.Trusted || merge.Replace || sweepDue:
 		return now, d.Region.Write(ctx, merge)
-	case dueLater || refused || !synced && (suspect || d.complete.Load() != epoch && epoch > 1):
+	case hasTombstonesToSweep || refused || !synced && (suspect || d.complete.Load() != epoch && epoch > 1):
 		return now, nil // waiting for the clock or for a stream, which the catalog does not report
 	}
 	return time.Time{}, nil
@@ -197,7 +198,7 @@ func firstObjects(objects []catalog.Object) []catalog.Object {
 	}
 	slices.SortStableFunc(signatures, func(a, b catalog.Object) int { return strings.Compare(a.Version.Region, b.Version.Region) })
 	n := len(fitting(signatures))
-	for end := n + catalog.SignatureParts; n < min(end, len(signatures)) && signatures[n].Version.Region == signatures[n-1].Version.Region; {
+	for end := n + catalog.SignatureParts; n < min(end, len(signatures)) && signatures[n].Version.Region == signatures[n-1].Version.Region; { // do not split the signatures of one region
 		n++
 	}
 	if len(first)+n > state.MaxObjects {
@@ -211,7 +212,7 @@ func fitting(objects []catalog.Object) []catalog.Object {
 	const limit = state.MaxCommandBytes / 4
 	size := 0
 	for i, o := range objects {
-		if size += len(o.Spec) + 256; i > 0 && size > limit {
+		if size += len(o.Spec) + 256; i > 0 && size > limit { // 256 bytes allow for the key and the version
 			return objects[:i]
 		}
 	}

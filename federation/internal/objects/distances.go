@@ -47,7 +47,6 @@ func distancesSpec(rtt map[string]time.Duration) catalog.Distances {
 	return d
 }
 
-// publishedDistances returns the latencies in the region's Raft state, or nil.
 func (d *Reconciler) publishedDistances(key catalog.ObjectKey) (out map[string]time.Duration) {
 	d.Region.Read(func(s *state.State) {
 		if o := s.Object(key); o != nil {

@@ -17,23 +17,24 @@ func TestAdoptDeduplicatesAndBatchesObjects(t *testing.T) {
 		t.Errorf("expected x at 3 and y, found %v", got)
 	}
 	if n := len(firstObjects(make([]catalog.Object, state.MaxObjects+1))); n == 0 || n > state.MaxObjects {
-		t.Errorf("a command of %d objects", n)
+		t.Errorf("expected 1 to MaxObjects objects in a command, found %d", n)
 	}
 	if n := len(firstObjects([]catalog.Object{object("x", 1, 900<<10), object("y", 1, 900<<10)})); n != 1 {
 		t.Errorf("a command of %d large objects, expected 1", n)
 	}
 }
 
+// Other regions accept forwarded objects when the signatures arrive, so these must all be in the last command.
 func TestSignaturesAreAdoptedTogetherAndAfterTheirObjects(t *testing.T) {
 	var left []catalog.Object // in the order of their keys
 	for part := range catalog.SignatureParts {
 		left = append(left, catalog.Object{ObjectKey: catalog.SignatureKey("west", part), Spec: make([]byte, catalog.MaxSpec)})
 	}
-	for range 40 {
+	for range 40 { // too much for one command
 		left = append(left, catalog.Object{ObjectKey: catalog.ObjectKey{Kind: "trafficpolicy"}, Spec: make([]byte, 50<<10)})
 	}
 	for i := range left {
-		left[i].Version.Generation = uint64(i)
+		left[i].Version.Generation = uint64(i) // makes each object identifiable
 	}
 	isSignature := func(o catalog.Object) bool { return o.Kind == catalog.KindSignature }
 	for len(left) > 0 {

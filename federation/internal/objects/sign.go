@@ -20,12 +20,12 @@ const SignEvery = 200 * time.Millisecond
 // Sign keeps the region's signatures up to date with its objects and its CA. It runs on the leader.
 // revision returns a number that changes with every write of an object.
 func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
-	var seen uint64
-	var key identity.KeyID
+	var signedRevision uint64
+	var signedKey identity.KeyID
 	return func(ctx context.Context) error {
 		now := revision()
 		ca, ok := d.Signer()
-		if !ok || now == seen && ca.KeyID() == key || !d.maySign() {
+		if !ok || now == signedRevision && ca.KeyID() == signedKey || !d.maySign() {
 			return nil
 		}
 		merge, err := d.signatures(ca)
@@ -33,7 +33,7 @@ func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
 			err = d.Region.Write(ctx, merge) // a PutObject would choose the version, which is signed too
 		}
 		if err == nil {
-			seen, key = now, ca.KeyID()
+			signedRevision, signedKey = now, ca.KeyID()
 		}
 		return err
 	}
@@ -50,12 +50,12 @@ func (d *Reconciler) maySign() bool {
 		return true
 	}
 	var first catalog.Signature
-	d.Region.Read(func(s *state.State) { first = read(s.Object(catalog.SignatureKey(about.Region, 0))) })
+	d.Region.Read(func(s *state.State) { first = decodeSignature(s.Object(catalog.SignatureKey(about.Region, 0))) })
 	return first.Epoch == about.Epoch
 }
 
-// signatures returns new versions of the outdated signatures. The first signature exists even if it lists
-// nothing, because it tells other regions that this region signs.
+// signatures returns new versions of the outdated signatures. A signature is an object that lists the digests of one part of the
+// region's objects. The first exists even if it lists nothing, because it tells other regions that this region signs.
 func (d *Reconciler) signatures(ca *identity.Intermediate) (*state.MergeObjects, error) {
 	var objects []*catalog.Object
 	var held [catalog.SignatureParts]*catalog.Object
@@ -68,8 +68,10 @@ func (d *Reconciler) signatures(ca *identity.Intermediate) (*state.MergeObjects,
 	})
 	merge := &state.MergeObjects{}
 	for part, digests := range catalog.Digests(ca.Region, d.worthSigning(objects)) {
-		next, last := catalog.Signature{Epoch: epoch, Digests: digests, Key: ca.Certificate.RawSubjectPublicKeyInfo}, read(held[part])
-		if held[part] == nil && part > 0 && len(digests) == 0 || last.Epoch == epoch && bytes.Equal(last.Digests, digests) && bytes.Equal(last.Key, next.Key) {
+		next, last := catalog.Signature{Epoch: epoch, Digests: digests, Key: ca.Certificate.RawSubjectPublicKeyInfo}, decodeSignature(held[part])
+		unneeded := held[part] == nil && part > 0 && len(digests) == 0
+		unchanged := last.Epoch == epoch && bytes.Equal(last.Digests, digests) && bytes.Equal(last.Key, next.Key)
+		if unneeded || unchanged {
 			continue
 		}
 		o, err := sign(ca, part, next, held[part], time.Now())
@@ -99,8 +101,8 @@ func sign(ca *identity.Intermediate, part int, s catalog.Signature, last *catalo
 	return o, err
 }
 
-// read decodes a signature. It returns the zero value for a missing or unreadable signature, which is then replaced.
-func read(o *catalog.Object) (s catalog.Signature) {
+// decodeSignature decodes a signature. It returns the zero value for a missing or unreadable signature, which is then replaced.
+func decodeSignature(o *catalog.Object) (s catalog.Signature) {
 	if o != nil {
 		_ = json.Unmarshal(o.Spec, &s)
 	}

@@ -42,6 +42,7 @@ func allocatedBytes(do func()) uint64 {
 	return least
 }
 
+// Allocated bytes stand for work. With 100 times the services, an operation may allocate twice as much, plus some noise.
 func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 	ctx := t.Context()
 	edit := func(unfinished bool) func(*fixture, []*catalog.EndpointSet) func() {
@@ -86,6 +87,8 @@ func TestWorkDoesNotGrowWithTheNumberOfServices(t *testing.T) {
 	}
 }
 
+// The endpoint is published as healthy, and its failure is only gossiped. Gossip that never reaches Raft expires after
+// HealthLapse, which makes the endpoint healthy again until verify repeats the change.
 func TestVerifyRepeatsAHealthChangeThatExpired(t *testing.T) {
 	fx := newFixture(t)
 	defer fx.watch.Close()

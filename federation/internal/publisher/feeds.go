@@ -32,16 +32,16 @@ type Feed struct {
 	// deferred holds the services that were compared while the source was unfinished. Their
 	// removals may still be due.
 	deferred scope
-	// example and wasBare are what [Publisher.isBare] found last. Only [Publisher.Run] uses them.
-	example catalog.ServiceName
-	wasBare bool
+	// example and hadNothingPublished are what [Publisher.hasNothingPublished] found last. Only [Publisher.Run] uses them.
+	example             catalog.ServiceName
+	hadNothingPublished bool
 }
 
 // diff is the difference that an update of a source makes.
 type diff struct {
-	healthChanged []*catalog.EndpointSet // the sets whose health may have changed
-	in            scope                  // the services that changed in any way
-	more          bool                   // more than health has changed
+	healthChanged  []*catalog.EndpointSet // the sets whose health may have changed
+	in             scope                  // the services that changed in any way
+	needsReconcile bool                   // more than health has changed
 }
 
 // note stores an update. The first update, and one after an error, count as entirely changed.
@@ -50,25 +50,25 @@ func (f *Feed) note(u *source.Update) diff {
 	recovered := f.latest == nil || f.latest.Err != nil
 	f.latest = u
 	if u.Err != nil {
-		return diff{more: true}
+		return diff{needsReconcile: true}
 	}
 	f.good = u
 	if recovered || before.Silent != u.Silent || before.Unlisted != u.Unlisted { // removals that were held back may be due now
 		f.deferred = scope{}
-		return diff{healthChanged: u.Sets, in: everything(), more: true}
+		return diff{healthChanged: u.Sets, in: everything(), needsReconcile: true}
 	}
-	n := touched(before.Sets, u.Sets)
-	n.more = n.more || before.Unplaced != u.Unplaced || !slices.Equal(before.Prefixes, u.Prefixes)
+	n := diffSets(before.Sets, u.Sets)
+	n.needsReconcile = n.needsReconcile || before.Unplaced != u.Unplaced || !slices.Equal(before.Prefixes, u.Prefixes)
 	if before.Unfinished && !u.Unfinished {
 		n.in.add(f.deferred)
-		n.healthChanged, n.more, f.deferred = n.in.of(u.Sets), true, scope{}
+		n.healthChanged, n.needsReconcile, f.deferred = n.in.of(u.Sets), true, scope{}
 	}
 	return n
 }
 
-// touched compares two states of a source. Both are ordered by service, and sources
+// diffSets compares two states of a source. Both are ordered by service, and sources
 // keep the sets that did not change.
-func touched(old, next []*catalog.EndpointSet) (n diff) {
+func diffSets(old, next []*catalog.EndpointSet) (n diff) {
 	for _, set := range next {
 		if len(old) > 0 && old[0] == set {
 			old = old[1:]
@@ -87,7 +87,7 @@ func touched(old, next []*catalog.EndpointSet) (n diff) {
 			n.healthChanged = append(n.healthChanged, set)
 			n.in.include(set.Service)
 		}
-		n.more = n.more || difference == source.Membership
+		n.needsReconcile = n.needsReconcile || difference == source.Membership
 	}
 	for _, set := range old {
 		n.gone(set)
@@ -97,7 +97,7 @@ func touched(old, next []*catalog.EndpointSet) (n diff) {
 
 func (n *diff) gone(set *catalog.EndpointSet) {
 	n.in.include(set.Service)
-	n.more = true
+	n.needsReconcile = true
 }
 
 // healthChanges returns the published endpoints whose health in the source differs from the catalog. It skips
@@ -144,9 +144,9 @@ func endpointFinder(endpoints []catalog.Endpoint) func(hint int, e *catalog.Endp
 type sourceState struct {
 	*Feed
 	latest, good *source.Update
-	// bare is true if nothing of the source is published. It is set only if the source has reported no
+	// nothingPublished is true if nothing of the source is published. It is set only if the source has reported no
 	// services.
-	bare bool
+	nothingPublished bool
 }
 
 // description is what is recorded of the sources of a cluster.
@@ -160,11 +160,11 @@ type description struct {
 // not a problem.
 func (w *sourceState) fault() string {
 	switch {
-	case w.latest.Err != nil && w.bare:
+	case w.latest.Err != nil && w.nothingPublished:
 		return w.latest.Err.Error() + "; there is nothing to keep: no service of it is published"
 	case w.latest.Err != nil:
 		return w.latest.Err.Error()
-	case w.latest.Silent != "" && !w.bare:
+	case w.latest.Silent != "" && !w.nothingPublished:
 		return w.latest.Silent
 	case w.latest.Unlisted != "":
 		return w.latest.Unlisted
@@ -178,7 +178,7 @@ func describe(cluster catalog.Cluster, sources []sourceState) description {
 	var d description
 	var faults []string
 	known := map[netip.Prefix]bool{}
-	complete, outlasting := true, false
+	complete, keepPublished := true, false
 	add := func(prefixes []catalog.ClientPrefix) {
 		for _, p := range prefixes {
 			if !known[p.Prefix] && len(d.prefixes) < maxPrefixes {
@@ -198,10 +198,10 @@ func describe(cluster catalog.Cluster, sources []sourceState) description {
 			complete = false
 			continue
 		}
-		outlasting = outlasting || w.good.Unfinished || w.good.Unplaced
+		keepPublished = keepPublished || w.good.Unfinished || w.good.Unplaced
 		add(w.good.Prefixes)
 	}
-	if outlasting {
+	if keepPublished {
 		add(cluster.Prefixes)
 	}
 	if !complete {

@@ -55,7 +55,7 @@ func (p *Publisher) assignVersions(changes []catalog.HealthChange) bool {
 	p.seq = p.upTo().Seq
 	for i := range changes {
 		p.seq++
-		p.unproven.include(changes[i].Service)
+		p.unverified.include(changes[i].Service)
 		changes[i].Version = catalog.HealthVersion{Epoch: p.epoch, Term: p.owned.term, Seq: p.seq}
 	}
 	p.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: p.Self.Cluster, Changes: changes}, time.Now())
@@ -72,7 +72,6 @@ func (p *Publisher) upTo() catalog.HealthVersion {
 	return v
 }
 
-// broadcast gossips changes that have versions.
 func (p *Publisher) broadcast(changes []catalog.HealthChange) {
 	if p.Catalog.PendingCount(p.Self.Cluster) <= maxPending {
 		p.Gossip.BroadcastHealth(catalog.HealthDelta{Cluster: p.Self.Cluster, Changes: changes})
@@ -105,13 +104,13 @@ func (p *Publisher) sendPendingResync(ctx context.Context) {
 	}
 }
 
-// assert emits the health that the sources and the prober know and the catalog lacks, for the services in
+// emitKnownHealth emits the health that the sources and the prober know and the catalog lacks, for the services in
 // scope. A new owner uses it to repeat its earlier results in the new term.
-func (p *Publisher) assert(in scope) {
+func (p *Publisher) emitKnownHealth(in scope) {
 	if _, owner := p.ownership(); !owner {
 		return
 	}
-	p.assertSources(in)
+	p.emitSourceHealth(in)
 	var changes []catalog.HealthChange
 	for _, b := range p.ownOf(in) {
 		if b.Set.Check == nil {
@@ -126,7 +125,7 @@ func (p *Publisher) assert(in scope) {
 				// A former owner has reached its threshold first, and this replica's latest probe agrees with it. To assert the
 				// older health would bring a failed endpoint back. If the probes turn again, verify corrects the catalog.
 				p.mu.Lock()
-				p.unproven.include(b.Set.Service)
+				p.unverified.include(b.Set.Service)
 				p.mu.Unlock()
 			default:
 				changes = append(changes, catalog.HealthChange{Service: b.Set.Service, Endpoint: id, Health: h})
@@ -136,8 +135,8 @@ func (p *Publisher) assert(in scope) {
 	p.emit(changes)
 }
 
-// assertSources is assert for the sources that can be read now.
-func (p *Publisher) assertSources(in scope) {
+// emitSourceHealth is emitKnownHealth for the sources that can be read now.
+func (p *Publisher) emitSourceHealth(in scope) {
 	p.mu.Lock()
 	var changes []catalog.HealthChange
 	for _, f := range p.allFeeds() {
@@ -169,7 +168,7 @@ func (p *Publisher) supersededServices() (in scope) {
 
 // fold writes the pending changes to Raft. While that fails, they are gossiped again.
 func (p *Publisher) fold(ctx context.Context) {
-	p.assert(p.supersededServices())
+	p.emitKnownHealth(p.supersededServices())
 	p.mu.Lock()
 	pending, upTo := p.Catalog.PendingHealth(p.Self.Cluster), p.upTo()
 	idle := !p.owns || len(pending) == 0
@@ -183,14 +182,14 @@ func (p *Publisher) fold(ctx context.Context) {
 	short, cancel := context.WithTimeout(ctx, foldTimeout)
 	defer cancel()
 	if err := p.Ledger.FoldHealth(short, p.Self.Cluster, upTo, pending); err != nil {
-		if ctx.Err() == nil && err.Error() != p.unfolded {
+		if ctx.Err() == nil && err.Error() != p.lastFoldError {
 			p.Log.Warn("could not write health changes to Raft; trying again", "cluster", p.Self.Cluster, "error", err)
 		}
-		p.unfolded = err.Error()
+		p.lastFoldError = err.Error()
 		p.reemit()
 		return
 	}
-	p.unfolded = ""
+	p.lastFoldError = ""
 	p.mu.Lock()
 	p.gossiped.sentAt = time.Now()
 	p.mu.Unlock()

@@ -26,12 +26,13 @@ func (c *countingBroadcaster) BroadcastHealth(catalog.HealthDelta) { c.changes++
 
 func (c *countingBroadcaster) BroadcastResync(string, catalog.HealthVersion) { c.resyncs++ }
 
+// The restarted owner is at sequence 10. Its next change must still win against its earlier one with sequence 1000.
 func TestHealthVersionsContinueAfterRestart(t *testing.T) {
 	p, c := publisherOf(t, 1, 1, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
 	p.seq = 10
 	// This change was gossiped before the restart but never folded. Other replicas send it back.
 	before := healthChange("e0", catalog.Healthy)
-	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 1000}
+	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: termStep, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
 
 	p.emit(healthChange("e0", catalog.Unhealthy))
@@ -40,11 +41,12 @@ func TestHealthVersionsContinueAfterRestart(t *testing.T) {
 	}
 }
 
+// A fold writes gossiped health changes to Raft. Its version must cover the changes that the owner made before a restart.
 func TestFoldIncludesChangesFromBeforeRestart(t *testing.T) {
 	ledger := &fakeLedger{folded: map[string]catalog.HealthVersion{}}
 	p, c := publisherOf(t, 1, 1, ledger)
 	before := healthChange("e0", catalog.Unhealthy)
-	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 1000}
+	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: termStep, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
 	p.fold(context.Background())
 	if ledger.upTo != before[0].Version {
@@ -52,6 +54,7 @@ func TestFoldIncludesChangesFromBeforeRestart(t *testing.T) {
 	}
 }
 
+// Without a leader, changes pile up. The first maxPending are gossiped. After that, a resync tells receivers to pull everything.
 func TestResyncIsRateLimitedButNotLost(t *testing.T) {
 	p, _ := publisherOf(t, 1, 2*maxPending, &fakeLedger{err: errors.New("no leader")})
 	h := &countingBroadcaster{}
@@ -82,11 +85,11 @@ func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
 	p.retarget(everything())
 	healthOnly := catalog.Changes{Services: []catalog.ServiceName{serviceA}, Conditions: true}
 	if !p.affectedServices(healthOnly).empty() {
-		t.Error("a health change of an own endpoint concerns the publisher")
+		t.Error("expected no affected service after a mere health change")
 	}
 	foreign := catalog.ServiceName{Namespace: "n", Name: "foreign"}
 	if !p.affectedServices(catalog.Changes{Services: []catalog.ServiceName{foreign}}).empty() {
-		t.Error("a foreign service concerns the publisher")
+		t.Error("expected no affected service after a change in another cluster")
 	}
 	set := *c.Service(serviceA).Backends[0].Set
 	set.Headless = true
@@ -95,12 +98,12 @@ func TestAffectedServicesIgnoresOtherClusters(t *testing.T) {
 		{Upserts: []catalog.Record{record}},
 		{Deletes: []catalog.RecordKey{record.Key()}},
 	} {
-		delta.Region, delta.Version = "r", catalog.Version{Epoch: 1, Seq: uint64(seq) + 2}
+		delta.Region, delta.Version = "r", catalog.Version{Epoch: 1, Seq: uint64(seq) + 2} // the catalog starts at sequence 1
 		if err := c.Apply(delta, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 		if p.affectedServices(healthOnly).empty() {
-			t.Errorf("change %d of an own set does not concern the publisher", seq)
+			t.Errorf("expected change %d of a local set to affect its service", seq)
 		}
 		p.retarget(everything())
 	}
@@ -112,16 +115,17 @@ func TestCommandsForSplitsLargeChange(t *testing.T) {
 		key := catalog.SetKey{Cluster: "c", Service: catalog.ServiceName{Namespace: "n", Name: fmt.Sprint("d", i)}}
 		c.Deletes = append(c.Deletes, key)
 	}
+	const endpointsPerSet = 20
 	for i := range 1200 {
 		c.Upserts = append(c.Upserts, catalog.EndpointSet{
 			SetKey:    catalog.SetKey{Cluster: "c", Service: catalog.ServiceName{Namespace: "n", Name: fmt.Sprint("u", i)}},
-			Endpoints: make([]catalog.Endpoint, 20),
+			Endpoints: make([]catalog.Endpoint, endpointsPerSet),
 		})
 	}
 	deletes, upserts := 0, 0
-	for _, cmd := range commandsFor("c", "file", 256, c) {
-		if n := len(cmd.Deletes) + len(cmd.Upserts); n == 0 || n > maxDeletesAtOnce || len(cmd.Upserts)*20 > maxEndpointsAtOnce {
-			t.Errorf("a command deletes %d and writes %d sets", len(cmd.Deletes), len(cmd.Upserts))
+	for _, cmd := range commandsFor("c", "file", termStep, c) {
+		if n := len(cmd.Deletes) + len(cmd.Upserts); n == 0 || n > maxDeletesAtOnce || len(cmd.Upserts)*endpointsPerSet > maxEndpointsAtOnce {
+			t.Errorf("expected a command within the limits, found one that deletes %d and writes %d sets", len(cmd.Deletes), len(cmd.Upserts))
 		}
 		deletes, upserts = deletes+len(cmd.Deletes), upserts+len(cmd.Upserts)
 	}
@@ -142,7 +146,7 @@ func TestCommandsForSplitsLargeProperties(t *testing.T) {
 		})
 	}
 	written := 0
-	for _, cmd := range commandsFor("c", "kube", 256, c) {
+	for _, cmd := range commandsFor("c", "kube", termStep, c) {
 		env, err := state.NewEnvelope(state.Meta{ID: "x", Time: time.Now()}, cmd)
 		if err != nil {
 			t.Fatal(err)

@@ -25,6 +25,7 @@ func importEndpoints(t *testing.T, c *catalog.Catalog, n int) {
 
 func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 	const up = catalog.Healthy
+	const refused, accepted = true, false
 	p, _, gossip := publisherOfSources(t, "kube")
 	publish := func(sets ...catalog.EndpointSet) {
 		p.take(p.Feeds[0], updateWith(sets...))
@@ -42,21 +43,24 @@ func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 		}
 	}
 	publish(setOf("kube", "a", up, up, up))
+	// Another region takes the federation over the limit. Health still changes, but no endpoint is added.
 	importEndpoints(t, p.Catalog, limits.MaxEndpoints+5)
 
 	publish(setOf("kube", "a", catalog.Unhealthy, up, up, up), setOf("kube", "b", up))
 	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Unhealthy})
-	expect("a", 3, true)
-	expect("b", 0, true)
+	expect("a", 3, refused)
+	expect("b", 0, refused)
 
+	// Renaming and shrinking are allowed, and growing again is not.
 	publish(setOf("kube", "renamed", up, up, up))
-	expect("renamed", 3, false)
+	expect("renamed", 3, accepted)
 	publish(setOf("kube", "renamed", up, up))
-	expect("renamed", 2, false)
+	expect("renamed", 2, accepted)
 
 	publish(setOf("kube", "renamed", up, up, up, up))
-	expect("renamed", 2, true)
+	expect("renamed", 2, refused)
+	// The other region leaves room for exactly the four endpoints.
 	importEndpoints(t, p.Catalog, limits.MaxEndpoints-4)
 	p.reconcile(t.Context())
-	expect("renamed", 4, false)
+	expect("renamed", 4, accepted)
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/federator/federator/source"
 )
 
+// Unplaced means that a source could not read the cluster's client networks. The published ones must then stay. Without it, an
+// update that lists no networks withdraws them.
 func TestUnreadableNetworksStayPublished(t *testing.T) {
 	published := []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16"), Zone: "a"}}
 	for unplaced, want := range map[bool][]catalog.ClientPrefix{true: published, false: nil} {
@@ -20,7 +22,7 @@ func TestUnreadableNetworksStayPublished(t *testing.T) {
 	}
 	f := new(Feed)
 	f.note(&source.Update{Unplaced: true})
-	if n := f.note(&source.Update{}); !n.more {
-		t.Error("networks that are read again are no news")
+	if n := f.note(&source.Update{}); !n.needsReconcile {
+		t.Error("expected a reconciliation when the networks can be read again")
 	}
 }

@@ -15,6 +15,7 @@ func replicasOf(cluster string, names ...string) []catalog.Replica {
 	return out
 }
 
+// Replica b holds the lease with term 512. A takeover adds the replica's position by name: 1 for a, and 3 for c.
 func TestOwnership(t *testing.T) {
 	lease := catalog.Cluster{Name: "w1", HealthOwner: "b", HealthTerm: 512}
 	replicas := append(replicasOf("w1", "c", "a", "b"), replicasOf("w2", "0")...)
@@ -64,6 +65,8 @@ func TestOwnership(t *testing.T) {
 	}
 }
 
+// A live holder keeps the lease, and otherwise the first live replica by name gets it. "0" is in another cluster, and "gone" in
+// none.
 func TestSuccessor(t *testing.T) {
 	replicas := append(replicasOf("w1", "c", "a", "b"), replicasOf("w2", "0")...)
 	for _, c := range []struct {

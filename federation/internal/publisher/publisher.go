@@ -61,12 +61,12 @@ type Publisher struct {
 	Config
 	prober *probe.Prober
 	wake   chan struct{}
-	// due is a pending takeover, with its start time. unfolded is the error of the last fold. knows holds the
+	// due is a pending takeover, with its start time. lastFoldError is the error of the last fold. supported holds the
 	// features that the region's Raft state last supported. Only run uses these fields.
-	due      ownership
-	dueSince time.Time
-	unfolded string
-	knows    supportedFields
+	due           ownership
+	dueSince      time.Time
+	lastFoldError string
+	supported     supportedFields
 	// cached is true while the catalog may still be the copy from before a restart. A write that is
 	// computed from it could bring back removed endpoints. Only run uses it.
 	cached bool
@@ -75,16 +75,16 @@ type Publisher struct {
 
 	filling atomic.Bool // see [Publisher.IsFilling]
 
-	mu       sync.Mutex
-	owned    ownership
-	owns     bool
-	epoch    uint64
-	seq      uint64
-	probing  map[catalog.SetKey]*catalog.EndpointSet // the sets that the prober was last given
-	backlog  scope                                   // the services whose published state may differ from the sources
-	unproven scope                                   // the services whose health has changed since the last verify
-	gossiped gossipState
-	machines *Feed // nil unless this replica is the owner
+	mu         sync.Mutex
+	owned      ownership
+	owns       bool
+	epoch      uint64
+	seq        uint64
+	probing    map[catalog.SetKey]*catalog.EndpointSet // the sets that the prober was last given
+	backlog    scope                                   // the services whose published state may differ from the sources
+	unverified scope                                   // the services whose health has changed since the last verify
+	gossiped   gossipState
+	machines   *Feed // nil unless this replica is the owner
 }
 
 // Config holds the dependencies of a publisher.
@@ -171,8 +171,8 @@ func (p *Publisher) Run(ctx context.Context) error {
 // verify compares the services whose health has changed since its last call.
 func (p *Publisher) verify(ctx context.Context) {
 	p.mu.Lock()
-	in := p.unproven
-	p.unproven = scope{}
+	in := p.unverified
+	p.unverified = scope{}
 	p.mu.Unlock()
 	if !in.empty() {
 		p.compare(ctx, in)
@@ -183,7 +183,7 @@ func (p *Publisher) verify(ctx context.Context) {
 // scope. An endpoint's health may have changed while its set was being written.
 func (p *Publisher) compare(ctx context.Context, in scope) {
 	p.retarget(in)
-	p.assert(in)
+	p.emitKnownHealth(in)
 	p.enqueue(in)
 	p.reconcile(ctx)
 }
@@ -221,7 +221,7 @@ func (p *Publisher) affectedServices(ch catalog.Changes) scope {
 		}
 	}
 	p.mu.Lock()
-	p.unproven.add(healthOnly)
+	p.unverified.add(healthOnly)
 	p.mu.Unlock()
 	return in
 }
@@ -247,7 +247,7 @@ func (p *Publisher) take(f *Feed, u source.Update) {
 	if assigned {
 		p.broadcast(changes)
 	}
-	if n.more {
+	if n.needsReconcile {
 		p.reconcileSoon()
 	}
 }

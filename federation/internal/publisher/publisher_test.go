@@ -66,12 +66,13 @@ func (silentBroadcaster) BroadcastHealth(catalog.HealthDelta) {}
 
 func (silentBroadcaster) BroadcastResync(string, catalog.HealthVersion) {}
 
+// publisherOf returns the owner of cluster c in its first term. The services are n/s00000 and so on, with endpoints e0 and so on.
 func publisherOf(tb testing.TB, services, endpoints int, ledger *fakeLedger) (*Publisher, *catalog.Catalog) {
 	c := testcatalog.Region(tb, services, endpoints)
 	p := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: ledger, Gossip: silentBroadcaster{}, Feeds: []*Feed{{Origin: "file"}}, Understands: func(int) bool { return true },
 		Alive: func(string) bool { return true }, HaveLeader: func() bool { return true }, Log: slog.New(slog.DiscardHandler)},
 		func(context.Context, probe.Target) error { return nil }, nil)
-	p.owned, p.owns, p.epoch = ownership{"a", 256}, true, 1
+	p.owned, p.owns, p.epoch = ownership{"a", termStep}, true, 1
 	return p, c
 }
 
@@ -89,7 +90,7 @@ func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 			}
 		}
 		seq++
-		_ = c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: seq}, Upserts: []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: 256, Confirmed: upTo}}}}, time.Now())
+		_ = c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: seq}, Upserts: []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: termStep, Confirmed: upTo}}}}, time.Now())
 	}
 	done := make(chan struct{})
 	go func() {

@@ -75,7 +75,7 @@ func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state
 		if full || properties+set.Properties.Bytes() > maxPropertiesAtOnce {
 			cmd, endpoints, properties = next(), 0, 0
 		}
-		cmd.Upserts = c.Upserts[i-len(cmd.Upserts) : i+1 : i+1]
+		cmd.Upserts = c.Upserts[i-len(cmd.Upserts) : i+1 : i+1] // appends set without copying
 		endpoints += len(set.Endpoints)
 		properties += set.Properties.Bytes()
 	}

@@ -25,7 +25,6 @@ func everything() scope { return scope{all: true} }
 
 func (s scope) empty() bool { return !s.all && len(s.names) == 0 }
 
-// include adds one service.
 func (s *scope) include(name catalog.ServiceName) {
 	if s.all {
 		return
@@ -76,7 +75,6 @@ func (p *Publisher) understood() supportedFields {
 	}
 }
 
-// enqueue adds the services in scope to the backlog of reconcile.
 func (p *Publisher) enqueue(in scope) {
 	p.mu.Lock()
 	p.backlog.add(in)
@@ -86,10 +84,10 @@ func (p *Publisher) enqueue(in scope) {
 // reconcile writes the changes of the sources to Raft, for the services that may differ from the published
 // state. Services that cannot be written now stay in the backlog.
 func (p *Publisher) reconcile(ctx context.Context) {
-	knows := p.understood()
+	supported := p.understood()
 	p.mu.Lock()
-	if knows != p.knows {
-		p.knows, p.backlog = knows, everything()
+	if supported != p.supported {
+		p.supported, p.backlog = supported, everything()
 	}
 	mine, owner := p.owned, p.owns
 	sources := make([]sourceState, 0, len(p.Feeds))
@@ -112,12 +110,12 @@ func (p *Publisher) reconcile(ctx context.Context) {
 	defer cancel()
 	if !p.write(ctx, mine.term, sources, in) {
 		p.enqueue(in)
-		p.leaveCache(ctx)
+		p.catchUpAfterRestart(ctx)
 	}
 }
 
-// leaveCache waits for the region's current state before the first write after a restart.
-func (p *Publisher) leaveCache(ctx context.Context) {
+// catchUpAfterRestart waits for the region's current state before the first write after a restart.
+func (p *Publisher) catchUpAfterRestart(ctx context.Context) {
 	if !p.cached {
 		return
 	}
@@ -133,18 +131,18 @@ func (p *Publisher) leaveCache(ctx context.Context) {
 // succeeded.
 func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceState, in scope) bool {
 	own := p.publishedIn(in)
-	shared := p.share(own, sources, in, p.knows)
+	shared := p.share(own, sources, in, p.supported)
 	plans := make([]plan, len(sources))
 	for i := range sources {
 		w := &sources[i]
 		if !w.latest.SaysServices() {
-			w.bare = p.isBare(w.Feed, own)
+			w.nothingPublished = p.hasNothingPublished(w.Feed, own)
 			continue
 		}
 		view := shared.viewOf(w.Origin)
-		all := w.changes(view, p.withinLimits(w, view, w.ownedSets(view, in)), p.knows)
+		all := w.changes(view, p.withinLimits(w, view, w.ownedSets(view, in)), p.supported)
 		plans[i] = plan{view: view, all: all, unshared: shared.absorb(w.Origin, all)}
-		w.wasBare = false
+		w.hadNothingPublished = false
 	}
 	merged := shared.merge(func(name catalog.ServiceName, reason string) {
 		for _, w := range sources {
@@ -187,24 +185,24 @@ func (p *Publisher) endFilling(ctx context.Context) {
 	p.filling.Store(false)
 }
 
-// isBare reports whether no service of a source is published. changed holds the published sets that may
-// have changed since the last call. A failing source is examined every two seconds, so isBare
+// hasNothingPublished reports whether no service of a source is published. changed holds the published sets that may
+// have changed since the last call. A failing source is examined every two seconds, so hasNothingPublished
 // remembers enough to avoid a search of all sets.
-func (p *Publisher) isBare(f *Feed, changed map[catalog.ServiceName]*catalog.EndpointSet) bool {
+func (p *Publisher) hasNothingPublished(f *Feed, changed map[catalog.ServiceName]*catalog.EndpointSet) bool {
 	if set := p.set(f.example); set != nil && set.Source == f.Origin {
-		f.wasBare = false
+		f.hadNothingPublished = false
 		return false
 	}
-	if !f.wasBare {
+	if !f.hadNothingPublished {
 		changed = p.publishedIn(everything())
 	}
 	for name, set := range changed {
 		if set.Source == f.Origin {
-			f.example, f.wasBare = name, false
+			f.example, f.hadNothingPublished = name, false
 			return false
 		}
 	}
-	f.wasBare = true
+	f.hadNothingPublished = true
 	return true
 }
 
@@ -309,13 +307,13 @@ func (p *Publisher) publish(ctx context.Context, term uint64, w sourceState, tod
 
 // changes returns the writes that turn the source's published sets into desired. It withdraws nothing while
 // the source is incomplete.
-func (w sourceState) changes(own map[catalog.ServiceName]*catalog.EndpointSet, desired []*catalog.EndpointSet, knows supportedFields) source.Changes {
+func (w sourceState) changes(own map[catalog.ServiceName]*catalog.EndpointSet, desired []*catalog.EndpointSet, supported supportedFields) source.Changes {
 	var published []catalog.EndpointSet
 	next := make([]catalog.EndpointSet, 0, max(0, len(desired)-len(own)))
 	same := make(map[*catalog.EndpointSet]bool, min(len(own), len(desired)))
 	for _, reported := range desired {
 		old := own[reported.Service]
-		if set := w.toPublish(*reported, old, knows); old != nil && isUnchanged(set, old) {
+		if set := w.toPublish(*reported, old, supported); old != nil && isUnchanged(set, old) {
 			same[old] = true // left out, so that comparing all services copies none of them
 		} else {
 			next = append(next, set)
@@ -342,25 +340,25 @@ func isUnchanged(set catalog.EndpointSet, published *catalog.EndpointSet) bool {
 }
 
 // toPublish returns what to write for a set of the source. published may be nil.
-func (w sourceState) toPublish(set catalog.EndpointSet, published *catalog.EndpointSet, knows supportedFields) catalog.EndpointSet {
+func (w sourceState) toPublish(set catalog.EndpointSet, published *catalog.EndpointSet, supported supportedFields) catalog.EndpointSet {
 	set = hostnames.KeepAddresses(set, published)
 	if w.latest.Unfinished && (published == nil || !isUnchanged(set, published)) {
 		set = source.Outlast(set, published, maxSetEndpoints)
 	}
 	set = asPublished(set, published)
-	if !knows.affinities {
+	if !supported.affinities {
 		set.AffinitySeconds = 0
 	}
-	if !knows.properties {
+	if !supported.properties {
 		set.Properties = nil
 	}
-	if !knows.identities {
+	if !supported.identities {
 		set.Identities = nil
 	}
-	if !knows.checks {
+	if !supported.checks {
 		set.Check = set.Check.Plain()
 	}
-	if !knows.sidecars && set.HasSidecars() {
+	if !supported.sidecars && set.HasSidecars() {
 		set.Endpoints = slices.Clone(set.Endpoints)
 		for i := range set.Endpoints {
 			set.Endpoints[i].Sidecar = ""

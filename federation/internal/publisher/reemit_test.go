@@ -16,7 +16,7 @@ func TestReemitKeepsConcurrentChange(t *testing.T) {
 	svc := catalog.ServiceName{Namespace: "n", Name: "s00000"}
 	p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Unhealthy}})
 	p.mu.Lock()
-	p.gossiped.sentAt = time.Now().Add(-time.Minute)
+	p.gossiped.sentAt = time.Now().Add(-time.Minute) // makes it due to gossip again
 	p.mu.Unlock()
 	ledger.before = func() {
 		p.emit([]catalog.HealthChange{{Service: svc, Endpoint: "e0", Health: catalog.Healthy}})

@@ -14,7 +14,7 @@ import (
 func TestReconcileWaitsForCatchUpAfterRestart(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	commit := func(ctx context.Context, set catalog.EndpointSet) error {
-		return ledger.PutSets(ctx, "c", "file", 256, source.Changes{Upserts: []catalog.EndpointSet{set}})
+		return ledger.PutSets(ctx, "c", "file", termStep, source.Changes{Upserts: []catalog.EndpointSet{set}})
 	}
 	old, edited := setOf("file", "s", catalog.Healthy), setOf("file", "s", catalog.Healthy, catalog.Healthy)
 	edited.Endpoints = edited.Endpoints[1:]
@@ -29,15 +29,16 @@ func TestReconcileWaitsForCatchUpAfterRestart(t *testing.T) {
 	p.reconcile(t.Context())
 	p.CatchUp = func(ctx context.Context) error { return commit(ctx, edited) }
 	p.reconcile(t.Context())
-	if len(ledger.puts) != 2 {
+	if len(ledger.puts) != 2 { // both are this test's own commits
 		t.Fatalf("expected no write before the catalog is current, found %+v", ledger.puts[1:])
 	}
 
 	p.reconcile(t.Context())
-	expectHealth(t, p, "s", catalog.Healthy)
+	expectHealth(t, p, "s", catalog.Healthy) // one endpoint: the removed one has not returned
 	expectHealth(t, p, "t", catalog.Healthy)
 }
 
+// IsFilling is true while a cluster's first services are written. It must stay true until CatchUp has returned.
 func TestFillingLastsUntilTheCatalogHasTheFirstServices(t *testing.T) {
 	p, _, _ := publisherOfSources(t, "file")
 	var whileCatchingUp []bool

@@ -145,7 +145,10 @@ func TestIncrementalReconcileEqualsFullReconcile(t *testing.T) {
 			r.Fatalf("%v is still to be compared", fx.backlog)
 		}
 		fx.expectProbed(r.Fatalf)
-		got, targets, writes, refused := fx.sets(), maps.Clone(fx.probing), len(fx.ledger.puts), []string{fx.Feeds[0].refusal(), fx.Feeds[1].refusal()}
+		got := fx.sets()
+		targets := maps.Clone(fx.probing)
+		writes := len(fx.ledger.puts)
+		refused := []string{fx.Feeds[0].refusal(), fx.Feeds[1].refusal()}
 		fx.compare(ctx, everything())
 		if diff := cmp.Diff(fx.sets(), got, cmpopts.EquateComparable(netip.Addr{})); diff != "" || len(fx.ledger.puts) != writes {
 			r.Fatalf("comparing everything found more to write (-then +before):\n%s", diff)
@@ -171,7 +174,7 @@ func TestReconcileComparesOnlyChangedService(t *testing.T) {
 	p.reconcile(t.Context())
 	for name, c := range map[string]struct {
 		next []*catalog.EndpointSet
-		want string
+		want string // the service that must be compared, or "" for none
 	}{
 		"one set changes":          {[]*catalog.EndpointSet{sets[0], updateWith(setOf("kube", "b", catalog.Healthy, catalog.Healthy)).Sets[0], sets[2]}, "b"},
 		"the first set is removed": {sets[1:], "a"},
@@ -210,7 +213,7 @@ func TestReconcileRetriesOnlyFailedWrites(t *testing.T) {
 	failing.refuses = false
 	p.reconcile(t.Context())
 	if len(p.set(b.Service).Endpoints) != 2 || !p.backlog.empty() {
-		t.Errorf("b has %d endpoints, and %v is to be compared again", len(p.set(b.Service).Endpoints), p.backlog)
+		t.Errorf("expected two endpoints of b and an empty backlog, found %d and %v", len(p.set(b.Service).Endpoints), p.backlog)
 	}
 }
 

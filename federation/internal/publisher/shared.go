@@ -30,8 +30,8 @@ type sharing struct {
 }
 
 // share finds the shared services in scope.
-func (p *Publisher) share(own map[catalog.ServiceName]*catalog.EndpointSet, sources []sourceState, in scope, knows supportedFields) *sharing {
-	s := &sharing{own: own, parts: map[catalog.ServiceName]setmerge.Parts{}, withKube: p.MergeKubernetes && knows.origins}
+func (p *Publisher) share(own map[catalog.ServiceName]*catalog.EndpointSet, sources []sourceState, in scope, supported supportedFields) *sharing {
+	s := &sharing{own: own, parts: map[catalog.ServiceName]setmerge.Parts{}, withKube: p.MergeKubernetes && supported.origins}
 	for name, set := range own {
 		if setmerge.HasOrigins(set) {
 			s.include(name)
@@ -83,7 +83,7 @@ func (s *sharing) viewOf(origin string) map[catalog.ServiceName]*catalog.Endpoin
 		published := s.own[name]
 		isOthers := published != nil && published.Source != origin && published.Source != setmerge.Machine
 		switch {
-		case isOthers && origin != setmerge.Machine && !s.withKube:
+		case isOthers && origin != setmerge.Machine && !s.withKube: // not shared: the source sees the other's set, and reports the conflict
 		case parts[origin] == nil:
 			delete(view, name)
 		default:

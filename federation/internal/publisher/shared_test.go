@@ -25,9 +25,9 @@ type threeSources struct {
 	feeds  map[string]*Feed
 }
 
-func newThreeSources(t *testing.T, mergeKubernetes bool) *threeSources {
+func newThreeSources(t *testing.T) *threeSources {
 	p, ledger, gossip := publisherOfSources(t, "file", "kube")
-	p.MergeKubernetes = mergeKubernetes
+	p.MergeKubernetes = true
 	p.machines = &Feed{Origin: "machine"}
 	return &threeSources{t, p, ledger, gossip, map[string]*Feed{"file": p.Feeds[0], "kube": p.Feeds[1], "machine": p.machines}}
 }
@@ -82,8 +82,10 @@ func (s *threeSources) expect(want ...publishedSet) {
 	}
 }
 
+// The merged set has the endpoints of all sources. It belongs to the first that has the service: the file, Kubernetes, or
+// machines.
 func TestThreeSourcesContributeToOneService(t *testing.T) {
-	s := newThreeSources(t, true)
+	s := newThreeSources(t)
 	s.report("machine", catalog.Healthy)
 	s.expect(publishedSet{Source: "machine", Endpoints: []string{"machine0"}})
 	s.report("kube", catalog.Healthy)
@@ -105,7 +107,7 @@ func TestThreeSourcesContributeToOneService(t *testing.T) {
 }
 
 func TestUnreadableSourceKeepsItsPart(t *testing.T) {
-	s := newThreeSources(t, true)
+	s := newThreeSources(t)
 	for _, origin := range []string{"file", "kube", "machine"} {
 		s.report(origin, catalog.Healthy)
 	}
@@ -125,6 +127,7 @@ func TestUnreadableSourceKeepsItsPart(t *testing.T) {
 	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0"}})
 }
 
+// Without merging, the source that published the service first keeps it, and the other is reported as a conflict.
 func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
 	for name, prepare := range map[string]func(*threeSources){
 		"not requested": func(s *threeSources) {
@@ -135,7 +138,7 @@ func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
 			s.Understands = func(protocol int) bool { return protocol < state.MachineProtocol }
 		},
 	} {
-		s := newThreeSources(t, true)
+		s := newThreeSources(t)
 		prepare(s)
 		s.report("kube", catalog.Healthy)
 		s.report("file", catalog.Healthy)
@@ -148,7 +151,7 @@ func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
 }
 
 func TestExportThatDoesNotFitIsReported(t *testing.T) {
-	s := newThreeSources(t, true)
+	s := newThreeSources(t)
 	s.report("file", catalog.Healthy)
 	headless := partOf("kube", catalog.Healthy)
 	headless.Headless = true
@@ -159,8 +162,9 @@ func TestExportThatDoesNotFitIsReported(t *testing.T) {
 	}
 }
 
+// The file's health check applies only to the file's endpoint. The other sources report health themselves, by gossip alone.
 func TestEachSourceDecidesTheHealthOfItsOwnEndpoints(t *testing.T) {
-	s := newThreeSources(t, true)
+	s := newThreeSources(t)
 	checked := partOf("file", catalog.Unknown)
 	checked.Check = &catalog.Check{Kind: catalog.CheckTCP}
 	s.update("file", updateWith(checked))
@@ -178,6 +182,6 @@ func TestEachSourceDecidesTheHealthOfItsOwnEndpoints(t *testing.T) {
 	expectGossiped(t, s.gossip, endpointHealth{"machine0", catalog.Healthy}, endpointHealth{"kube0", catalog.Unhealthy})
 	want := []catalog.Health{catalog.Unknown, catalog.Unhealthy, catalog.Healthy}
 	if got := s.Published()[0].Health; !slices.Equal(got, want) || len(s.ledger.puts) != writes {
-		t.Errorf("the health is %s, after %d writes", got, len(s.ledger.puts)-writes)
+		t.Errorf("expected %s without a write, found %s after %d writes", want, got, len(s.ledger.puts)-writes)
 	}
 }

@@ -20,6 +20,9 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
+// interimTerm is the term of a replica that took over between the first lease and the second.
+const interimTerm = termStep + 3
+
 // sourceLedger applies writes directly to the catalog, in place of Raft.
 type sourceLedger struct {
 	c    *catalog.Catalog
@@ -72,7 +75,7 @@ func (ledger *sourceLedger) DescribeCluster(_ context.Context, cluster string, _
 	ledger.prefixes, ledger.fault, ledger.since = prefixes, fault, since
 	ledger.seq++
 	return ledger.c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: ledger.seq}, Upserts: []catalog.Record{{Cluster: &catalog.Cluster{
-		Name: cluster, HealthOwner: "a", HealthTerm: 256, Prefixes: prefixes, SourceError: fault, StaleSince: since}}}}, time.Now())
+		Name: cluster, HealthOwner: "a", HealthTerm: termStep, Prefixes: prefixes, SourceError: fault, StaleSince: since}}}}, time.Now())
 }
 
 func (ledger *sourceLedger) Audit(_ context.Context, action, cluster, detail string) error {
@@ -116,7 +119,7 @@ func (gossip *recordingBroadcaster) takeChanges() (out []endpointHealth) {
 func publisherOfSources(t testing.TB, origins ...string) (*Publisher, *sourceLedger, *recordingBroadcaster) {
 	t.Helper()
 	c := catalog.New("r", "r")
-	snap := catalog.Snapshot{Region: "r", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: 256}}}}
+	snap := catalog.Snapshot{Region: "r", Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: termStep}}}}
 	if err := c.Reset(snap, time.Now()); err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +131,7 @@ func publisherOfSources(t testing.TB, origins ...string) (*Publisher, *sourceLed
 	p := New(Config{Self: catalog.Replica{Name: "a", Region: "r", Cluster: "c"}, Catalog: c, Ledger: ledger, Gossip: gossip, Feeds: feeds,
 		Alive: func(string) bool { return true }, HaveLeader: func() bool { return true }, Understands: func(int) bool { return true }, Log: slog.New(slog.DiscardHandler)},
 		func(context.Context, probe.Target) error { return nil }, nil)
-	p.owned, p.owns, p.epoch = ownership{"a", 256}, true, 1
+	p.owned, p.owns, p.epoch = ownership{"a", termStep}, true, 1
 	return p, ledger, gossip
 }
 
@@ -174,7 +177,7 @@ func TestSourceHealthIsGossipedWithoutWrite(t *testing.T) {
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy), setOf("kube", "b", catalog.Healthy)))
 	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Unhealthy})
 	p.reconcile(t.Context())
-	p.assert(everything())
+	p.emitKnownHealth(everything())
 	expectGossiped(t, gossip)
 	if len(ledger.puts) != 1 {
 		t.Errorf("%d writes, expected the first alone", len(ledger.puts))
@@ -201,6 +204,7 @@ func TestSourceHealthDoesNotWaitForBlockedWrite(t *testing.T) {
 	expectHealth(t, p, "a", catalog.Unhealthy, catalog.Healthy)
 }
 
+// One update fails e0 and adds e1. Gossip carries the failure, so the write that adds e1 keeps the stored health of e0.
 func TestNewEndpointKeepsHealthOfOthers(t *testing.T) {
 	p, ledger, gossip := publisherOfSources(t, "kube")
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy)))
@@ -226,13 +230,15 @@ func TestHealthChangeDuringWriteIsGossipedAfterwards(t *testing.T) {
 	}()
 	close(ledger.hang)
 	<-done
+	// note stores the update without gossip, as happens to one that arrives before its set is in the catalog.
 	back := updateWith(setOf("kube", "a", catalog.Healthy))
 	p.Feeds[0].note(&back)
-	p.assert(everything())
+	p.emitKnownHealth(everything())
 	expectGossiped(t, gossip, endpointHealth{"e0", catalog.Healthy})
 	expectHealth(t, p, "a", catalog.Healthy)
 }
 
+// A passing probe does not end draining, but the source can end it.
 func TestDrainingByGossipIsReversible(t *testing.T) {
 	for name, published := range map[string]catalog.Health{"published healthy": catalog.Healthy, "published draining": catalog.Draining} {
 		t.Run(name, func(t *testing.T) {
@@ -240,7 +246,7 @@ func TestDrainingByGossipIsReversible(t *testing.T) {
 			p.take(p.Feeds[0], updateWith(setOf("kube", "a", published)))
 			p.reconcile(t.Context())
 			p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Draining)))
-			p.assert(everything())
+			p.emitKnownHealth(everything())
 			p.Catalog.SetProbed(setOf("kube", "a").SetKey, map[string]catalog.Health{"e0": catalog.Healthy})
 			expectHealth(t, p, "a", catalog.Draining)
 			p.Catalog.SetProbed(setOf("kube", "a").SetKey, nil)
@@ -256,15 +262,15 @@ func TestNewOwnerAssertsSourceHealth(t *testing.T) {
 	p.reconcile(t.Context())
 	p.owns = false
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
-	p.assert(everything())
+	p.emitKnownHealth(everything())
 	expectGossiped(t, gossip) // another replica is the owner
-	p.owns, p.owned.term = true, 512
-	p.assert(everything())
+	p.owns, p.owned.term = true, 2*termStep
+	p.emitKnownHealth(everything())
 	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Unhealthy})
 	p.take(p.Feeds[0], source.Update{Err: errors.New("away"), StaleSince: time.Unix(5, 0)})
 	p.emit([]catalog.HealthChange{{Service: setOf("", "a").Service, Endpoint: "e1", Health: catalog.Healthy}})
 	gossip.takeChanges()
-	p.assert(everything())
+	p.emitKnownHealth(everything())
 	expectGossiped(t, gossip) // an unreadable source's last state is not asserted
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Unhealthy)))
 	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Unhealthy})
@@ -276,9 +282,9 @@ func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
 	p, _, gossip := publisherOfSources(t, "kube")
 	p.take(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
 	p.reconcile(t.Context())
-	p.owned.term, p.gossiped.sentAt = 512, time.Now()
+	p.owned.term, p.gossiped.sentAt = 2*termStep, time.Now()
 	late := catalog.HealthChange{Service: setOf("", "a").Service, Endpoint: "e1", Health: catalog.Unhealthy,
-		Version: catalog.HealthVersion{Epoch: 1, Term: 259, Seq: 7}}
+		Version: catalog.HealthVersion{Epoch: 1, Term: interimTerm, Seq: 7}}
 	p.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: []catalog.HealthChange{late}}, time.Now())
 	expectHealth(t, p, "a", catalog.Healthy, catalog.Unhealthy)
 	p.fold(t.Context())
@@ -288,10 +294,10 @@ func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
 
 func TestLateChangeOfFormerOwnerIsCorrectedByProbes(t *testing.T) {
 	p, c := publisherOf(t, 1, 2, &fakeLedger{folded: map[string]catalog.HealthVersion{}})
-	p.owned.term = 512
+	p.owned.term = 2 * termStep
 	p.retarget(everything()) // the probes start from the catalog's health
 	late := healthChange("e1", catalog.Unhealthy)
-	late[0].Version = catalog.HealthVersion{Epoch: 1, Term: 259, Seq: 7}
+	late[0].Version = catalog.HealthVersion{Epoch: 1, Term: interimTerm, Seq: 7}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: late}, time.Now())
 	p.fold(t.Context())
 	if h := c.Service(serviceA).Backends[0].Health[1]; h != catalog.Healthy {
@@ -299,6 +305,7 @@ func TestLateChangeOfFormerOwnerIsCorrectedByProbes(t *testing.T) {
 	}
 }
 
+// Kubernetes reports two failures that must not count: the prober decides for "checked", and the file owns "mine".
 func TestSourceHealthIsIgnoredForCheckedOrForeignSets(t *testing.T) {
 	p, _, gossip := publisherOfSources(t, "kube", "file")
 	checked := setOf("kube", "checked", catalog.Healthy)
@@ -313,6 +320,7 @@ func TestSourceHealthIsIgnoredForCheckedOrForeignSets(t *testing.T) {
 	expectHealth(t, p, "mine", catalog.Healthy)
 }
 
+// Both sources list service a, and the file publishes it first. Then Kubernetes becomes unreadable, and the file drops a.
 func TestSourcesAreIndependent(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file", "kube")
 	prefix := func(s string) []catalog.ClientPrefix {
@@ -321,7 +329,7 @@ func TestSourcesAreIndependent(t *testing.T) {
 	p.take(p.Feeds[0], source.Update{Sets: updateWith(setOf("file", "a", catalog.Healthy)).Sets, Prefixes: prefix("10.1.0.0/16")})
 	p.reconcile(t.Context())
 	if len(ledger.prefixes) != 0 {
-		t.Error("described before all sources have spoken")
+		t.Error("expected no client networks before every source has reported")
 	}
 	p.take(p.Feeds[1], source.Update{Sets: updateWith(setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)).Sets, Prefixes: prefix("10.2.0.0/16")})
 	p.reconcile(t.Context())
@@ -333,55 +341,58 @@ func TestSourcesAreIndependent(t *testing.T) {
 	p.take(p.Feeds[0], source.Update{Prefixes: prefix("10.1.0.0/16")})
 	p.reconcile(t.Context())
 	if len(ledger.prefixes) != 2 || ledger.fault != "API server away" || !ledger.since.Equal(since) {
-		t.Errorf("networks %v, fault %q since %s", ledger.prefixes, ledger.fault, ledger.since)
+		t.Errorf("expected both networks and the error of Kubernetes, found %v and %q since %s", ledger.prefixes, ledger.fault, ledger.since)
 	}
 	if p.set(setOf("", "a").Service) != nil || p.set(setOf("", "b").Service) == nil {
-		t.Error("the file lost its service, and the source that cannot be read none")
+		t.Error("expected a to be withdrawn, and b of the unreadable source to stay")
 	}
 }
 
+// The region is upgraded one protocol at a time. Each optional field is published only once all replicas can read it.
 func TestUnsupportedFieldsAreOmitted(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "kube")
 	known := state.MinProtocol
 	p.Understands = func(protocol int) bool { return protocol <= known }
-	sticky := setOf("kube", "a", catalog.Healthy)
-	sticky.AffinitySeconds, sticky.Identities = 60, []string{"shop/checkout"}
-	sticky.Properties = &catalog.Properties{Labels: map[string]string{"team": "checkout"}}
-	sticky.Check = &catalog.Check{Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
-	sticky.Check.Ask(catalog.CheckHTTP, catalog.CheckDetail{TLS: true})
-	p.take(p.Feeds[0], updateWith(sticky))
+	full := setOf("kube", "a", catalog.Healthy)
+	full.AffinitySeconds, full.Identities = 60, []string{"shop/checkout"}
+	full.Properties = &catalog.Properties{Labels: map[string]string{"team": "checkout"}}
+	full.Check = &catalog.Check{Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
+	full.Check.Ask(catalog.CheckHTTP, catalog.CheckDetail{TLS: true})
+	p.take(p.Feeds[0], updateWith(full))
 	p.reconcile(t.Context())
 	p.reconcile(t.Context())
-	if found := p.set(sticky.Service); len(ledger.puts) != 1 || found.AffinitySeconds != 0 || found.Properties != nil {
-		t.Fatalf("%d writes, affinity %d, properties %v", len(ledger.puts), found.AffinitySeconds, found.Properties)
+	if found := p.set(full.Service); len(ledger.puts) != 1 || found.AffinitySeconds != 0 || found.Properties != nil {
+		t.Fatalf("expected one write without optional fields, found %d writes, affinity %d, properties %v", len(ledger.puts), found.AffinitySeconds, found.Properties)
 	}
 	known = state.AffinityProtocol
 	p.reconcile(t.Context())
-	if found := p.set(sticky.Service); found.AffinitySeconds != 60 || found.Properties != nil {
+	if found := p.set(full.Service); found.AffinitySeconds != 60 || found.Properties != nil {
 		t.Errorf("protocol %d: affinity %d, properties %v", known, found.AffinitySeconds, found.Properties)
 	}
 	known = state.PropertiesProtocol
 	p.reconcile(t.Context())
-	found := p.set(sticky.Service)
-	if !found.Properties.Equal(sticky.Properties) || sticky.AffinitySeconds != 60 || sticky.Properties == nil {
-		t.Error("they are not written once they can be")
+	found := p.set(full.Service)
+	if !found.Properties.Equal(full.Properties) || full.AffinitySeconds != 60 || full.Properties == nil {
+		t.Error("expected the properties to be published, and the source's set to be unmodified")
 	}
 	if found.Check.Asks() != catalog.CheckTCP || found.Check.Detail.TLS {
 		t.Errorf("protocol %d: expected a check that older replicas know, found %+v", known, found.Check)
 	}
 	known = state.ChecksProtocol
 	p.reconcile(t.Context())
-	if found := p.set(sticky.Service); *found.Check != *sticky.Check || found.Check.Kind != catalog.CheckTCP || found.Check.Asks() != catalog.CheckHTTP {
+	if found := p.set(full.Service); *found.Check != *full.Check || found.Check.Kind != catalog.CheckTCP || found.Check.Asks() != catalog.CheckHTTP {
 		t.Errorf("protocol %d: expected the check as it is, found %+v", known, found.Check)
 	}
-	before := p.set(sticky.Service).Identities
+	before := p.set(full.Service).Identities
 	known = state.IdentitiesProtocol
 	p.reconcile(t.Context())
-	if after := p.set(sticky.Service).Identities; len(before) != 0 || len(after) != 1 {
+	if after := p.set(full.Service).Identities; len(before) != 0 || len(after) != 1 {
 		t.Errorf("expected identities from protocol %d on, found %v and then %v", known, before, after)
 	}
 }
 
+// The updates are applied in order. want lists the sets whose health must be compared. Only a change of more than health needs a
+// reconciliation.
 func TestFeedReportsOnlyChangedSets(t *testing.T) {
 	a, b := setOf("kube", "a", catalog.Healthy), setOf("kube", "b", catalog.Healthy)
 	f := &Feed{Origin: "kube"}
@@ -392,21 +403,21 @@ func TestFeedReportsOnlyChangedSets(t *testing.T) {
 		return out
 	}
 	for i, c := range []struct {
-		u    source.Update
-		want []string
-		more bool
+		u              source.Update
+		want           []string
+		needsReconcile bool
 	}{
 		{updateWith(a, b), []string{"a", "b"}, true},
-		{updateWith(a, setOf("kube", "b", catalog.Unhealthy)), []string{"b"}, false},
-		{updateWith(a, setOf("kube", "b", catalog.Unhealthy)), nil, false},
-		{updateWith(a), nil, true},
-		{updateWith(b), []string{"b"}, true},
-		{source.Update{Err: errors.New("away")}, nil, true},
+		{updateWith(a, setOf("kube", "b", catalog.Unhealthy)), []string{"b"}, false}, // the health of b changes
+		{updateWith(a, setOf("kube", "b", catalog.Unhealthy)), nil, false},           // nothing changes
+		{updateWith(a), nil, true},                                                   // b is removed
+		{updateWith(b), []string{"b"}, true},                                         // b replaces a
+		{source.Update{Err: errors.New("away")}, nil, true},                          // after an error, every set counts as changed
 		{updateWith(a, b), []string{"a", "b"}, true},
 		{source.Update{Sets: updateWith(a, b).Sets, Prefixes: make([]catalog.ClientPrefix, 1)}, nil, true},
 	} {
-		if n := f.note(&c.u); !slices.Equal(names(n.healthChanged), c.want) || n.more != c.more {
-			t.Errorf("update %d touches %q and more is %v, expected %q and %v", i, names(n.healthChanged), n.more, c.want, c.more)
+		if n := f.note(&c.u); !slices.Equal(names(n.healthChanged), c.want) || n.needsReconcile != c.needsReconcile {
+			t.Errorf("update %d touches %q and more is %v, expected %q and %v", i, names(n.healthChanged), n.needsReconcile, c.want, c.needsReconcile)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (p *Publisher) SourceProblems() []SourceStatus {
 	}
 	_, owner := p.ownership()
 	for _, w := range p.copyFeeds() {
-		w.bare = !publishes(w.Origin)
+		w.nothingPublished = !publishes(w.Origin)
 		status := SourceStatus{Origin: w.Origin}
 		switch fault := w.fault(); {
 		case fault != "" && !strings.Contains(cluster.SourceError, fault[:min(len(fault), faultPrefix)]):
@@ -75,9 +75,9 @@ func (p *Publisher) difference(w sourceState, published []catalog.Backend) Diffe
 	if !w.latest.SaysServices() {
 		return Difference{}
 	}
-	knows := p.understood()
-	own := p.share(setsByName(published), []sourceState{w}, everything(), knows).viewOf(w.Origin)
-	return summarize(w.changes(own, w.ownedSets(own, everything()), knows), own)
+	supported := p.understood()
+	own := p.share(setsByName(published), []sourceState{w}, everything(), supported).viewOf(w.Origin)
+	return summarize(w.changes(own, w.ownedSets(own, everything()), supported), own)
 }
 
 // networksDiffer reports whether the client networks of a source are not the published ones.

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/source"
 )
 
+// The cluster publishes cart and pay. A replica that is not the owner reports what its own file would change if it took over.
 func TestSourceProblemsPredictTakeover(t *testing.T) {
 	cart, pay := setOf("file", "cart", catalog.Healthy), setOf("file", "pay", catalog.Healthy)
 	withNetwork := updateWith(cart, pay)
@@ -38,6 +39,7 @@ func TestSourceProblemsPredictTakeover(t *testing.T) {
 	}
 }
 
+// The owner writes its error to the cluster's record, where check finds it. SourceProblems must not report it a second time.
 func TestSourceProblemsOmitRecordedFault(t *testing.T) {
 	p, _, _ := publisherOfSources(t, "file")
 	p.take(p.Feeds[0], source.Update{Err: errors.New("line 3: bad")})
@@ -47,7 +49,9 @@ func TestSourceProblemsOmitRecordedFault(t *testing.T) {
 	}
 }
 
+// A new term means that this replica has taken over the cluster. Kubernetes has its own audit log, so its changes get no entry.
 func TestWithdrawalsAndChangesByATakeoverAreAudited(t *testing.T) {
+	const fileFeed, kubeFeed = 0, 1
 	p, ledger, _ := publisherOfSources(t, "file", "kube")
 	cart, pay := setOf("file", "cart", catalog.Healthy), setOf("file", "pay", catalog.Healthy)
 	for _, step := range []struct {
@@ -57,24 +61,24 @@ func TestWithdrawalsAndChangesByATakeoverAreAudited(t *testing.T) {
 		update source.Update
 		want   []string
 	}{
-		{name: "the first file", feed: 0, term: 256, update: updateWith(cart, pay), want: nil},
-		{name: "an edit of endpoints", feed: 0, term: 256, update: updateWith(setOf("file", "cart"), pay), want: nil},
+		{name: "the first file", feed: fileFeed, term: termStep, update: updateWith(cart, pay), want: nil},
+		{name: "an edit of endpoints", feed: fileFeed, term: termStep, update: updateWith(setOf("file", "cart"), pay), want: nil},
 		{
 			name:   "a takeover with other endpoints",
-			feed:   0,
-			term:   512,
+			feed:   fileFeed,
+			term:   2 * termStep,
 			update: updateWith(cart, pay),
 			want:   []string{"replace-services c: on taking over the cluster, the services file of replica a changes n/cart"},
 		},
 		{
 			name:   "an edit that drops a service",
-			feed:   0,
-			term:   512,
+			feed:   fileFeed,
+			term:   2 * termStep,
 			update: updateWith(pay),
 			want:   []string{"withdraw-services c: the services file of replica a withdraws n/cart"},
 		},
-		{name: "a new ServiceExport", feed: 1, term: 512, update: updateWith(setOf("kube", "web")), want: nil},
-		{name: "a deleted ServiceExport", feed: 1, term: 512, update: updateWith(), want: nil},
+		{name: "a new ServiceExport", feed: kubeFeed, term: 2 * termStep, update: updateWith(setOf("kube", "web")), want: nil},
+		{name: "a deleted ServiceExport", feed: kubeFeed, term: 2 * termStep, update: updateWith(), want: nil},
 	} {
 		ledger.audit, p.owned.term = nil, step.term
 		p.take(p.Feeds[step.feed], step.update)

@@ -12,13 +12,13 @@ func (p *Publisher) retarget(in scope) {
 	if _, owner := p.ownership(); owner {
 		own = p.ownOf(in)
 	}
-	before := p.replaceProbing(in, own)
+	outdated := p.replaceProbing(in, own)
 	var stale []probe.Key
 	var targets []probe.Target
-	known := map[probe.Key]catalog.Health{}
+	publishedHealth := map[probe.Key]catalog.Health{}
 	for _, b := range own {
-		if before[b.Set.SetKey] == b.Set {
-			delete(before, b.Set.SetKey)
+		if outdated[b.Set.SetKey] == b.Set {
+			delete(outdated, b.Set.SetKey) // unchanged, so its probes continue
 		} else if b.Set.Check != nil {
 			for i, target := range probe.Targets(b.Set) {
 				if b.Set.Endpoints[i].Origin == "" { // another source reports the health of its own endpoints
@@ -26,17 +26,17 @@ func (p *Publisher) retarget(in scope) {
 				}
 			}
 			for i := range b.Set.Endpoints {
-				known[probe.Key{Set: b.Set.SetKey, Endpoint: b.Set.Endpoints[i].ID}] = b.Health[i]
+				publishedHealth[probe.Key{Set: b.Set.SetKey, Endpoint: b.Set.Endpoints[i].ID}] = b.Health[i]
 			}
 		}
 	}
-	for _, set := range before {
+	for _, set := range outdated {
 		for i := range set.Endpoints {
 			stale = append(stale, probe.Key{Set: set.SetKey, Endpoint: set.Endpoints[i].ID})
 		}
 	}
 	if len(stale)+len(targets) > 0 {
-		p.prober.Update(stale, targets, func(k probe.Key) catalog.Health { return known[k] })
+		p.prober.Update(stale, targets, func(k probe.Key) catalog.Health { return publishedHealth[k] })
 	}
 }
 

@@ -40,7 +40,7 @@ func TestUnfinishedSourceWithdrawsNothing(t *testing.T) {
 	writes := len(ledger.puts)
 	p.compare(t.Context(), everything())
 	if len(ledger.puts) != writes {
-		t.Error("what outlasts is written again and again")
+		t.Error("expected no further write for the services that were kept")
 	}
 	half.Unfinished = false
 	p.take(p.Feeds[0], half)
@@ -70,6 +70,8 @@ func TestUnlistedSourceWithdrawsNothing(t *testing.T) {
 	}
 }
 
+// A source is silent if it does not mention services, as a file with only client networks. That is a fault only if it has
+// published services before.
 func TestSilentSourceKeepsServicesAndUpdatesNetworks(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	since := time.Unix(5, 0).UTC()

@@ -18,8 +18,8 @@ import (
 const (
 	// A new region is published once its first measurements have settled. A change is published once it has
 	// outlasted a brief congestion.
-	firstDistance   = 3 * time.Second
-	changedDistance = 5 * time.Minute
+	firstPublishDelay  = 3 * time.Second
+	changePublishDelay = 5 * time.Minute
 	// minGrossError is the smallest error that is corrected at once although the order of regions is right.
 	minGrossError = 10 * time.Millisecond
 	// distanceUnit is the precision of published latencies.
@@ -39,9 +39,9 @@ type DistanceFilter struct {
 func (n *DistanceFilter) Due(now time.Time, published, measured map[string]time.Duration, regions []string) (map[string]time.Duration, bool) {
 	next := rounded(published, measured, regions)
 	missing := slices.ContainsFunc(slices.Collect(maps.Keys(next)), func(region string) bool { return published[region] == 0 })
-	since(&n.missing, missing, now)
-	since(&n.changed, missing || differsClearly(published, next), now)
-	if !n.changed.IsZero() && now.Sub(n.changed) >= changedDistance {
+	trackSince(&n.missing, missing, now)
+	trackSince(&n.changed, missing || differsClearly(published, next), now)
+	if !n.changed.IsZero() && now.Sub(n.changed) >= changePublishDelay {
 		return next, true
 	}
 	lowered := map[string]time.Duration{}
@@ -49,7 +49,7 @@ func (n *DistanceFilter) Due(now time.Time, published, measured map[string]time.
 		lowered[region] = min(d, cmp.Or(published[region], d))
 	}
 	next = rounded(published, lowered, regions)
-	return next, correctsError(published, next) || missing && now.Sub(n.missing) >= cmp.Or(n.NewRegionDelay, firstDistance)
+	return next, correctsError(published, next) || missing && now.Sub(n.missing) >= cmp.Or(n.NewRegionDelay, firstPublishDelay)
 }
 
 // correctsError reports whether lowered latencies change the order of the published regions, or take away a third of one latency.
@@ -62,8 +62,8 @@ func correctsError(published, lowered map[string]time.Duration) bool {
 		if was-d > max(was/3, minGrossError) {
 			return true
 		}
-		for other, ahead := range published {
-			if behind, ok := lowered[other]; ok && other != region && ahead <= was && isClearlyNearer(d, behind) {
+		for other, otherWas := range published {
+			if otherNow, ok := lowered[other]; ok && other != region && otherWas <= was && isClearlyNearer(d, otherNow) {
 				return true
 			}
 		}
@@ -71,10 +71,10 @@ func correctsError(published, lowered map[string]time.Duration) bool {
 	return false
 }
 
-// since records in at when a condition began to hold, and clears it when it does not.
-func since(at *time.Time, is bool, now time.Time) {
+// trackSince records in at when a condition began to hold, and clears it when it does not.
+func trackSince(at *time.Time, holds bool, now time.Time) {
 	switch {
-	case !is:
+	case !holds:
 		*at = time.Time{}
 	case at.IsZero():
 		*at = now
@@ -113,7 +113,8 @@ func roundedOnce(published, measured map[string]time.Duration, regions []string)
 		if d == last && region < before { // a tie is broken by name, which would reverse the order
 			d += distanceUnit
 		}
-		out[region], last, before = d, d, region
+		out[region] = d
+		last, before = d, region
 	}
 	return out
 }

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
+// A change counts if it alters the order of the regions, or one latency by more than a fifth. Each case keeps measuring the same.
 func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 	type latencies = map[string]time.Duration
 	const ms = time.Millisecond
@@ -18,22 +19,22 @@ func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 		regions             []string
 		after               time.Duration // when the latencies are published, or 0 for never
 	}{
-		"nothing is published":                {nil, far, all, firstDistance},
-		"a region is new":                     {latencies{"a": 80 * ms}, far, all, firstDistance},
+		"nothing is published":                {nil, far, all, firstPublishDelay},
+		"a region is new":                     {latencies{"a": 80 * ms}, far, all, firstPublishDelay},
 		"one is not measured yet":             {nil, nil, all, 0},
 		"as published":                        {far, far, all, 0},
 		"noise":                               {far, latencies{"a": 93 * ms, "b": 101 * ms}, all, 0},
-		"one is clearly nearer":               {far, latencies{"a": 80 * ms, "b": 90 * ms}, all, changedDistance},
-		"they are the other way round":        {far, latencies{"a": 119 * ms, "b": 94 * ms}, all, changedDistance},
-		"the order is slightly wrong":         {latencies{"a": 80 * ms, "b": 85 * ms}, latencies{"a": 92 * ms, "b": 85 * ms}, all, changedDistance},
+		"one is clearly nearer":               {far, latencies{"a": 80 * ms, "b": 90 * ms}, all, changePublishDelay},
+		"they are the other way round":        {far, latencies{"a": 119 * ms, "b": 94 * ms}, all, changePublishDelay},
+		"the order is slightly wrong":         {latencies{"a": 80 * ms, "b": 85 * ms}, latencies{"a": 92 * ms, "b": 85 * ms}, all, changePublishDelay},
 		"one is silent":                       {far, latencies{"b": 120 * ms}, all, 0},
-		"one is removed":                      {far, far, all[:1], changedDistance},
+		"one is removed":                      {far, far, all[:1], changePublishDelay},
 		"there is no other region (any more)": {nil, nil, nil, 0},
 	} {
-		var news DistanceFilter
+		var filter DistanceFilter
 		begun, due := time.Unix(0, 0), time.Duration(0)
-		for at := time.Duration(0); at <= 2*changedDistance && due == 0; at += time.Second {
-			if _, is := news.Due(begun.Add(at), c.published, c.measured, c.regions); is {
+		for at := time.Duration(0); at <= 2*changePublishDelay && due == 0; at += time.Second {
+			if _, isDue := filter.Due(begun.Add(at), c.published, c.measured, c.regions); isDue {
 				due = at
 			}
 		}
@@ -43,6 +44,7 @@ func TestDistanceFilterPublishesLastingChanges(t *testing.T) {
 	}
 }
 
+// Congestion only adds latency. So a shorter measurement proves the published value wrong, and a longer one has to last first.
 func TestDistanceFilterCorrectsASlowStartAtOnce(t *testing.T) {
 	type latencies = map[string]time.Duration
 	const ms = time.Millisecond
@@ -65,19 +67,21 @@ func TestDistanceFilterCorrectsASlowStartAtOnce(t *testing.T) {
 }
 
 func TestDistanceFilterIgnoresBriefCongestion(t *testing.T) {
-	var news DistanceFilter
+	var filter DistanceFilter
 	published := map[string]time.Duration{"a": 80 * time.Millisecond}
 	for second := range 3600 {
 		measured := map[string]time.Duration{"a": 80 * time.Millisecond}
-		if second%300 > 30 {
+		if second%300 > 30 { // congested for 4.5 of every 5 minutes, just short of changePublishDelay
 			measured["a"] *= 3
 		}
-		if next, due := news.Due(time.Unix(int64(second), 0), published, measured, []string{"a"}); due {
+		if next, due := filter.Due(time.Unix(int64(second), 0), published, measured, []string{"a"}); due {
 			t.Fatalf("published %v after %d s", next, second)
 		}
 	}
 }
 
+// Region a has no measurement, and is moved farther away to stay behind b. That can make c clearly nearer than a. The first result
+// must already allow for that, or a second publication would follow.
 func TestDistanceFilterPublishesOnceForUnreachableRegion(t *testing.T) {
 	const us = time.Microsecond
 	names, measured := []string{"a", "b", "c"}, map[string]time.Duration{"b": 1950 * us, "c": 2 * us}

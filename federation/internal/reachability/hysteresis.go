@@ -21,19 +21,19 @@ func isClearlyNearer(a, b time.Duration) bool { return b-a > noise }
 // ranked by its measurement.
 func stabilize(previous, measured map[string]time.Duration) map[string]time.Duration {
 	type distance struct {
-		region          string
-		place, measured time.Duration // place is the previously reported latency, or the measured one for a new region
+		region             string
+		reported, measured time.Duration // the previously reported latency, or the measured one for a new region
 	}
 	left := make([]distance, 0, len(measured))
 	for region, d := range measured {
-		place, ok := previous[region]
+		reported, ok := previous[region]
 		if !ok {
-			place = d
+			reported = d
 		}
-		left = append(left, distance{region, place, d})
+		left = append(left, distance{region, reported, d})
 	}
 	slices.SortFunc(left, func(a, b distance) int {
-		return cmp.Or(cmp.Compare(a.place, b.place), strings.Compare(a.region, b.region))
+		return cmp.Or(cmp.Compare(a.reported, b.reported), strings.Compare(a.region, b.region))
 	})
 	out := make(map[string]time.Duration, len(left))
 	last := time.Duration(-1)
@@ -43,7 +43,7 @@ func stabilize(previous, measured map[string]time.Duration) map[string]time.Dura
 			nearest = min(nearest, left[i].measured)
 		}
 		next := slices.IndexFunc(left, func(d distance) bool { return !isClearlyNearer(nearest, d.measured) })
-		last = max(left[next].measured, last+1)
+		last = max(left[next].measured, last+1) // one nanosecond more keeps the order strict
 		out[left[next].region] = last
 		left = slices.Delete(left, next, next+1)
 	}

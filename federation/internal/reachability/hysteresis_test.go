@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/locality"
 )
 
+// A region overtakes another only if it is nearer by more than noise (2 ms). Otherwise it gets the other's latency plus 1 ns.
 func TestHysteresisKeepsOrderUntilChangeIsClear(t *testing.T) {
 	type latencies map[string]time.Duration
 	const ms, us = time.Millisecond, time.Microsecond
@@ -41,6 +42,7 @@ func TestHysteresisStaysCloseToMeasurements(t *testing.T) {
 		previous, measured := latencies.Draw(t, "told"), latencies.Draw(t, "measured")
 		got := stabilize(previous, measured)
 		for region, m := range measured {
+			// Each of the up to five regions may add 1 ns to break a tie.
 			if over := got[region] - m; over < 0 || isClearlyNearer(m, got[region]-5) {
 				t.Fatalf("%s is %s away and told to be %s", region, m, got[region])
 			}

@@ -60,8 +60,8 @@ type investigation struct {
 }
 
 // investigate repeatedly probes a sample of the region's endpoints, to decide quickly whether the region is
-// out. In between, it sweeps all endpoints to withdraw the dead ones. ctx ends when the region is back, and life with the replica.
-func (o *Observer) investigate(ctx, life context.Context, region string) {
+// out. In between, it sweeps all endpoints to withdraw the dead ones. ctx ends when the region is back, and replicaCtx with the replica.
+func (o *Observer) investigate(ctx, replicaCtx context.Context, region string) {
 	q := &investigation{Observer: o, region: region, states: map[catalog.SetKey]map[string]probe.State{}}
 	defer func() {
 		for k := range q.states {
@@ -80,7 +80,7 @@ func (o *Observer) investigate(ctx, life context.Context, region string) {
 		q.sweep(ctx)
 	}
 	if verdict == catalog.ControlPlaneLost {
-		q.followFailed(life)
+		q.followFailed(replicaCtx)
 	}
 }
 
@@ -143,26 +143,26 @@ func (q *investigation) probeSample(ctx context.Context) catalog.Reach {
 		if via == nil {
 			return verdict
 		}
-		stop := watch(q.clock)
+		stop := watchPauses(q.clock)
 		q.localError.Store(false)
 		answers := q.anyAnswers(ctx, via, append(q.responders, q.sample()...))
-		still := stop()
+		longestPause := stop()
 		if answers {
 			return catalog.ControlPlaneLost
 		}
 		if q.localError.Load() || !via.holds(ctx) {
 			return catalog.Silent
 		}
-		if still <= maxPause {
+		if longestPause <= maxPause {
 			break
 		}
 	}
 	return catalog.Out
 }
 
-// watch starts to measure pauses of this process. The returned function stops that, and returns the longest
+// watchPauses starts to measure pauses of this process. The returned function stops that, and returns the longest
 // pause.
-func watch(clock func() time.Time) (stop func() time.Duration) {
+func watchPauses(clock func() time.Time) (stop func() time.Duration) {
 	done, longest := make(chan struct{}), make(chan time.Duration)
 	last := clock()
 	go func() {
@@ -200,7 +200,6 @@ func (q *investigation) sample() []probe.Target {
 	return out
 }
 
-// isUnchecked returns 1 for a set without a health check, and otherwise 0.
 func isUnchecked(b catalog.Backend) int {
 	if b.Set.Check == nil {
 		return 1
@@ -221,8 +220,8 @@ func (q *investigation) sweep(ctx context.Context) {
 	}
 	var mu sync.Mutex
 	var results []result
-	part := q.part()
-	q.ask(ctx, via, part, func(t probe.Target, ok bool) {
+	batch := q.batch()
+	q.ask(ctx, via, batch, func(t probe.Target, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		results = append(results, result{t, ok})
@@ -241,11 +240,11 @@ func (q *investigation) sweep(ctx context.Context) {
 		}
 		q.states[t.Set][t.Endpoint], _ = probe.Fold(q.states[t.Set][t.Endpoint], ok, &t.Check)
 	}
-	q.reportSets(part)
+	q.reportSets(batch)
 }
 
-// part returns the next endpoints that have a health check, or a sample if no endpoint has one.
-func (q *investigation) part() []probe.Target {
+// batch returns the next endpoints that have a health check, or a sample if no endpoint has one.
+func (q *investigation) batch() []probe.Target {
 	out, total := q.window(q.next)
 	if len(out) == 0 && q.next > 0 { // wrap around to the first endpoint
 		q.next = 0
@@ -348,9 +347,9 @@ func (q *investigation) extraTimeout() time.Duration {
 }
 
 // reportSets passes the states of the targets' sets to the catalog.
-func (q *investigation) reportSets(part []probe.Target) {
+func (q *investigation) reportSets(batch []probe.Target) {
 	reported := map[catalog.SetKey]bool{}
-	for _, t := range part {
+	for _, t := range batch {
 		if reported[t.Set] {
 			continue
 		}

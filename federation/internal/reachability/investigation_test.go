@@ -33,6 +33,7 @@ func (f distantProber) once(ctx context.Context, t probe.Target) error {
 	return nil
 }
 
+// A probe takes three actual round trips. Its timeout allows for three measured ones (250 ms each if unknown), up to one second.
 func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 	c := testcatalog.Region(t, 1, 1)
 	quick := func(o *Observer) []probe.Target {
@@ -77,6 +78,7 @@ func (s *stoppableProber) once(ctx context.Context, t probe.Target) error {
 	return errors.New("no answer")
 }
 
+// The replicas of a region with 5,000 endpoints are unreachable. It is ControlPlaneLost while endpoints answer, and otherwise Out.
 func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := testcatalog.Region(t, 500, 10)
@@ -132,16 +134,17 @@ func TestExtraTimeoutUsesPublishedLatency(t *testing.T) {
 }
 
 func TestSweepsCoverEveryEndpoint(t *testing.T) {
-	c := testcatalog.Region(t, 130, 10)
+	const services, endpointsEach = 130, 10 // more endpoints than two sweeps cover
+	c := testcatalog.Region(t, services, endpointsEach)
 	q := investigation{Observer: New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
 	for round := range 2 {
 		seen := map[probe.Key]bool{}
-		for len(seen) < 1300 {
-			part := q.part()
-			if len(part) == 0 || len(part) > sweepLimit {
-				t.Fatalf("round %d: a sweep of %d endpoints after %d", round, len(part), len(seen))
+		for len(seen) < services*endpointsEach {
+			batch := q.batch()
+			if len(batch) == 0 || len(batch) > sweepLimit {
+				t.Fatalf("round %d: a sweep of %d endpoints after %d", round, len(batch), len(seen))
 			}
-			for _, target := range part {
+			for _, target := range batch {
 				if seen[target.Key] {
 					t.Fatalf("round %d: %v is asked twice", round, target.Key)
 				}
@@ -195,10 +198,11 @@ func BenchmarkInvestigation(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		q.sample()
-		q.part()
+		q.batch()
 	}
 }
 
+// A returning region may still list e0 as healthy. The local result wins until e0 passes a probe, or until HealthLapse is over.
 func TestInvestigationKeepsAFailedEndpointWithdrawnAfterTheRegionReturns(t *testing.T) {
 	for name, recovers := range map[string]bool{"until it passes": true, "for a limited time": false} {
 		t.Run(name, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
+// EMFILE and ENOBUFS are faults of this machine, so each leaves the verdict of the step before it unchanged.
 func TestLocalErrorsDoNotTakeARegionOrItsEndpointsOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var errno atomic.Uintptr

@@ -57,8 +57,8 @@ func (o *Observer) Run(ctx context.Context) error {
 	for wait.Poll(ctx, 100*time.Millisecond) {
 		o.catalog.Tick(time.Now())
 		silent, isolated := o.gossip.Reach()
-		for region, is := range silent {
-			if is {
+		for region, isSilent := range silent {
+			if isSilent {
 				o.open(ctx, region, &investigations)
 			}
 		}
@@ -69,18 +69,18 @@ func (o *Observer) Run(ctx context.Context) error {
 }
 
 // open starts an investigation of an unreachable region, unless one is running.
-func (o *Observer) open(life context.Context, region string, investigations *sync.WaitGroup) {
+func (o *Observer) open(replicaCtx context.Context, region string, investigations *sync.WaitGroup) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.investigations[region] != nil {
 		return
 	}
-	ctx, cancel := context.WithCancel(life)
+	ctx, cancel := context.WithCancel(replicaCtx)
 	o.investigations[region] = cancel
 	o.verdicts[region] = catalog.Silent
 	o.since[region] = time.Now()
 	o.log.Warn("the replicas of a region are unreachable; probing its endpoints", "peer", region)
-	investigations.Go(func() { o.investigate(ctx, life, region) })
+	investigations.Go(func() { o.investigate(ctx, replicaCtx, region) })
 }
 
 // Silent reports whether nothing arrives from a region.

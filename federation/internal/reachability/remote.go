@@ -61,7 +61,7 @@ func (q *investigation) chooseRoute() (*route, catalog.Reach) {
 
 var errCutOff = errors.New("a drill cuts this region off")
 
-// probeThrough runs a target's health check over a connection to its slot.
+// probeThrough runs a target's health check through a tunnel. Gateways address an endpoint by its slot, a number within its set.
 func (q *investigation) probeThrough(ctx context.Context, tunnel Tunnel, t probe.Target) error {
 	to, checkable := laneTarget(q.catalog.Set(q.region, t.Set), t)
 	if to.Slot == 0 || to.Port == 0 {

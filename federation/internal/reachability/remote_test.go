@@ -89,6 +89,8 @@ func catalogWithRemoteRegion(t *testing.T) *catalog.Catalog {
 	return c
 }
 
+// The replicas of far are unreachable throughout, and the steps run in order. A failure of the local gateway proves nothing about
+// far, so the previous verdict stays. far is the only other region, so this one is isolated when far is out.
 func TestRegionInAnotherNetworkIsProbedThroughAGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, far := catalogWithRemoteRegion(t), &remoteRegion{conditions: conditions{noTunnel: true}}
@@ -109,8 +111,8 @@ func TestRegionInAnotherNetworkIsProbedThroughAGateway(t *testing.T) {
 			{"the local gateway dies", conditions{broken: true}, catalog.ControlPlaneLost, [2]bool{false, true}},
 			{"its death is noticed", conditions{noTunnel: true}, catalog.ControlPlaneLost, [2]bool{false, true}},
 			{"the remote gateways are unreachable", conditions{noTunnel: true, blocked: true}, catalog.Out, [2]bool{false, true}},
-			{"they return", conditions{status: [3]string{1: "200 OK", 2: "200 OK"}}, catalog.ControlPlaneLost, [2]bool{true, true}},
-			{"only they answer", conditions{}, catalog.Out, [2]bool{}},
+			{"the remote gateways return", conditions{status: [3]string{1: "200 OK", 2: "200 OK"}}, catalog.ControlPlaneLost, [2]bool{true, true}},
+			{"the gateways answer, but no endpoint does", conditions{}, catalog.Out, [2]bool{}},
 		} {
 			far.mu.Lock()
 			far.conditions = step.conditions

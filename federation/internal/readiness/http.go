@@ -29,8 +29,8 @@ func (r *Readiness) Listen(address string) net.Listener {
 		why = addresses.Obstacle("HTTP", address, "choose another address with --http (listen.http), or disable HTTP with --http off", err, interfaces.HolderOf)
 	}
 	r.mu.Lock()
-	changed := why != r.noHTTP
-	r.noHTTP = why
+	changed := why != r.httpFault
+	r.httpFault = why
 	r.mu.Unlock()
 	if changed && why != "" {
 		r.Log.Error("HTTP cannot listen; retrying while everything else runs", "waitingFor", why)

@@ -24,10 +24,10 @@ type Readiness struct {
 	DNS    *dns.Server // nil without DNS
 	Log    *slog.Logger
 
-	mu     sync.Mutex
-	loaded bool
-	noDNS  []string // why DNS cannot listen, for each address
-	noHTTP string   // why HTTP cannot listen, or ""
+	mu        sync.Mutex
+	loaded    bool
+	dnsFaults []string // why DNS cannot listen, for each address
+	httpFault string   // why HTTP cannot listen, or ""
 }
 
 // SetLoaded records that the local region is in the catalog.
@@ -52,8 +52,8 @@ func (r *Readiness) SetDNSRefusals(refusals []dns.Refusal) {
 		reasons[i] = addresses.Obstacle("DNS", refusal.Address.String(), "choose another address with --dns (listen.dns)", refusal.Err, interfaces.HolderOf)
 	}
 	r.mu.Lock()
-	changed := !slices.Equal(reasons, r.noDNS)
-	r.noDNS = reasons
+	changed := !slices.Equal(reasons, r.dnsFaults)
+	r.dnsFaults = reasons
 	r.mu.Unlock()
 	if changed && len(reasons) > 0 {
 		r.Log.Error("DNS cannot listen; retrying while everything else runs", "waitingFor", strings.Join(reasons, "; "))
@@ -76,7 +76,7 @@ func (r *Readiness) dnsOpen() bool {
 
 // WaitingFor lists what keeps the replica from being ready.
 func (r *Readiness) WaitingFor() []string {
-	unknown, lost, halted := r.Region.Standing()
+	removed, lost, halted := r.Region.Standing()
 	hung := r.Region.DiskHung()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,14 +84,14 @@ func (r *Readiness) WaitingFor() []string {
 	if halted != nil {
 		list = append(list, halted.Error())
 	}
-	if unknown {
+	if removed {
 		list = append(list, "this replica was removed from its region; federator audit in that region shows who removed it; to bring it back, move its data directory away and join with a new token")
 	}
 	if displaced := r.Where.Displaced(time.Now()); displaced != "" {
 		list = append(list, displaced)
 	} else if lost && hung != nil {
 		list = append(list, "its disk, because its region continues without it: "+hung.Error())
-	} else if lost && !unknown && halted == nil {
+	} else if lost && !removed && halted == nil {
 		list = append(list, "its region, which continues without it: no other replica connects to this one, or a snapshot is still arriving over a slow link; check that they can reach its peer address")
 	}
 	if !r.loaded {
@@ -101,13 +101,13 @@ func (r *Readiness) WaitingFor() []string {
 		}
 		list = append(list, what)
 	}
-	if len(r.noDNS) > 0 {
-		list = append(list, r.noDNS...)
+	if len(r.dnsFaults) > 0 {
+		list = append(list, r.dnsFaults...)
 	} else if !r.dnsOpen() {
 		list = append(list, "the first catalog, before DNS opens")
 	}
-	if r.noHTTP != "" {
-		list = append(list, r.noHTTP)
+	if r.httpFault != "" {
+		list = append(list, r.httpFault)
 	}
 	return list
 }
@@ -123,7 +123,7 @@ func (r *Readiness) warnings() []string {
 
 // Report calls waiting with the conditions that keep the replica from being ready, at once and at every change.
 func (r *Readiness) Report(ctx context.Context, waiting func([]string)) error {
-	previous := []string{"to be told"}
+	previous := []string{"to be told"} // differs from every real list, so that the first one is reported
 	for {
 		if now := r.WaitingFor(); !slices.Equal(now, previous) {
 			waiting(now)

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
+// Prometheus sees only increases between samples, so it must get a new counter or histogram as zero once. Gauges are exempt.
 func TestEachScraperGetsANewSeriesAsZeroFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
@@ -37,10 +38,10 @@ func TestEachScraperGetsANewSeriesAsZeroFirst(t *testing.T) {
 		}
 
 		errors.WithLabelValues("early").Add(3)
-		expect("curl", `errors_total{of="early"} 3`)
+		expect("curl", `errors_total{of="early"} 3`) // not a Prometheus
 		expect("prometheus-a", `errors_total{of="early"} 0`)
 		time.Sleep(startPeriod)
-		expect("prometheus-b", `errors_total{of="early"} 3`)
+		expect("prometheus-b", `errors_total{of="early"} 3`) // after startPeriod, a new scraper may know the series already
 
 		errors.WithLabelValues("new").Add(50)
 		times.WithLabelValues("new").Observe(0.5)

@@ -47,13 +47,13 @@ func (b ballot) voters() int {
 	return n
 }
 
-func (b ballot) carried() bool { return 2*len(b.with(agrees)) > b.voters() }
+func (b ballot) hasMajority() bool { return 2*len(b.with(agrees)) > b.voters() }
 
 // refusal explains which votes are missing, and what to do.
 func (b ballot) refusal() string {
 	message := fmt.Sprintf("expected %d of %d other regions to agree that %s is removed, found %d", b.voters()/2+1, b.voters(), b.target, len(b.with(agrees)))
-	if hear := b.with(declines); len(hear) > 0 {
-		message += fmt.Sprintf("; it is still reachable from %s: stop its replicas, or run this with --force there within an hour", strings.Join(hear, ", "))
+	if declining := b.with(declines); len(declining) > 0 {
+		message += fmt.Sprintf("; it is still reachable from %s: stop its replicas, or run this with --force there within an hour", strings.Join(declining, ", "))
 	}
 	if slow := b.with(unanswered); len(slow) > 0 {
 		message += fmt.Sprintf("; no vote came from %s: try again, and see federator check", strings.Join(slow, ", "))

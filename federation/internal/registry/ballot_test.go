@@ -8,8 +8,8 @@ import (
 func TestRemovalRequiresMajorityOfOtherRegions(t *testing.T) {
 	for name, c := range map[string]struct {
 		votes         []vote // the votes of the regions a, b, c and d
-		withoutSilent bool
-		refusal       string
+		withoutSilent bool   // an operator passed --force, so unreachable (silent) regions are not counted
+		refusal       string // a part of the refusal, or "" if region x is removed
 	}{
 		"the only other region agrees":                {votes: []vote{agrees}},
 		"two of three":                                {votes: []vote{declines, agrees, agrees}},
@@ -24,8 +24,8 @@ func TestRemovalRequiresMajorityOfOtherRegions(t *testing.T) {
 		for i, v := range c.votes {
 			b.votes[string(rune('a'+i))] = v
 		}
-		if b.carried() != (c.refusal == "") || !strings.Contains(b.refusal(), c.refusal) {
-			t.Errorf("%s: expected the refusal %q, found %t and %q", name, c.refusal, b.carried(), b.refusal())
+		if b.hasMajority() != (c.refusal == "") || !strings.Contains(b.refusal(), c.refusal) {
+			t.Errorf("%s: expected the refusal %q, found %t and %q", name, c.refusal, b.hasMajority(), b.refusal())
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -42,7 +43,7 @@ func (a *Registry) learnFromRegions(ctx context.Context, epoch uint64, since tim
 			highest = max(highest, region.Epoch)
 			continue
 		}
-		if !attested(list, region) {
+		if !confirmedByList(list, region) {
 			continue
 		}
 		err := a.Region.Write(ctx, &state.RegisterRegion{
@@ -63,8 +64,8 @@ func removedFirst(r *catalog.Region) int {
 	return 1
 }
 
-// attested reports whether the signed trust list confirms the record that other regions have of a region.
-func attested(list identity.List, region *catalog.Region) bool {
+// confirmedByList reports whether the signed trust list confirms the record that other regions have of a region.
+func confirmedByList(list identity.List, region *catalog.Region) bool {
 	cert, err := identity.ParseCertificate(region.Intermediate)
 	if err != nil {
 		return false
@@ -100,22 +101,16 @@ func (a *Registry) queryRegions(ctx context.Context) (known []*catalog.Region, s
 	asking.Wait()
 	slices.Sort(silent)
 	slices.SortFunc(known, func(a, b *catalog.Region) int {
-		if c := strings.Compare(a.Name, b.Name); c != 0 {
-			return c
-		}
-		return newer(b, a)
+		return cmp.Or(strings.Compare(a.Name, b.Name), newer(b, a))
 	})
 	return slices.CompactFunc(known, func(a, b *catalog.Region) bool { return a.Name == b.Name }), silent
 }
 
-// newer orders two records of a region: by epoch, removed or not, and by time.
+// newer orders two records of a region: by epoch, then removed after not removed, and then by the number of clusters.
 func newer(a, b *catalog.Region) int {
 	switch {
 	case a.Epoch != b.Epoch:
-		if a.Epoch > b.Epoch {
-			return 1
-		}
-		return -1
+		return cmp.Compare(a.Epoch, b.Epoch)
 	case a.Removed != b.Removed:
 		return removedFirst(b) - removedFirst(a)
 	}

@@ -17,8 +17,8 @@ func (r *Registry) Found(ctx context.Context, founding *datadir.Founding) error 
 	case founding.Secrets == nil: // a restore has kept the existing keys, so any command will do to mark the log as used
 		commands = []state.Command{&state.Audit{Action: "start", Target: r.Members.Self.Region, Detail: "from a backup"}}
 	case founding.Restored:
-		r.expectPresent(founding.Secrets)
-		commands = commands[1:]
+		r.expectCurrentGenerations(founding.Secrets)
+		commands = commands[1:] // the region exists already, so write only its secrets
 	}
 	if founding.Trust != nil {
 		commands = append(commands, founding.Trust)
@@ -41,8 +41,8 @@ func (r *Registry) Found(ctx context.Context, founding *datadir.Founding) error 
 	return nil
 }
 
-// expectPresent makes the writes replace the secrets that the state holds now.
-func (r *Registry) expectPresent(p *state.PutSecrets) {
+// expectCurrentGenerations makes the writes replace the secrets that the state holds now.
+func (r *Registry) expectCurrentGenerations(p *state.PutSecrets) {
 	r.Region.Read(func(s *state.State) {
 		for i := range p.Secrets {
 			old, _ := s.Secret(p.Secrets[i].Name)

@@ -15,10 +15,10 @@ func TestChooseNetwork(t *testing.T) {
 	mixed := map[string]string{"west": "default", "east": "gcp"}
 	for name, tt := range map[string]struct {
 		networks        map[string]string
-		region, network string
-		old             bool
-		behind          []string
-		want            string // the network, or a part of the error
+		region, network string   // the joining replica's --region and --network
+		old             bool     // the joining replica's release does not support networks
+		behind          []string // existing replicas that do not support them
+		want            string   // the network, or a part of the error
 		err             error
 	}{
 		"a new region without the flag":           {networks: mixed, region: "south", want: "default"},

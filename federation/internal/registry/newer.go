@@ -81,7 +81,7 @@ func (a *Registry) admitByProof(ctx context.Context, region string) error {
 		return err
 	}
 	certified, epoch, err := identity.RegionOf(ca)
-	if err != nil || certified != region || !attested(a.Verifier.List(), &catalog.Region{Name: region, Intermediate: ca.Raw}) {
+	if err != nil || certified != region || !confirmedByList(a.Verifier.List(), &catalog.Region{Name: region, Intermediate: ca.Raw}) {
 		return errors.New("its replicas have no certificate of the CA in that list")
 	}
 	err = a.Region.Write(ctx, &state.RegisterRegion{

@@ -78,7 +78,7 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 		return nil, fmt.Errorf("%w: certificate request of the region: %w", enroll.ErrInvalid, err)
 	}
 	region := founder.Region
-	if err := certifiedOther(a.Region.Record(region), request.KeyID()); err != nil {
+	if err := rejectOtherCAKey(a.Region.Record(region), request.KeyID()); err != nil {
 		return nil, err
 	}
 	if founder.Network, err = a.NetworkFor(founder); err != nil {
@@ -103,7 +103,7 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 		return nil, err
 	}
 	record := a.Region.Record(region)
-	if err := certifiedOther(record, request.KeyID()); err != nil { // a concurrent join may have registered another key
+	if err := rejectOtherCAKey(record, request.KeyID()); err != nil { // a concurrent join may have registered another key
 		return nil, err
 	}
 	if record == nil || len(record.Intermediate) == 0 {
@@ -133,16 +133,15 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 	}, nil
 }
 
-// certifiedOther rejects a key for a region whose CA has a different key. The request proves possession of
+// rejectOtherCAKey rejects a key for a region whose CA has a different key. The request proves possession of
 // the key, so only the original first replica can repeat it.
-func certifiedOther(record *catalog.Region, key identity.KeyID) error {
+func rejectOtherCAKey(record *catalog.Region, key identity.KeyID) error {
 	if record == nil || record.Removed || len(record.Intermediate) == 0 || certifies(record.Intermediate, key) {
 		return nil
 	}
 	return fmt.Errorf("%w: region %s has a certificate authority already, with another key", enroll.ErrRegionFounded, record.Name)
 }
 
-// certifies reports whether the DER certificate is for the key.
 func certifies(der []byte, key identity.KeyID) bool {
 	cert, err := identity.ParseCertificate(der)
 	return err == nil && identity.CertKeyID(cert) == key

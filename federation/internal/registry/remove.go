@@ -26,13 +26,12 @@ const (
 	// silenceWait is how much later than the requesting region a voting region may detect that a region is
 	// unreachable.
 	silenceWait = 4 * time.Second
-	// voteWithin leaves time to ask a second replica of a region.
-	voteWithin = 2*silenceWait + 2*time.Second
+	// voteTimeout leaves time to ask a second replica of a region.
+	voteTimeout = 2*silenceWait + 2*time.Second
 	// confirmedFor is how long operators have to confirm a removal in enough regions.
 	confirmedFor = time.Hour
 )
 
-// statusError is the error of a gRPC call.
 type statusError interface {
 	error
 	GRPCStatus() *status.Status
@@ -53,7 +52,7 @@ func (a *Registry) Remove(ctx context.Context, region, actor, origin string, for
 	if a.IsOurs() {
 		return a.removeHere(ctx, region, meta)
 	}
-	answer, err := Ask(ctx, a, silenceWait+voteWithin+time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.RemoveRegionResponse, error) {
+	answer, err := Ask(ctx, a, silenceWait+voteTimeout+time.Second, func(ctx context.Context, c *grpc.ClientConn) (*pb.RemoveRegionResponse, error) {
 		return pb.NewFederationClient(c).RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: region, Actor: actor, Origin: origin, Force: force})
 	})
 	if refusal, ok := errors.AsType[statusError](err); ok && rpc.Reason(refusal) == notAgreed {
@@ -67,7 +66,7 @@ func (a *Registry) Remove(ctx context.Context, region, actor, origin string, for
 
 // RemoveFor handles Remove for an operator of the caller's region.
 func (a *Registry) RemoveFor(ctx context.Context, id identity.ID, req *pb.RemoveRegionRequest) (*pb.RemoveRegionResponse, error) {
-	if !req.GetForce() && !soon(ctx, func() bool { return !a.Answers(req.GetRegion()) }) {
+	if !req.GetForce() && !holdsSoon(ctx, func() bool { return !a.Answers(req.GetRegion()) }) {
 		return nil, rpc.Error(codes.FailedPrecondition, "STILL_ANSWERS", errAnswers(req.GetRegion()).Error())
 	}
 	record, err := a.removeHere(ctx, req.GetRegion(), state.Meta{Actor: OnBehalf(id, req.GetActor()), From: req.GetOrigin()})
@@ -129,7 +128,7 @@ func (a *Registry) collectVotes(ctx context.Context, target *catalog.Region) err
 		region string
 		vote   vote
 	}
-	ctx, cancel := context.WithTimeout(ctx, voteWithin)
+	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
 	defer cancel()
 	b := ballot{target: target.Name, authority: a.Members.Self.Region, votes: map[string]vote{}}
 	answers, asked := make(chan answer), 0
@@ -142,14 +141,16 @@ func (a *Registry) collectVotes(ctx context.Context, target *catalog.Region) err
 	}
 	for range asked {
 		one := <-answers
-		if !b.carried() {
-			b.votes[one.region], b.withoutSilent = one.vote, a.confirmed(target.Name, target.Epoch)
+		if !b.hasMajority() {
+			b.votes[one.region] = one.vote
+			// Read this again each time, because an operator may confirm with --force during the vote.
+			b.withoutSilent = a.confirmed(target.Name, target.Epoch)
 		}
-		if b.carried() {
+		if b.hasMajority() {
 			cancel()
 		}
 	}
-	if !b.carried() {
+	if !b.hasMajority() {
 		return rpc.Error(codes.FailedPrecondition, notAgreed, b.refusal())
 	}
 	a.Log.Info("a majority of regions agreed to remove a region", "peer", target.Name, "agreed", b.with(agrees))
@@ -157,9 +158,8 @@ func (a *Registry) collectVotes(ctx context.Context, target *catalog.Region) err
 }
 
 func (a *Registry) voteOf(ctx context.Context, region string, target *catalog.Region) vote {
-	of := map[bool]vote{true: agrees, false: declines}
 	if region == a.Members.Self.Region {
-		return of[!slices.Contains(a.Members.Regions(), target.Name) || a.Agrees(ctx, target.Name, target.Epoch)]
+		return voteFor(!slices.Contains(a.Members.Regions(), target.Name) || a.Agrees(ctx, target.Name, target.Epoch))
 	}
 	known := a.Members.Of(region)
 	able := slices.DeleteFunc(slices.Clone(known), func(r catalog.Replica) bool { return r.MaxProtocol < state.TrustProtocol })
@@ -169,13 +169,20 @@ func (a *Registry) voteOf(ctx context.Context, region string, target *catalog.Re
 	case len(able) == 0 && len(known) > 0:
 		return outdated
 	}
-	answer, err := membership.Ask(ctx, a.Peers, able, voteWithin/2, func(ctx context.Context, c *grpc.ClientConn) (*pb.VoteOnRemovalResponse, error) {
+	answer, err := membership.Ask(ctx, a.Peers, able, voteTimeout/2, func(ctx context.Context, c *grpc.ClientConn) (*pb.VoteOnRemovalResponse, error) {
 		return pb.NewFederationClient(c).VoteOnRemoval(ctx, &pb.VoteOnRemovalRequest{Region: target.Name, Epoch: target.Epoch})
 	})
 	if err != nil {
 		return unanswered
 	}
-	return of[answer.GetAgrees()]
+	return voteFor(answer.GetAgrees())
+}
+
+func voteFor(agreed bool) vote {
+	if agreed {
+		return agrees
+	}
+	return declines
 }
 
 // Agrees returns the local region's vote. A region that is unreachable because of a drill is not treated as
@@ -184,7 +191,7 @@ func (a *Registry) Agrees(ctx context.Context, region string, epoch uint64) bool
 	isolates := func(d catalog.DrillView) bool {
 		return d.State == catalog.DrillRunning && d.Kind == catalog.DrillIsolate && d.Scope.Region == region
 	}
-	return soon(ctx, func() bool {
+	return holdsSoon(ctx, func() bool {
 		return a.confirmed(region, epoch) || a.Silent(region) && !slices.ContainsFunc(a.Members.Catalog.Drills(), isolates)
 	})
 }
@@ -197,7 +204,8 @@ func (a *Registry) confirmed(region string, epoch uint64) bool {
 // confirm records an operator's confirmation in the local region, and replaces the previous one. A repetition
 // within a minute writes nothing.
 func (a *Registry) confirm(ctx context.Context, meta state.Meta, region string) error {
-	next, last := catalog.Removal{Region: region, Until: time.Now().Add(confirmedFor)}, a.Members.Catalog.Removal()
+	next := catalog.Removal{Region: region, Until: time.Now().Add(confirmedFor)}
+	last := a.Members.Catalog.Removal()
 	next.Epoch = a.Members.Catalog.Version(region).Epoch
 	for _, entry := range a.Members.Registry() {
 		if entry.Name == region {
@@ -212,13 +220,13 @@ func (a *Registry) confirm(ctx context.Context, meta state.Meta, region string) 
 		_, err = a.Region.Propose(ctx, meta, &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindRemoval, Name: a.Members.Self.Region}, Spec: spec})
 	}
 	if err == nil {
-		soon(ctx, func() bool { return a.confirmed(region, next.Epoch) }) // the catalog follows Raft
+		holdsSoon(ctx, func() bool { return a.confirmed(region, next.Epoch) }) // the catalog follows Raft
 	}
 	return err
 }
 
-// soon reports whether a condition holds within silenceWait.
-func soon(ctx context.Context, holds func() bool) bool {
+// holdsSoon reports whether a condition holds within silenceWait.
+func holdsSoon(ctx context.Context, holds func() bool) bool {
 	for deadline := time.Now().Add(silenceWait); !holds(); {
 		if time.Now().After(deadline) || !wait.For(ctx, 100*time.Millisecond) {
 			return false

@@ -53,14 +53,14 @@ const maxReason = 256
 
 // RevokeKey publishes a trust list that revokes a key. The revocation applies only to certificates from the region's CAs.
 func (a *Registry) RevokeKey(ctx context.Context, region string, key identity.KeyID, reason string, meta state.Meta, former ...identity.KeyID) error {
-	gone := identity.Revocation{Region: region, Reason: reason[:min(len(reason), maxReason)]}
+	revocation := identity.Revocation{Region: region, Reason: reason[:min(len(reason), maxReason)]}
 	return a.changeTrust(ctx, meta, func(_ []*catalog.Region, previous identity.List) identity.List {
 		next := previous
 		next.Sequence++
 		next.IssuedAt = time.Now().UTC()
-		gone.At = next.IssuedAt
-		for _, gone.KeyID = range append(slices.Clip(former), key) {
-			next.Revoked = withRevocations(next.Revoked, gone)
+		revocation.At = next.IssuedAt
+		for _, revocation.KeyID = range append(slices.Clip(former), key) {
+			next.Revoked = withRevocations(next.Revoked, revocation)
 		}
 		return next
 	})

@@ -83,12 +83,12 @@ func wasRemoved(list identity.List, region *catalog.Region, plan *rotation.Plan)
 // withRevocations adds the revocations that are missing.
 func withRevocations(list []identity.Revocation, more ...identity.Revocation) []identity.Revocation {
 	list = slices.Clone(list)
-	what := func(r identity.Revocation) identity.Revocation {
+	target := func(r identity.Revocation) identity.Revocation {
 		r.Reason, r.At = "", time.Time{}
 		return r
 	}
 	for _, m := range more {
-		if !slices.ContainsFunc(list, func(old identity.Revocation) bool { return what(old) == what(m) }) {
+		if !slices.ContainsFunc(list, func(old identity.Revocation) bool { return target(old) == target(m) }) {
 			list = append(list, m)
 		}
 	}
@@ -121,9 +121,9 @@ func listed(region string, registered *x509.Certificate, plan *rotation.Plan) (o
 
 // sameTrust reports whether two lists have the same content, ignoring when they were issued.
 func sameTrust(a, b identity.List) bool {
-	byRegion := func(x, y identity.ListedIntermediate) int { return bytes.Compare(x.KeyID[:], y.KeyID[:]) }
+	byKey := func(x, y identity.ListedIntermediate) int { return bytes.Compare(x.KeyID[:], y.KeyID[:]) }
 	sorted := func(l []identity.ListedIntermediate) []identity.ListedIntermediate {
-		return slices.SortedFunc(slices.Values(l), byRegion)
+		return slices.SortedFunc(slices.Values(l), byKey)
 	}
 	return slices.Equal(sorted(a.Intermediates), sorted(b.Intermediates)) &&
 		len(a.Revoked) == len(b.Revoked) && slices.EqualFunc(a.Roots, b.Roots, bytes.Equal)

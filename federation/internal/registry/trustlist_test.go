@@ -10,6 +10,8 @@ import (
 	"github.com/federator/federator/identity"
 )
 
+// The authority region is restored with list 2, while list 5 is in force. List 6 must have the revocations of both, and keep
+// asia-east, which the restored registry lacks, unless the registry says that this epoch of it was removed.
 func TestNewestListKeepsAllRevocations(t *testing.T) {
 	revoked := func(ids ...byte) (out []identity.Revocation) {
 		for _, id := range ids {

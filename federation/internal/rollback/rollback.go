@@ -81,7 +81,7 @@ func (d *Detector) IsSuperseded() bool {
 // current epoch replaces that data.
 func (d *Detector) Examine(ctx context.Context) error {
 	region, c, ok := d.nextClaim()
-	if _, led := d.Region.Leader(); !ok || !led {
+	if _, hasLeader := d.Region.Leader(); !ok || !hasLeader {
 		return nil
 	}
 	var stored catalog.Version

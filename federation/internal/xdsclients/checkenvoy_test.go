@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
+// Only an Envoy newer than 1.40 (testedEnvoyMinor) is reported, and two such clients make one problem.
 func TestCheckEnvoyVersions(t *testing.T) {
 	for userAgent, wantProblems := range map[string]int{
 		"envoy 1.9.0":    0,

@@ -38,7 +38,7 @@ func (all LostSidecars) Examine(facts *feature.Facts) []feature.Examination {
 			p.Subject = fmt.Sprintf("sidecar of %s in pod %q", workloadSubject(s.Identity, s.Address.String()), s.Name)
 			p.Found += ", although its pod has not ended"
 			p.Action += "see whether its node is up, and read the log of the pod's container federator-proxy"
-		case s.Runs != nil:
+		case s.Runs != nil: // its machine has registered an endpoint
 			p.Found += ", although its endpoint is still registered"
 			p.Action += "see whether that machine is up, and read the output of the sidecar's command there"
 		default:

@@ -28,6 +28,7 @@ func identities(clients []Client) string {
 	return strings.Join(all, " ")
 }
 
+// Replica a leaves with the clients x (connected twice) and y. want lists those that are still missing.
 func TestClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
 	left := time.Unix(1_000_000, 0)
 	expected := merge(clientsOf("a", []*pb.XDSServer{server("a", "a:1", "x", "x", "y"), server("b", "b:1", "z")}, left), nil)
@@ -36,10 +37,10 @@ func TestClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
 		servers []*pb.XDSServer
 		want    string
 	}{
-		"the replica has not gone yet": {time.Second, []*pb.XDSServer{server("a", "a:1", "x", "y")}, "x y"},
-		"one has moved":                {time.Second, []*pb.XDSServer{server("b", "b:1", "z", "y")}, "x"},
-		"the name is back":             {time.Minute, []*pb.XDSServer{server("a", "a:1", "x")}, "y"},
-		"a day has passed":             {forgetAfter, nil, ""},
+		"the replica has not gone yet":     {time.Second, []*pb.XDSServer{server("a", "a:1", "x", "y")}, "x y"},
+		"one has moved":                    {time.Second, []*pb.XDSServer{server("b", "b:1", "z", "y")}, "x"},
+		"a replica named a serves x again": {time.Minute, []*pb.XDSServer{server("a", "a:1", "x")}, "y"},
+		"a day has passed":                 {forgetAfter, nil, ""},
 	} {
 		if found := identities(stillMissing(expected, test.servers, left.Add(test.after))); found != test.want {
 			t.Errorf("%s: expected %q, found %q", name, test.want, found)
@@ -47,12 +48,14 @@ func TestClientIsExpectedUntilAnotherReplicaHasIt(t *testing.T) {
 	}
 }
 
+// Both replicas serve at one address, as pods behind a Service do, so the clients of a find b by themselves.
 func TestClientsOfASharedNameAreNotExpected(t *testing.T) {
 	if found := clientsOf("a", []*pb.XDSServer{server("a", "peers:1", "x"), server("b", "peers:1")}, time.Now()); found != nil {
-		t.Errorf("found %v", found)
+		t.Errorf("expected no clients, found %v", found)
 	}
 }
 
+// All clients have very long fields. Only the last is not a sidecar, and so cannot learn of other replicas. It must come first.
 func TestLongestListFitsAnObjectAndPrefersFixedBootstraps(t *testing.T) {
 	var clients []Client
 	for i := range 3 * maxClients {
@@ -67,6 +70,6 @@ func TestLongestListFitsAnObjectAndPrefersFixedBootstraps(t *testing.T) {
 	merged := merge(clients, nil)
 	text, err := json.Marshal(spec{merged})
 	if err != nil || len(text) > catalog.MaxSpec || merged[0].Sidecar {
-		t.Errorf("found %d bytes, %v, and first %+v", len(text), err, merged[0])
+		t.Errorf("expected at most MaxSpec bytes and no sidecar first, found %d bytes, %v, and first %+v", len(text), err, merged[0])
 	}
 }

@@ -31,6 +31,8 @@ func certificateForAnHour() *x509.Certificate {
 	return &x509.Certificate{NotBefore: time.Now().Add(-identity.Backdate), NotAfter: time.Now().Add(time.Hour)}
 }
 
+// A one-hour certificate is overdue after 45 minutes. The replica then closes the connection to see the client's current one, and
+// repeats that every 75 seconds (a 48th of the lifetime) while the client returns with the old one.
 func TestOverdueCertificateIsCheckedAtReconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c certificates
@@ -60,12 +62,13 @@ func TestOverdueCertificateIsCheckedAtReconnect(t *testing.T) {
 		release()
 		c.follow("web", from, first, func() { t.Error("closed after it has left") })()
 		if found := c.current(time.Now()).Overdue; len(found) != 0 {
-			t.Errorf("found %v", found)
+			t.Errorf("expected no overdue client after the renewal, found %v", found)
 		}
 		time.Sleep(time.Hour)
 	})
 }
 
+// A client that rejects the replica's certificate is listed from its third attempt (minAlerts) until it stops trying.
 func TestDistrustingClientIsListedWhileRetrying(t *testing.T) {
 	for _, pause := range []time.Duration{time.Second, 2 * time.Minute} {
 		var c certificates
@@ -130,12 +133,14 @@ func TestServerListsClientsWithOutdatedFiles(t *testing.T) {
 		})
 	}
 	const web = "Identity:spiffe://" + peertest.TrustDomain + "/ns/shop/sa/web"
+	// With a fifth of its lifetime left, the certificate is overdue for renewal.
 	conn, err := connect(time.Minute, true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	expect("Overdue:[{" + web)
+	// The replica's clock is 20 seconds ahead, so this certificate has expired for it.
 	if expired, err := connect(15*time.Second, true); err == nil {
 		defer expired.Close()
 	}

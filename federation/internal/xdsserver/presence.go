@@ -28,11 +28,11 @@ func (p *Server) reviewSidecars(ctx context.Context) error {
 func (p *Server) findElsewhere(ctx context.Context, keys []string) (ages map[string]time.Duration, complete bool) {
 	answers := askSiblings(ctx, p, presencepb.NewPresenceClient, presencepb.PresenceClient.Find, &presencepb.FindRequest{Keys: keys})
 	ages = map[string]time.Duration{}
-	agreeing, hasOld := 1, false
+	answering, hasOlderRelease := 1, false // this replica counts too
 	for _, a := range answers {
-		hasOld = hasOld || status.Code(a.Err) == codes.Unimplemented
+		hasOlderRelease = hasOlderRelease || status.Code(a.Err) == codes.Unimplemented
 		if a.Err == nil {
-			agreeing++
+			answering++
 		}
 		for key, age := range a.Answer.GetAges() {
 			if least, found := ages[key]; !found || age.AsDuration() < least {
@@ -40,12 +40,12 @@ func (p *Server) findElsewhere(ctx context.Context, keys []string) (ages map[str
 			}
 		}
 	}
-	if hasOld { // assume that the older replica has all of them, because it cannot tell even after its upgrade
+	if hasOlderRelease { // assume that the older replica has all of them, because it cannot tell even after its upgrade
 		for _, key := range keys {
 			ages[key] = 0
 		}
 	}
-	return ages, 2*agreeing > len(answers)+1
+	return ages, 2*answering > len(answers)+1
 }
 
 // presenceService answers the other replicas of the region.

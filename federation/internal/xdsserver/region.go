@@ -29,8 +29,10 @@ func (p *Server) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
 	if p.Number == 0 {
 		return out
 	}
-	out.Address, out.ListenerKeepalive, out.GatewayIdentity = p.address(), true, p.GatewayIdentity()
-	if _, named := netip.ParseAddrPort(p.Self.PeerAddress); named == nil && !p.InPod && !p.Advertised.IsValid() && p.Self.DNSAddress != "" {
+	out.Address = p.address()
+	out.ListenerKeepalive = true
+	out.GatewayIdentity = p.GatewayIdentity()
+	if _, err := netip.ParseAddrPort(p.Self.PeerAddress); err == nil && !p.InPod && !p.Advertised.IsValid() && p.Self.DNSAddress != "" {
 		out.SharedName, out.DnsAddress = p.SharedName, p.Self.DNSAddress
 	}
 	if !p.InPod {
@@ -60,14 +62,14 @@ func (p *Server) RegionStatus(ctx context.Context, r *pb.XDSStatusRequest) []*pb
 	out := []*pb.XDSServer{p.Status(r)}
 	for _, a := range askSiblings(ctx, p, pb.NewSiblingsClient, pb.SiblingsClient.XDSStatus, r) {
 		if a.Err != nil {
-			a.Answer = &pb.XDSServer{Replica: a.Replica.Name, Error: silence(a.Err)}
+			a.Answer = &pb.XDSServer{Replica: a.Replica.Name, Error: describeFailure(a.Err)}
 		}
 		out = append(out, a.Answer)
 	}
 	return out
 }
 
-func silence(err error) string {
+func describeFailure(err error) string {
 	if status.Code(err) == codes.Unimplemented {
 		return "runs a release without xDS"
 	}

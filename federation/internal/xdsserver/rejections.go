@@ -39,7 +39,8 @@ func (a attempts) plus(now time.Time) attempts {
 
 func (a attempts) isForgotten(now time.Time) bool { return now.Sub(a.last) > rejectionValid }
 
-// ongoing reports whether the client is probably still trying. One that was repaired may have connected to another replica.
+// ongoing reports whether the client is probably still trying. A repaired client may connect to another replica unnoticed, so it
+// counts as gone after four times its longest pause between attempts.
 func (a attempts) ongoing(now time.Time) bool {
 	return !a.isForgotten(now) && (a.count == 1 || now.Sub(a.last) <= max(4*a.longestPause, minRejectionValid))
 }

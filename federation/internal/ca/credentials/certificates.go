@@ -69,7 +69,6 @@ func (s *Service) CreateOperator(ctx context.Context, r *pb.CreateOperatorReques
 	return out, nil
 }
 
-// operatorRequest validates a request for an operator's certificate.
 func (s *Service) operatorRequest(r *pb.CreateOperatorRequest) (*identity.Request, time.Duration, error) {
 	id := identity.OperatorID(s.TrustDomain, r.GetName())
 	if err := id.Validate(); err != nil {

@@ -97,7 +97,7 @@ func (s *Service) grantFor(ctx context.Context, key catalog.ObjectKey) (string, 
 // maxKept limits the credentials in one "federator ca keep".
 const maxKept = 1000
 
-// Keep makes the caller the creator of credentials.
+// Keep makes the caller the creator of credentials, so that they survive a taint of the CA of their original creator.
 func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCAResponse, error) {
 	names := r.GetCredentials()
 	if len(names) == 0 || len(names) > maxKept || r.GetDryRun() || s.Provenance == nil {
@@ -106,9 +106,9 @@ func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCA
 	// The local user of a voter in the authority region has the root key anyway. Without this
 	// exception, nobody could keep anything in a federation whose replicas are all tainted.
 	caller, _ := rpc.PeerOf(ctx)
-	_, votes := s.Signer()
-	root := caller.Local != nil && votes && s.Self.Region == s.Known.Authority()
-	if err := s.MayCreate(ctx); err != nil && !root {
+	_, isVoter := s.Signer()
+	holdsRoot := caller.Local != nil && isVoter && s.Self.Region == s.Known.Authority()
+	if err := s.MayCreate(ctx); err != nil && !holdsRoot {
 		return nil, err
 	}
 	for _, name := range names {
@@ -120,7 +120,7 @@ func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCA
 	}
 	answer := &pb.ChangeCAResponse{}
 	for _, name := range names {
-		if err := s.Provenance.Keep(ctx, s.Meta(ctx), provenance.Credential(name), root); err != nil {
+		if err := s.Provenance.Keep(ctx, s.Meta(ctx), provenance.Credential(name), holdsRoot); err != nil {
 			return nil, apierror.Refused(err)
 		}
 		if _, err := s.Note(ctx, "ca-keep", name, "the caller counts as its creator"); err != nil {

@@ -141,7 +141,6 @@ func (s *Service) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest) (*p
 	return &pb.RevokeTokenResponse{}, nil
 }
 
-// tokenInfo converts a stored token for the operator API.
 func tokenInfo(t state.Token, now time.Time) *pb.TokenInfo {
 	purpose, ok := token.ParsePurpose(t.Purpose)
 	if !ok {

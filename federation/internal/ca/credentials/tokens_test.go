@@ -8,6 +8,8 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
+// A used token names its replica: from Replica for the local region, and from Result for another region. If neither has a name, it
+// shows the caller's address.
 func TestUsedBy(t *testing.T) {
 	replica := catalog.Replica{Region: "us-west", Name: "b"}
 	for want, r := range map[string]*state.Redemption{
@@ -23,6 +25,6 @@ func TestUsedBy(t *testing.T) {
 		}
 	}
 	if got := tokenInfo(state.Token{Purpose: "other", Expires: time.Unix(9, 0)}, time.Now()); got.GetState() != "expired" || got.GetDescription() != "other" {
-		t.Errorf("unexpected token: %v", got)
+		t.Errorf("expected an expired token with its unknown purpose as the description, found %v", got)
 	}
 }

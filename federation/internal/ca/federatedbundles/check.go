@@ -42,20 +42,21 @@ func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Proble
 			Affects:  feature.OfRegion(facts.Region)})
 	}
 	for _, f := range bundle.ForeignOf(facts.TrustDomain, facts.Objects, facts.Members) {
-		why, since := f.Fault()
+		fetchError, since := f.Fault()
 		subject := "trust domain " + f.Name
 		addAgain := "get the current bundle from the owners of that trust domain, and repeat federator trust-domain add " + f.Name +
 			" --bundle FILE with its other flags"
-		if why != "" {
+		if fetchError != "" {
 			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeBundleStale, Subject: subject,
 				Expected: "a bundle from " + f.Endpoint.URL,
-				Found:    why,
+				Found:    fetchError,
 				Action: "check whether the endpoint is running and reachable; workloads keep the last bundle. " +
 					"If its roots have changed since then, " + addAgain,
 				Since: since})
 		}
 		end := f.Bundle.NotAfter()
-		if !end.IsZero() && end.Sub(facts.Now) < warnAhead && (why != "" || f.Endpoint.URL == "" || facts.Now.After(end)) {
+		refreshed := fetchError == "" && f.Endpoint.URL != "" // the next fetch may bring a newer root
+		if !end.IsZero() && end.Sub(facts.Now) < warnAhead && (!refreshed || facts.Now.After(end)) {
 			p := feature.Problem{Severity: feature.Warning, Code: codeBundleExpires, Subject: subject,
 				Expected: "a root that is valid for at least 30 more days",
 				Found:    "the last root expires in " + brief.Span(end.Sub(facts.Now)) + ", and no newer bundle is being fetched",

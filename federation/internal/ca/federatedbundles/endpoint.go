@@ -156,9 +156,9 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "expected GET", http.StatusMethodNotAllowed)
 		return
 	}
-	policy, below := e.Certs.Plan().Policy, ""
+	policy, issuerPath := e.Certs.Plan().Policy, ""
 	if issuer, err := url.Parse(policy.Issuer); err == nil {
-		below = issuer.Path
+		issuerPath = issuer.Path
 	}
 	var text []byte
 	var err error
@@ -166,12 +166,12 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/":
 		e.Certs.Ledger.Note(rotation.Holder{Kind: rotation.Partners, Until: time.Now().Add(policy.Lifetimes().Intermediate)}, e.Certs.Verifier)
 		text, err = e.Certs.Bundle().MarshalJSON()
-	case below + bundle.DiscoveryPath:
+	case issuerPath + bundle.DiscoveryPath:
 		text, err = bundle.Discovery(policy.Issuer)
-	case below + bundle.KeysPath:
+	case issuerPath + bundle.KeysPath:
 		text, err = e.Certs.Bundle().OpenIDKeys()
 	default:
-		err = fmt.Errorf("expected / for the SPIFFE bundle, or %s for OpenID Connect", below+bundle.DiscoveryPath)
+		err = fmt.Errorf("expected / for the SPIFFE bundle, or %s for OpenID Connect", issuerPath+bundle.DiscoveryPath)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)

@@ -48,7 +48,6 @@ type fetchState struct {
 	backoff time.Duration // zero after a successful fetch
 }
 
-// schedule sets the time of the next fetch.
 func (v *fetchState) schedule(now time.Time, interval time.Duration, succeeded bool) {
 	if succeeded {
 		v.at, v.backoff = now.Add(interval), 0
@@ -119,7 +118,8 @@ func (f *Fetcher) record(ctx context.Context, d bundle.Foreign, got bundle.Bundl
 	case err != nil && before.Error != "":
 		return fmt.Errorf("%s: %w", d.Name, err)
 	case err != nil:
-		next.Bundle, next.At, next.Error, next.Since = before.Bundle, before.At, fmt.Sprintf("%.500s", err), now
+		next.Bundle, next.At = before.Bundle, before.At // keep the last good bundle
+		next.Error, next.Since = fmt.Sprintf("%.500s", err), now
 	case before.Error == "" && before.Bundle != nil && same(*before.Bundle, got) && same(d.Bundle, got):
 		return nil
 	default:

@@ -78,7 +78,6 @@ func (s *Snapshot) WriteStatus(facts *feature.Facts, status *pb.StatusResponse) 
 // shorter notice.
 const caNotice = 30 * 24 * time.Hour
 
-// checkCertificates reports expiring certificates and failing renewals.
 func (s *Snapshot) checkCertificates(facts *feature.Facts) []feature.Problem {
 	var out []feature.Problem
 	renewal := s.Renewal
@@ -117,9 +116,10 @@ func (s *Snapshot) checkCertificates(facts *feature.Facts) []feature.Problem {
 	return out
 }
 
-func checkCA(facts *feature.Facts, code problem.Code, name string, until time.Time, unusual time.Duration) []feature.Problem {
+// checkCA reports a CA that expires soon. With less than overdueBelow left, a rotation should already have replaced it.
+func checkCA(facts *feature.Facts, code problem.Code, name string, until time.Time, overdueBelow time.Duration) []feature.Problem {
 	left := until.Sub(facts.Now)
-	notice := min(caNotice, cmp.Or(unusual, caNotice))
+	notice := min(caNotice, cmp.Or(overdueBelow, caNotice))
 	if left > notice {
 		return nil
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// handshakes is how long a replaced certificate may still be in use in a handshake.
-const handshakes = 2 * time.Second
+// handshakeGrace is how long a replaced certificate may still be in use in a handshake.
+const handshakeGrace = 2 * time.Second
 
 // Signer returns the region's CA if this replica holds it, unless that was replaced and removed
 // while this replica was away.
@@ -36,13 +36,13 @@ func (c *Issuer) FollowPlan(ctx context.Context) error {
 	}
 	keyErr := c.followRekey(ctx)
 	if c.ownChain() != before {
-		c.Ledger.Merge(rotation.Holder{Kind: rotation.Replicas, Chain: before, Until: c.Clock.Now().Add(handshakes)})
+		c.Ledger.Merge(rotation.Holder{Kind: rotation.Replicas, Chain: before, Until: c.Clock.Now().Add(handshakeGrace)})
 	}
 	return errors.Join(signerErr, leafErr, keyErr)
 }
 
-// wanted returns the region's active CA if the trust list has it and it is valid now; else nil.
-func (c *Issuer) wanted() *rotation.Key {
+// plannedCA returns the region's active CA if the trust list has it and it is valid now; else nil.
+func (c *Issuer) plannedCA() *rotation.Key {
 	active := c.Plan().Region(c.Members.Self.Region).Active()
 	if active == nil || active.Issuer != c.Verifier.Signer() || !c.Verifier.List().Lists(active.ID) {
 		return nil
@@ -61,7 +61,7 @@ func (c *Issuer) chooseSigner() error {
 		return nil
 	}
 	held, _, _ := c.Keystore.CA(keystore.SecretIntermediate)
-	active := c.wanted()
+	active := c.plannedCA()
 	if active == nil {
 		return c.renewLocally(current, held)
 	}
@@ -94,8 +94,10 @@ func (c *Issuer) use(certificate, root, key []byte) error {
 func (c *Issuer) renewLocally(ca *identity.Intermediate, held keystore.CA) (err error) {
 	root, ok := c.Keystore.Root()
 	now, lifetimes := c.Clock.Now(), c.Plan().Policy.Lifetimes()
-	early := (now.Before(ca.Certificate.NotBefore) || now.Before(ca.Root.NotBefore)) && c.Clock.Err() == nil
-	if !ok || now.Before(ca.Certificate.NotAfter) && !early || c.Plan().IsTainted(ca.KeyID()) && !c.Plan().IsTainted(root.KeyID()) {
+	notValidYet := (now.Before(ca.Certificate.NotBefore) || now.Before(ca.Root.NotBefore)) && c.Clock.Err() == nil
+	usable := now.Before(ca.Certificate.NotAfter) && !notValidYet
+	// A root that was not stolen must never certify a stolen CA.
+	if !ok || usable || c.Plan().IsTainted(ca.KeyID()) && !c.Plan().IsTainted(root.KeyID()) {
 		return nil
 	}
 	if left := root.Certificate.NotAfter.Sub(now); left < lifetimes.Intermediate || now.Before(root.Certificate.NotBefore) {
@@ -112,7 +114,7 @@ func (c *Issuer) renewLocally(ca *identity.Intermediate, held keystore.CA) (err 
 }
 
 func (c *Issuer) leafIsBehind() bool {
-	active, chain := c.wanted(), c.Source.Chain()
+	active, chain := c.plannedCA(), c.Source.Chain()
 	if active == nil || chain == nil {
 		return false
 	}

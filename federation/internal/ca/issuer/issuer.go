@@ -116,8 +116,8 @@ func withAddress(ips []net.IP, ip net.IP) []net.IP {
 
 // withSharedName adds the first requested name that is meant for xDS clients. The replica chooses that name,
 // because it depends on its DNS zone or namespace.
-func withSharedName(names []string, wished ...string) []string {
-	for _, name := range wished {
+func withSharedName(names []string, requested ...string) []string {
+	for _, name := range requested {
 		if (strings.HasPrefix(name, "xds.") || strings.HasPrefix(name, "federator-peers.")) && !slices.Contains(names, name) {
 			return append(names, name)
 		}
@@ -126,8 +126,8 @@ func withSharedName(names []string, wished ...string) []string {
 }
 
 // withWebhookName adds the first requested name that is meant for the sidecar webhook.
-func withWebhookName(names []string, wished ...string) []string {
-	for _, name := range wished {
+func withWebhookName(names []string, requested ...string) []string {
+	for _, name := range requested {
 		if strings.HasPrefix(name, "federator-sidecars.") && strings.HasSuffix(name, ".svc") && !slices.Contains(names, name) {
 			return append(names, name)
 		}
@@ -199,7 +199,6 @@ func (c *Issuer) ApplyLeafLifetime(ctx context.Context) error {
 	return nil
 }
 
-// validFor returns the total lifetime of a certificate, or 0 if there is none.
 func validFor(leaf *x509.Certificate) time.Duration {
 	if leaf == nil {
 		return 0
@@ -210,7 +209,7 @@ func validFor(leaf *x509.Certificate) time.Duration {
 // Recertify renews a certificate whose names are outdated. The signer takes the address from the replica's
 // record, so the record must be updated first.
 func (c *Issuer) Recertify(ctx context.Context) error {
-	for pause := time.Second; !c.certified() && wait.For(ctx, pause); {
+	for pause := time.Second; !c.hasCurrentNames() && wait.For(ctx, pause); {
 		record := c.Region.Self()
 		if record == nil || record.PeerAddress != c.Members.Self.PeerAddress {
 			continue
@@ -224,8 +223,7 @@ func (c *Issuer) Recertify(ctx context.Context) error {
 	return nil
 }
 
-// certified reports whether the certificate has the names of the replica.
-func (c *Issuer) certified() bool {
+func (c *Issuer) hasCurrentNames() bool {
 	leaf := c.Source.Leaf()
 	if leaf == nil {
 		return true // the renewer gets one anyway

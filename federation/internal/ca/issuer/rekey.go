@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/identity"
 )
 
-// rekeyWithin limits one attempt, which waits for a leader.
-const rekeyWithin = 3 * time.Second
+// rekeyTimeout limits one attempt, which waits for a leader.
+const rekeyTimeout = 3 * time.Second
 
 // followRekey replaces this replica's key when the plan says so. Each step can be repeated after a
 // crash: the next key is on disk before it is on record, and on record before it is used.
@@ -23,8 +23,8 @@ func (c *Issuer) followRekey(ctx context.Context) error {
 	if history == nil || history.Rekey <= c.rekeyed.Load() {
 		return nil
 	}
-	if noted, _ := c.Dir.Rekeyed(); noted.Round < history.Rekey {
-		if err := c.rekey(ctx, noted, history.Rekey); err != nil {
+	if progress, _ := c.Dir.Rekeyed(); progress.Round < history.Rekey {
+		if err := c.rekey(ctx, progress, history.Rekey); err != nil {
 			return fmt.Errorf("replace the key of this replica: %w", err)
 		}
 	}
@@ -32,18 +32,19 @@ func (c *Issuer) followRekey(ctx context.Context) error {
 	return nil
 }
 
-func (c *Issuer) rekey(ctx context.Context, noted datadir.Rekeyed, round uint64) error {
+func (c *Issuer) rekey(ctx context.Context, progress datadir.Rekeyed, round uint64) error {
 	old := c.Source.Signer()
 	next, err := c.Source.NextKey()
 	if err != nil {
 		return err
 	}
-	noted.Keys, noted.Recipient = []identity.KeyID{identity.PublicKeyID(old.Public()), identity.PublicKeyID(next.Public())}, c.Members.Self.Recipient
-	if err := datadir.WriteJSON(c.Dir.RekeyedFile(), noted); err != nil {
+	progress.Keys = []identity.KeyID{identity.PublicKeyID(old.Public()), identity.PublicKeyID(next.Public())}
+	progress.Recipient = c.Members.Self.Recipient
+	if err := datadir.WriteJSON(c.Dir.RekeyedFile(), progress); err != nil {
 		return err
 	}
 	// The new key may have been registered even if this call fails. Only that key can then get a certificate.
-	recordErr := c.record(ctx, old, next)
+	recordErr := c.registerKey(ctx, old, next)
 	chain, err := c.certifyKey(ctx, next)
 	if err == nil {
 		_, err = c.Verifier.VerifyTrust(chain)
@@ -54,12 +55,12 @@ func (c *Issuer) rekey(ctx context.Context, noted datadir.Rekeyed, round uint64)
 	if err != nil {
 		return cmp.Or(recordErr, err)
 	}
-	c.Log.Info("this replica has a new key", "key", noted.Keys[1].Short())
-	noted.Round = round
-	return datadir.WriteJSON(c.Dir.RekeyedFile(), noted)
+	c.Log.Info("this replica has a new key", "key", progress.Keys[1].Short())
+	progress.Round = round
+	return datadir.WriteJSON(c.Dir.RekeyedFile(), progress)
 }
 
-func (c *Issuer) record(ctx context.Context, old, next crypto.Signer) error {
+func (c *Issuer) registerKey(ctx context.Context, old, next crypto.Signer) error {
 	spki, err := identity.MarshalPublic(next.Public())
 	if self := c.Region.Self(); err != nil || self != nil && bytes.Equal(self.PublicKey, spki) {
 		return err
@@ -68,7 +69,7 @@ func (c *Issuer) record(ctx context.Context, old, next crypto.Signer) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, rekeyWithin)
+	ctx, cancel := context.WithTimeout(ctx, rekeyTimeout)
 	defer cancel()
 	return c.Region.Write(ctx, &state.ReplaceKey{Name: c.Members.Self.Name, PublicKey: spki, Proof: proof})
 }
@@ -81,7 +82,7 @@ func (c *Issuer) certifyKey(ctx context.Context, key crypto.Signer) ([][]byte, e
 	if _, signs := c.Signer(); signs {
 		return c.SignEnrolled(request)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*rekeyWithin)
+	ctx, cancel := context.WithTimeout(ctx, 2*rekeyTimeout)
 	defer cancel()
 	return c.renewElsewhere(ctx, key, request)
 }

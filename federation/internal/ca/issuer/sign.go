@@ -29,7 +29,7 @@ func (c *Issuer) Sign(ca *identity.Intermediate, replica catalog.Replica, reques
 		return nil, err
 	}
 	names, ips := identity.NamesAt(replica.PeerAddress)
-	if addressCount(req) == 2 {
+	if addressCount(req) == 2 { // the additional one is the IP address for xDS; see CheckNames
 		ips = withAddress(ips, req.IPs[len(req.IPs)-1])
 	}
 	names = withWebhookName(withSharedName(names, req.DNSNames...), req.DNSNames...)

@@ -115,12 +115,12 @@ func (k *Store) Root() (*identity.Root, bool) {
 	return k.root, k.root != nil
 }
 
-// Write returns the write that seals the CA to the recipients, and replaces the generation follows.
-func (ca CA) Write(name string, follows uint64, recipients []string) (state.SecretWrite, error) {
-	ca.Generation = follows + 1
+// Write returns the Raft write that seals the CA to the recipients. It succeeds only while the secret has currentGeneration.
+func (ca CA) Write(name string, currentGeneration uint64, recipients []string) (state.SecretWrite, error) {
+	ca.Generation = currentGeneration + 1
 	if ca.Holders != nil {
 		ca.Holders = slices.Compact(slices.Sorted(slices.Values(slices.Concat(ca.Holders, recipients))))
 	}
 	blob, err := SealCA(ca, recipients)
-	return state.SecretWrite{Name: name, Blob: blob, Recipients: recipients, Expect: follows}, err
+	return state.SecretWrite{Name: name, Blob: blob, Recipients: recipients, Expect: currentGeneration}, err
 }

@@ -37,7 +37,7 @@ func newTestStore(t *testing.T, file string) *Store {
 
 func TestStoreRetriesFailedSave(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "full") // no file can be written there yet
-	v := newTestStore(t, filepath.Join(dir, "sealed"))
+	store := newTestStore(t, filepath.Join(dir, "sealed"))
 	root, err := identity.NewRoot("test.example", time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -46,61 +46,62 @@ func TestStoreRetriesFailedSave(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, err := ForRegion(ca, v.key.Recipient(), nil)
+	first, err := ForRegion(ca, store.key.Recipient(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	sealed := first.Secrets[0]
 	secrets := []state.Secret{{Name: sealed.Name, Blob: sealed.Blob, Recipients: sealed.Recipients, Generation: 1}}
-	if err := errors.Join(v.Refresh(secrets), v.Locked(SecretIntermediate)); err != nil || !v.HoldsCA() {
-		t.Fatalf("expected that the authority opens whatever the disk says, found %v, %v", v.HoldsCA(), err)
+	if err := errors.Join(store.Refresh(secrets), store.Locked(SecretIntermediate)); err != nil || !store.HoldsCA() {
+		t.Fatalf("expected the CA to be usable although it could not be saved, found %v, %v", store.HoldsCA(), err)
 	}
-	if err := v.Save(); err == nil {
+	if err := store.Save(); err == nil {
 		t.Fatal("expected an error of the disk")
 	}
-	if err := errors.Join(os.Mkdir(dir, 0o700), v.Save()); err != nil {
+	if err := errors.Join(os.Mkdir(dir, 0o700), store.Save()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(v.files[SecretIntermediate]); err != nil {
+	if _, err := os.Stat(store.files[SecretIntermediate]); err != nil {
 		t.Fatalf("expected the sealed authority on disk: %v", err)
 	}
 }
 
 func TestRefreshIgnoresOlderGeneration(t *testing.T) {
-	v := newTestStore(t, "")
-	me := v.key.Recipient()
-	old, now := sealedRing(t, 1, 1, me), sealedRing(t, 2, 2, me)
+	store := newTestStore(t, "")
+	recipient := store.key.Recipient()
+	old, now := sealedRing(t, 1, 1, recipient), sealedRing(t, 2, 2, recipient)
 	for _, s := range []state.Secret{old, now, old} {
-		if err := v.Refresh([]state.Secret{s}); err != nil {
+		if err := store.Refresh([]state.Secret{s}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if ring, from := v.KeyringOf(); ring.Version != 2 || from != 2 {
+	if ring, from := store.KeyringOf(); ring.Version != 2 || from != 2 {
 		t.Fatalf("expected version 2 of generation 2, found %d of %d", ring.Version, from)
 	}
+	// SealFor accepts only the generation that the store has unsealed, which is 2.
 	for _, s := range []struct {
 		state.Secret
-		open bool
-	}{{old, false}, {now, true}, {sealedRing(t, 3, 3, me), false}} {
-		blob, err := v.SealFor(s.Secret, []string{me})
-		if err != nil || (blob != nil) != s.open {
-			t.Errorf("generation %d: expected to seal it again: %v, found %v, %v", s.Generation, s.open, blob != nil, err)
+		wantSealed bool
+	}{{old, false}, {now, true}, {sealedRing(t, 3, 3, recipient), false}} {
+		blob, err := store.SealFor(s.Secret, []string{recipient})
+		if err != nil || (blob != nil) != s.wantSealed {
+			t.Errorf("generation %d: expected to seal it again: %v, found %v, %v", s.Generation, s.wantSealed, blob != nil, err)
 		}
 	}
 }
 
 func TestStoreAnswersWhileItsDiskHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v := newTestStore(t, "")
-		v.saving <- struct{}{} // as during a write that does not return
-		go func() { _ = v.Refresh([]state.Secret{sealedRing(t, 1, 7, v.key.Recipient())}) }()
+		store := newTestStore(t, "")
+		store.saving <- struct{}{} // as during a write that does not return
+		go func() { _ = store.Refresh([]state.Secret{sealedRing(t, 1, 7, store.key.Recipient())}) }()
 		synctest.Wait()
-		if err := v.Locked(SecretKeyring); err != nil || v.Keyring().Version != 7 {
-			t.Errorf("expected version 7 of the keyring, found %d, %v", v.Keyring().Version, err)
+		if err := store.Locked(SecretKeyring); err != nil || store.Keyring().Version != 7 {
+			t.Errorf("expected version 7 of the keyring, found %d, %v", store.Keyring().Version, err)
 		}
-		<-v.saving
+		<-store.saving
 		synctest.Wait()
-		if _, err := os.Stat(v.files[SecretKeyring]); err != nil {
+		if _, err := os.Stat(store.files[SecretKeyring]); err != nil {
 			t.Error(err)
 		}
 	})

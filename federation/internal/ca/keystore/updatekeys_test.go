@@ -37,18 +37,19 @@ func TestUpdateKeysReachNewAndRestoredReplicas(t *testing.T) {
 		region.replicas = append(region.replicas, &catalog.Replica{Recipient: key.Recipient()})
 		return UpdateKeys{Store: New(key, nil, nil), Region: region}
 	}
-	opens := func(u UpdateKeys) {
+	expectReadable := func(u UpdateKeys) {
 		t.Helper()
 		if content, generation, err := u.Open(); string(content) != "keys" || generation != region.secret.Generation || err != nil {
-			t.Fatalf("found %q of generation %d, and %v", content, generation, err)
+			t.Fatalf("expected the keys in their current generation, found %q of generation %d, and %v", content, generation, err)
 		}
 	}
 	first := join()
 	write, err := first.Seal([]byte("keys"), 0)
 	must(err)
 	region.store(write.(*state.PutSecrets).Secrets[0].Blob)
-	opens(first)
+	expectReadable(first)
 
+	// A new replica can read the keys only after they are sealed again, to every replica and not just to the voters.
 	second := join()
 	if _, _, err := second.Open(); !errors.Is(err, identity.ErrNotRecipient) {
 		t.Fatalf("a replica that cannot read the keys must not overwrite them, found %v", err)
@@ -57,8 +58,9 @@ func TestUpdateKeysReachNewAndRestoredReplicas(t *testing.T) {
 	blob, err := first.Store.SealFor(region.secret, first.Store.Recipients(SecretUpdateKeys, everyone[:1], everyone))
 	must(err)
 	region.store(blob)
-	opens(second)
+	expectReadable(second)
 
+	// The keys survive a backup and a restore. Only a store that holds a CA can export a backup.
 	root, err := identity.NewRootFor("test.example", identity.RootTTL, time.Now())
 	must(err)
 	second.Store.intermediate, err = FirstIntermediate(root, "west", time.Hour, time.Now())
@@ -69,5 +71,5 @@ func TestUpdateKeysReachNewAndRestoredReplicas(t *testing.T) {
 	secrets, err := backup.Secrets(second.Store.intermediate, restored.Store.key.Recipient())
 	must(err)
 	region.store(secrets.Secrets[len(secrets.Secrets)-1].Blob)
-	opens(restored)
+	expectReadable(restored)
 }

@@ -94,14 +94,14 @@ func (t *Tracker) RecordDeparture(ctx context.Context, meta state.Meta, r catalo
 	return t.replace(ctx, meta, key, old, departure{Keys: keys[max(0, len(keys)-maxDepartedKeys):], DiskID: r.DiskID})
 }
 
-// departureTakes is how long a recorded departure is in progress. A replica that is still registered then has stayed.
-const departureTakes = time.Minute
+// departureTimeout is how long a recorded departure is in progress. A replica that is still registered then has stayed.
+const departureTimeout = time.Minute
 
 // IsDeparting reports whether the removal of a registered replica of this region is in progress.
 func (t *Tracker) IsDeparting(r catalog.Replica) bool {
 	o, _ := t.newest(departureKey(r.Region, r.Name))
 	d, ok := specOf[departure](o)
-	return ok && o.Version.Region == r.Region && d.DiskID == r.DiskID && t.Now().Sub(time.Unix(0, o.Version.HLC)) < departureTakes
+	return ok && o.Version.Region == r.Region && d.DiskID == r.DiskID && t.Now().Sub(time.Unix(0, o.Version.HLC)) < departureTimeout
 }
 
 func (t *Tracker) departed(p rpc.Peer) bool {

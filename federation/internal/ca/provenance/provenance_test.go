@@ -13,12 +13,13 @@ import (
 
 var noon = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 
+// The CA of west is tainted at noon. A credential is tainted if its creator used that CA during the period of the theft.
 func TestChainTainted(t *testing.T) {
 	former, active, other := identity.KeyID{1}, identity.KeyID{2}, identity.KeyID{3}
 	for name, c := range map[string]struct {
 		ca        identity.KeyID
-		usedAgo   time.Duration
-		stolenFor time.Duration
+		usedAgo   time.Duration // how long before noon the credential was created
+		stolenFor time.Duration // the value of --since; zero taints every use of the keys that are still trusted
 		want      bool
 	}{
 		"the active CA":                  {ca: active, usedAgo: 300 * time.Hour, want: true},
@@ -43,10 +44,13 @@ func TestChainTainted(t *testing.T) {
 
 func TestChainKeepsTheLatestUseOfEachCAAndIsBounded(t *testing.T) {
 	var chain Chain
-	for i := range 3 * maxLinks {
-		chain = chain.with(Chain{linkOf(identity.KeyID{byte(i / 2)}, noon.Add(time.Duration(i)*time.Second))})
+	// Each CA is used twice in a row, so there are half as many CAs again as a chain can hold.
+	const uses = 3 * maxLinks
+	use := func(i int) Link { return linkOf(identity.KeyID{byte(i / 2)}, noon.Add(time.Duration(i)*time.Second)) }
+	for i := range uses {
+		chain = chain.with(Chain{use(i)})
 	}
-	if want := linkOf(identity.KeyID{3*maxLinks/2 - 1}, noon.Add((3*maxLinks-1)*time.Second)); len(chain) != maxLinks || chain[0] != want || chain[1].CA == want.CA {
+	if want := use(uses - 1); len(chain) != maxLinks || chain[0] != want || chain[1].CA == want.CA {
 		t.Errorf("expected %d links that start with %v, found %d: %v", maxLinks, want, len(chain), chain[:2])
 	}
 	origin := "[2001:0db8:0000:0000:0000:0000:0000:0001]:65535 via replica " + strings.Repeat("r", 63)
@@ -55,7 +59,7 @@ func TestChainKeepsTheLatestUseOfEachCAAndIsBounded(t *testing.T) {
 		t.Errorf("the longest tag does not fit into a command: %v", err)
 	}
 	if got, links := Untag(tagged); got != origin || !slices.Equal(links, chain[:maxTagged]) {
-		t.Errorf("found %q and %v", got, links)
+		t.Errorf("expected Untag to return the origin and the newest links, found %q and %v", got, links)
 	}
 }
 
@@ -71,9 +75,9 @@ func FuzzUntag(f *testing.F) {
 func TestRevokerRequiresUntaintedQuorum(t *testing.T) {
 	for name, c := range map[string]struct {
 		voters     []string // the first one leads
-		dependable []string // s is a standby
-		actor      string
-		quorum     bool
+		dependable []string // the replicas that answer and are not tainted; s is a standby
+		actor      string   // the replica that must revoke: the leader, or a dependable voter in place of a tainted leader
+		quorum     bool     // whether the dependable voters are a majority
 	}{
 		"a tainted follower":           {voters: []string{"b", "a", "c"}, dependable: []string{"a", "b"}, actor: "b", quorum: true},
 		"a tainted leader":             {voters: []string{"a", "c", "b"}, dependable: []string{"b", "c", "s"}, actor: "b", quorum: true},

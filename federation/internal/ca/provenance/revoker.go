@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// keepOrphans is how long a chain is kept without its credential. The chain is written first.
-	keepOrphans = brief.Day
-	// keepDepartures is longer than the certificate of a replica can live.
-	keepDepartures = 31 * brief.Day
+	// orphanRetention is how long a chain is kept without its credential. The chain is written first.
+	orphanRetention = brief.Day
+	// departureRetention is longer than the certificate of a replica can live.
+	departureRetention = 31 * brief.Day
 	// tidyEvery is how often the objects are examined while no taint is recent.
 	tidyEvery = 30 * time.Second
 	// revocationReason is in the audit trail.
@@ -61,7 +61,7 @@ func (r *Revoker) Reconcile(ctx context.Context) error {
 		errs = append(errs, r.reconcile(ctx, plan, o))
 	}
 	for _, o := range r.objects(catalog.KindDeparture) {
-		if r.maintains(o.Version.Region) && r.age(o) > keepDepartures {
+		if r.maintains(o.Version.Region) && r.age(o) > departureRetention {
 			errs = append(errs, r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, nil))
 		}
 	}
@@ -83,7 +83,7 @@ func (r *Revoker) maintains(region string) bool {
 func (r *Revoker) reconcile(ctx context.Context, plan *rotation.Plan, o *catalog.Object) error {
 	c, self := Credential(o.Name), r.Members.Self.Region
 	rec, _ := specOf[record](o)
-	region, name := c.replica()
+	region, name := c.replica() // both are empty unless the credential is a replica
 	switch tainted := rec.Chain.Tainted(plan); {
 	case region == self && o.Version.Region != self && r.Exists(c):
 		// The chain must outlive the region that redeemed the token, and the trust in that region.
@@ -94,7 +94,7 @@ func (r *Revoker) reconcile(ctx context.Context, plan *rotation.Plan, o *catalog
 		return r.evict(ctx, o, rec, name)
 	case region == "" && tainted && r.Exists(c):
 		return r.revoke(ctx, c)
-	case r.age(o) > keepOrphans && !r.Exists(c) && (region == "" || region == self || r.Synced(region) || !slices.Contains(r.Members.Regions(), region)):
+	case r.age(o) > orphanRetention && !r.Exists(c) && (region == "" || region == self || r.Synced(region) || !slices.Contains(r.Members.Regions(), region)):
 		return r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, nil)
 	}
 	return nil
@@ -146,7 +146,7 @@ func (r *Revoker) evict(ctx context.Context, o *catalog.Object, rec record, name
 	case replica == nil:
 		return r.replaceKeys(ctx, o, *rec.Evicted)
 	case name == r.Members.Self.Name, votes && !hasQuorum(servers, r.dependable):
-		return nil // check reports it
+		return nil // a replica can neither remove itself nor risk the quorum; check asks the operator to act
 	}
 	if evicted := (eviction{JoinedAt: replica.JoinedAt, HeldCA: votes || r.CouldOpenCA(*replica)}); rec.Evicted == nil || evicted.HeldCA && !rec.Evicted.HeldCA {
 		if err := r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, record{Chain: rec.Chain, Evicted: &evicted}); err != nil {

@@ -45,8 +45,8 @@ func (c Credential) key() catalog.ObjectKey {
 	return catalog.ObjectKey{Kind: catalog.KindProvenance, Name: string(c)}
 }
 
-// newest returns the current version of an object, which may be a deletion, or nil. The region's own
-// writes reach Raft first, and those of other regions reach the catalog first.
+// newest returns the current version of an object, which may be a deletion, or nil; held is the version in the local Raft state.
+// The region's own writes reach Raft first, and those of other regions reach the catalog first.
 func (t *Tracker) newest(key catalog.ObjectKey) (newest, held *catalog.Object) {
 	t.Region.Read(func(s *state.State) { held = s.Object(key) })
 	newest = t.Members.Catalog.Object(key)
@@ -178,7 +178,6 @@ func (t *Tracker) Keep(ctx context.Context, meta state.Meta, c Credential, root 
 	return t.Record(ctx, meta, c, false)
 }
 
-// objects returns the objects of a kind that are not deleted.
 func (t *Tracker) objects(kind catalog.ObjectKind) (found []*catalog.Object) {
 	for _, o := range t.Members.Catalog.Objects() {
 		if o.Kind == kind && !o.Deleted {

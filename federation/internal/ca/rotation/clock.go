@@ -16,7 +16,7 @@ func (w World) heldByClock(step *Step) bool {
 	case step.Level == JWT && w.Plan.JWTOf(step.Region).Active() == nil: // the region cannot sign without a key
 		return false
 	}
-	return !slices.ContainsFunc(w.Plan.Histories(), (*KeyHistory).urgent)
+	return !slices.ContainsFunc(w.Plan.Histories(), (*KeyHistory).hasTaintedKey)
 }
 
 // unlessHeldByClock replaces a step that has to wait for the clock with the reason.

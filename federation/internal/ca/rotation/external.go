@@ -17,17 +17,17 @@ const (
 	// refreshesAhead is the number of refresh intervals for which a key is in the bundle before it signs
 	// (SPIFFE Federation, 4.1).
 	refreshesAhead = 5
-	// askAhead is how long before a root's upstream certificate expires the next one is requested.
-	askAhead = 90 * brief.Day
+	// upstreamRenewalLead is how long before a root's upstream certificate expires the next one is requested.
+	upstreamRenewalLead = 90 * brief.Day
 )
 
 func (p *Plan) needsUpstream() string {
 	return "The next root waits for its certificate from the upstream CA. Run in the authority region " + p.Authority + ": federator ca csr, and then federator ca import FILE."
 }
 
-// cached waits until a key has been published for long enough. A scheduled rotation waits longer than a
+// waitForCaches waits until a key has been published for long enough. A scheduled rotation waits longer than a
 // manual one.
-func (w World) cached(l *KeyHistory, k *Key, scheduled time.Duration) []Wait {
+func (w World) waitForCaches(l *KeyHistory, k *Key, scheduled time.Duration) []Wait {
 	ahead := refreshesAhead * w.Plan.Policy.Lifetimes().Refresh
 	if !l.Ordered {
 		ahead = max(ahead, scheduled)
@@ -38,16 +38,16 @@ func (w World) cached(l *KeyHistory, k *Key, scheduled time.Duration) []Wait {
 	return nil
 }
 
-// partners delays a root if any client fetches the bundle. Such a client authenticates the endpoint with the
+// waitForPartners delays a root if any client fetches the bundle. Such a client authenticates the endpoint with the
 // roots that it last fetched, so this delay is the longest outage that it can survive.
-func (w World) partners(l *KeyHistory, k *Key) []Wait {
+func (w World) waitForPartners(l *KeyHistory, k *Key) []Wait {
 	if l.Level != Root || !slices.ContainsFunc(w.Members, func(m Member) bool {
 		return len(m.holding(func(h Holder) bool { return h.Kind == Partners })) > 0
 	}) {
 		return nil
 	}
 	active := l.Active()
-	return w.cached(l, k, min(w.Plan.Policy.Lifetimes().Intermediate, cmp.Or(active.upstreamEnd(), active.NotAfter).Sub(k.Since)/2))
+	return w.waitForCaches(l, k, min(w.Plan.Policy.Lifetimes().Intermediate, cmp.Or(active.upstreamEnd(), active.NotAfter).Sub(k.Since)/2))
 }
 
 func (k *Key) upstreamEnd() time.Time {
@@ -67,7 +67,7 @@ func (p *Plan) Due(level Level, k *Key) time.Time {
 	case k.Upstream == nil:
 		return k.Since
 	}
-	return k.Upstream.NotAfter.Add(-min(askAhead, k.Upstream.NotAfter.Sub(k.Since)/2))
+	return k.Upstream.NotAfter.Add(-min(upstreamRenewalLead, k.Upstream.NotAfter.Sub(k.Since)/2))
 }
 
 // AwaitsUpstream reports whether the next root is wanted, and lacks its certificate from the upstream CA.

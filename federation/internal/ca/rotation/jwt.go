@@ -86,7 +86,7 @@ func (w World) prepareJWT(l *KeyHistory, held *HeldJWT) *Step {
 	switch active := l.Active(); {
 	case l.Pending() != nil, held == nil:
 	case l.Round == 0:
-		if active == nil || !w.Now.Before(w.Plan.Due(JWT, active)) && len(w.resting(false)) == 0 && len(l.Listed()) < maxListed {
+		if active == nil || !w.Now.Before(w.Plan.Due(JWT, active)) && len(w.pauseOrWindow(false)) == 0 && len(l.Listed()) < maxListed {
 			return l.step(Begin, Key{})
 		}
 	case held.Round == l.Round && len(held.Keys) > 0:
@@ -112,14 +112,14 @@ func (g jwtGate) Unaware(l *KeyHistory, k *Key) []Wait {
 		return nil
 	}
 	w, lifetimes := World(g), g.Plan.Policy.Lifetimes()
-	waits := w.resting(l.Ordered)
+	waits := w.pauseOrWindow(l.Ordered)
 	for _, m := range w.Members {
 		if len(m.Outdated) == 0 { // a region with an older release distributes no JWT keys, so there is nothing to wait for
 			waits = append(waits, m.Lagging(l, func(a Ack) bool { return a.Plan < k.Listed })...)
 		}
 	}
 	// Cloud providers ignore the refresh hint, and copies on a web server follow their own schedule.
-	return append(waits, w.cached(l, k, min(brief.Day, lifetimes.Every/4))...)
+	return append(waits, w.waitForCaches(l, k, min(brief.Day, lifetimes.Every/4))...)
 }
 
 func (g jwtGate) Relying(l *KeyHistory, k *Key) []Wait {

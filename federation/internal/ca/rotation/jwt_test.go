@@ -22,7 +22,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
-	f := &fixture{t: t, World: World{Now: now, Plan: New("east", Key{ID: identity.KeyID{1}, NotAfter: now.Add(usualRoot)}, now)}}
+	f := &fixture{t: t, World: World{Now: now, Plan: New("east", Key{ID: identity.KeyID{1}, NotAfter: now.Add(defaultRoot)}, now)}}
 	for i, name := range []string{"east", "west"} {
 		f.Members = append(f.Members, Member{Name: name, Report: &Report{JWT: &HeldJWT{}, Acks: []Ack{{Replica: "a", Sequence: 1}}}})
 		f.Plan.Apply(Step{Action: Adopt, Level: Intermediate, Region: name, Key: Key{ID: identity.KeyID{2, byte(i)}}}, now)
@@ -34,7 +34,7 @@ func newFixture(t *testing.T) *fixture {
 // advance advances the time, and then applies all steps of JWT keys that are due.
 func (f *fixture) advance(d time.Duration) {
 	f.Now = f.Now.Add(d)
-	for range 8 {
+	for range 8 { // more rounds than a rotation has steps
 		f.Plan = f.Plan.Successor()
 		for i := range f.Members {
 			m := &f.Members[i]
@@ -46,7 +46,7 @@ func (f *fixture) advance(d time.Duration) {
 			}
 			m.Report.Acks[0].Plan = f.Plan.Version
 			if l := f.Plan.JWTOf(m.Name); l.Round > m.Report.JWT.Round {
-				f.made += 2
+				f.made += 2 // gives each fake key a different odd modulus
 				public, _ := identity.MarshalPublic(&rsa.PublicKey{N: new(big.Int).SetBit(big.NewInt(f.made+1), 2047, 1), E: 65537})
 				m.Report.JWT = &HeldJWT{Keys: append(m.Report.JWT.Keys, public), Round: l.Round}
 			}
@@ -65,6 +65,8 @@ func (f *fixture) expectJWTPhases(want ...Phase) {
 	}
 }
 
+// By default a new key is published after 14 days, and signs a day later. The old key stays for an hour, the longest life of a
+// token.
 func TestJWTKeyIsPublishedADayAheadAndOutlastsItsTokens(t *testing.T) {
 	f := newFixture(t)
 	f.expectJWTPhases(Active)
@@ -79,10 +81,11 @@ func TestJWTKeyIsPublishedADayAheadAndOutlastsItsTokens(t *testing.T) {
 	f.advance(time.Second)
 	f.expectJWTPhases(Active)
 	if f.Plan.Begun || len(f.Plan.JWTKeys()) != 2 {
-		t.Errorf("expected the way back open, and a key of each region; found %t, %d", f.Plan.Begun, len(f.Plan.JWTKeys()))
+		t.Errorf("expected that a downgrade is still possible (Begun is false), and a key of each region; found %t, %d", f.Plan.Begun, len(f.Plan.JWTKeys()))
 	}
 }
 
+// The new key of west must not sign while east sends no reports, because east might reject its tokens.
 func TestJWTKeyWaitsForASilentRegion(t *testing.T) {
 	f := newFixture(t)
 	east := f.Members[0].Report
@@ -98,6 +101,7 @@ func TestJWTKeyWaitsForASilentRegion(t *testing.T) {
 	f.expectJWTPhases(Old, Active)
 }
 
+// A lost key stays listed to verify the tokens that it has signed. A stolen key is removed immediately.
 func TestLostAndStolenJWTKeysAreReplacedAtOnce(t *testing.T) {
 	f := newFixture(t)
 	f.Members[1].Report.JWT = &HeldJWT{} // restored from a backup
@@ -122,6 +126,8 @@ func TestLostAndStolenJWTKeysAreReplacedAtOnce(t *testing.T) {
 	}
 }
 
+// Partners are other trust domains that fetch the bundle. They need time to learn a new root: the lifetime of an intermediate CA
+// (60 days) in a scheduled rotation, and five refresh intervals of 5 minutes in a manual one.
 func TestRootRotationWaitsForPartners(t *testing.T) {
 	for name, c := range map[string]struct {
 		fetched bool
@@ -152,21 +158,22 @@ func TestRootRotationWaitsForPartners(t *testing.T) {
 
 func TestRootRotationWaitsForUpstreamCertificate(t *testing.T) {
 	f := newFixture(t)
-	root, end := &f.Plan.Root, f.Now.Add(3*usualRoot)
+	root, end := &f.Plan.Root, f.Now.Add(3*defaultRoot)
 	if _, err := f.Plan.Import(Step{Action: Prepare, Level: Root, Key: Key{ID: identity.KeyID{3}, Upstream: &identity.Upstream{NotAfter: end}}}, f.Now); err != nil {
 		t.Fatal(err)
 	}
 	f.Plan.Apply(Step{Action: Activate, Level: Root, Key: Key{ID: identity.KeyID{3}}}, f.Now)
-	f.Now = end.Add(-askAhead - time.Second)
+	f.Now = end.Add(-upstreamRenewalLead - time.Second)
 	if step, waits := f.prepare(root); step != nil || len(waits) > 0 {
 		t.Fatal("expected nothing to be due before the last 90 days")
 	}
-	f.Now = end.Add(-askAhead)
+	f.Now = end.Add(-upstreamRenewalLead)
 	step, _ := f.prepare(root)
 	f.Plan.Apply(*step, f.Now)
 	if step, waits := f.prepare(root); step != nil || !slices.Equal(waits, []Wait{{Why: Unsigned, Until: end}}) {
 		t.Errorf("expected a wait for the certificate, found %v, %v", step, waits)
 	}
+	// Without the upstream CA, the rotation continues with a self-signed root.
 	f.Plan.Detach()
 	if step, _ := f.prepare(root); step == nil || step.Action != Prepare {
 		t.Errorf("expected a root of its own, found %v", step)

@@ -123,7 +123,7 @@ func (w World) next(l *KeyHistory) (*Step, []Wait) {
 // FollowRegistry adds a key history for each member region, and removes those of removed regions.
 func (w World) FollowRegistry() (steps []Step) {
 	var longest time.Duration
-	heard := 0
+	reporting := 0
 	for _, m := range w.Members {
 		if l := w.Plan.Region(m.Name); l == nil || l.Epoch < m.Epoch {
 			steps = append(steps, Step{Action: Adopt, Level: Intermediate, Region: m.Name, Epoch: m.Epoch, Key: m.CA})
@@ -131,9 +131,9 @@ func (w World) FollowRegistry() (steps []Step) {
 		if m.Report == nil {
 			continue
 		}
-		heard++
+		reporting++
 		for _, ack := range m.Report.Acks {
-			if ack.Leaf > usualIntermediate/ratio {
+			if ack.Leaf > defaultIntermediate/ratio {
 				longest = max(longest, min(ack.Leaf, longestLeaf))
 			}
 		}
@@ -144,7 +144,8 @@ func (w World) FollowRegistry() (steps []Step) {
 			steps = append(steps, *l.step(Forget, Key{}))
 		}
 	}
-	if known := w.Plan.Policy.ConfiguredLeaf; longest > known || longest < known && heard == len(w.Members) {
+	// CAs must outlive the longest replica certificate. Lower that bound only if every region has reported.
+	if known := w.Plan.Policy.ConfiguredLeaf; longest > known || longest < known && reporting == len(w.Members) {
 		steps = append(steps, Step{Action: Fit, Level: Leaf, Lifetime: longest})
 	}
 	return steps
@@ -160,7 +161,7 @@ func (w World) repair(l *KeyHistory) *Step {
 		return l.step(Remove, *pending)
 	}
 	if former := l.Key(r.Key); former != nil && !former.Tainted && former != l.Pending() && !r.Holds(l.Active()) {
-		return w.certified(l.step(Revive, *former))
+		return w.withFullLifetime(l.step(Revive, *former))
 	}
 	return nil
 }
@@ -171,16 +172,16 @@ func (w World) certify(l *KeyHistory) *Step {
 	life := w.Plan.Policy.Lifetimes().Of(l.Level)
 	for _, k := range l.Listed() {
 		left := k.NotAfter.Sub(w.Now)
-		moves := l.Level == Intermediate && k.Issuer != w.Plan.Root.Active().ID
+		needsNewIssuer := l.Level == Intermediate && k.Issuer != w.Plan.Root.Active().ID
 		switch {
 		case k.Tainted && l.Level == Intermediate: // a new root must not certify a tainted CA
-		case k.Phase == Old && moves:
+		case k.Phase == Old && needsNewIssuer:
 			step := l.step(Certify, *k)
 			step.Lifetime = max(left, time.Second)
 			return step
-		case k.Phase == Old, !moves && left >= life/4:
+		case k.Phase == Old, !needsNewIssuer && left >= life/4:
 		case k.Phase == Active && l.Level != Spare, l.Level == Intermediate:
-			return w.certified(l.step(Certify, *k))
+			return w.withFullLifetime(l.step(Certify, *k))
 		case k.Phase != Active: // the key is close to expiry before its first use, so replace it
 			return l.step(Remove, *k)
 		}
@@ -188,7 +189,7 @@ func (w World) certify(l *KeyHistory) *Step {
 	return nil
 }
 
-func (w World) certified(step *Step) *Step {
+func (w World) withFullLifetime(step *Step) *Step {
 	step.Lifetime = w.Plan.Policy.Lifetimes().Of(step.Level)
 	return step
 }
@@ -223,14 +224,14 @@ func (w World) prepare(l *KeyHistory) (*Step, []Wait) {
 		return nil, nil
 	case l.Round == 0 && active != nil:
 		return w.begin(l, active)
-	case l.Level == Root && len(l.Listed()) >= maxListed, len(l.Listed()) >= maxListedCAs && !l.urgent():
+	case l.Level == Root && len(l.Listed()) >= maxListed, len(l.Listed()) >= maxListedCAs && !l.hasTaintedKey():
 		return nil, []Wait{{Why: Crowded}}
 	case l.Level == Root && w.Plan.HasUpstream:
 		return nil, []Wait{{Why: Unsigned, Until: active.upstreamEnd()}}
 	case l.Level != Intermediate:
-		return w.certified(l.step(Prepare, Key{})), nil
+		return w.withFullLifetime(l.step(Prepare, Key{})), nil
 	case r != nil && r.Round == l.Round && !r.Next.IsZero() && w.Plan.Key(r.Next) == nil && !w.Listed[r.Next]:
-		return w.certified(l.step(Prepare, Key{ID: r.Next})), nil
+		return w.withFullLifetime(l.step(Prepare, Key{ID: r.Next})), nil
 	}
 	if absent := w.member(l.Region).absent(); len(absent) > 0 {
 		return nil, absent
@@ -254,22 +255,23 @@ func (w World) begin(l *KeyHistory, active *Key) (*Step, []Wait) {
 }
 
 func (w World) gossipDue() bool {
-	due := w.Now.Sub(w.Plan.GossipSince) >= w.Plan.Policy.Lifetimes().Every && len(w.resting(false)) == 0 && !w.ClockInDoubt
+	due := w.Now.Sub(w.Plan.GossipSince) >= w.Plan.Policy.Lifetimes().Every && len(w.pauseOrWindow(false)) == 0 && !w.ClockInDoubt
 	// Whoever has a tainted CA could ask for the new key until that CA is revoked.
-	return w.GossipSettled && (due || w.Plan.GossipWanted) && !slices.ContainsFunc(w.Plan.Histories()[2:], (*KeyHistory).urgent)
+	// The first two histories are those of the root and the spare. The rest are the regions' CAs.
+	return w.GossipSettled && (due || w.Plan.GossipWanted) && !slices.ContainsFunc(w.Plan.Histories()[2:], (*KeyHistory).hasTaintedKey)
 }
 
 // held applies the pause and the blocked windows, unless a key is tainted or in the last third of its
 // lifetime.
 func (w World) held(l *KeyHistory, ordered bool) []Wait {
 	active := l.Active()
-	if active == nil || l.urgent() || w.Now.Sub(active.Since) > w.Plan.Policy.Lifetimes().Of(l.Level)/3*2 {
+	if active == nil || l.hasTaintedKey() || w.Now.Sub(active.Since) > w.Plan.Policy.Lifetimes().Of(l.Level)/3*2 {
 		return nil
 	}
-	return w.resting(ordered)
+	return w.pauseOrWindow(ordered)
 }
 
-func (w World) resting(ordered bool) []Wait {
+func (w World) pauseOrWindow(ordered bool) []Wait {
 	switch p := w.Plan.Policy; {
 	case p.Paused:
 		return []Wait{{Why: Paused}}

@@ -15,6 +15,8 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
+// A new root and a new CA of east are published in trust list 1. Each case changes region west or the policy. Workloads verify
+// only the root, so they never delay a CA.
 func TestNextWaitsBeforeActivation(t *testing.T) {
 	holding := func(kind Kind, sequence uint64) func(*World, *Member) {
 		return func(w *World, m *Member) {
@@ -27,7 +29,7 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 		order    Order
 		root, ca Why // why each rotation waits, or "" if its key becomes active
 	}{
-		"nobody":                            {change: func(*World, *Member) {}},
+		"everything is acknowledged":        {change: func(*World, *Member) {}},
 		"a silent region":                   {change: func(_ *World, m *Member) { m.Report = nil }, root: Silent, ca: Silent},
 		"a skipped region":                  {change: func(_ *World, m *Member) { m.Report = nil }, order: Order{Without: []string{"west"}}},
 		"a silent replica":                  {change: func(_ *World, m *Member) { m.Report.Silent = []string{"c"} }, order: Order{Without: []string{"south"}}, root: Silent, ca: Silent},
@@ -41,9 +43,10 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 		"an operator that keeps its list":   {change: holding(OldOperators, 0), root: OldClient, ca: OldClient},
 		"an operator that fetches the list": {change: holding(Operators, 0)},
 		"a pause":                           {change: func(w *World, _ *Member) { w.Plan.Policy.Paused = true }, root: Paused, ca: Paused},
-		"a pause shortly before expiry":     {change: func(w *World, _ *Member) { w.Plan.Policy.Paused, w.Now = true, w.Now.AddDate(0, 0, 41) }, root: Paused},
-		"a window":                          {change: window, root: Window, ca: Window},
-		"a window with a manual rotation":   {change: window, order: Order{Level: Root}},
+		// After 41 of its 60 days the CA is in the last third of its life, and ignores the pause.
+		"a pause shortly before expiry":   {change: func(w *World, _ *Member) { w.Plan.Policy.Paused, w.Now = true, w.Now.AddDate(0, 0, 41) }, root: Paused},
+		"a window":                        {change: window, root: Window, ca: Window},
+		"a window with a manual rotation": {change: window, order: Order{Level: Root}},
 	} {
 		f := newFederation(t, 1, Policy{})
 		for _, r := range f.regions {
@@ -61,6 +64,7 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 	}
 }
 
+// One region is cut off for five years, so no key can be replaced. The other two must keep accepting each other.
 func TestCertificatesAreRenewedWhileRegionIsUnreachable(t *testing.T) {
 	f := newFederation(t, 1, Policy{})
 	if err := f.simulate(30, func() {}); err != nil || f.trust.plan.Root.Active().NotAfter.After(f.now.AddDate(1, 0, 0)) {
@@ -75,6 +79,7 @@ func TestCertificatesAreRenewedWhileRegionIsUnreachable(t *testing.T) {
 	}
 }
 
+// A thief has a certificate from the CA of south. Two weeks after the taint it must be rejected, although rotations are paused.
 func TestTaintedCAIsEventuallyRejected(t *testing.T) {
 	f := newFederation(t, 1, Policy{Paused: true})
 	thief, plan := &party{Chain: f.regions[1].parties[0].Chain, ends: f.now.AddDate(1, 0, 0)}, f.trust.plan.Successor()
@@ -93,13 +98,14 @@ func TestTaintedCAIsEventuallyRejected(t *testing.T) {
 	}
 }
 
+// Whichever lifetimes are set, each level must live six times as long as the next, and a CA twice as long as it signs.
 func TestPolicyDerivesUnsetLifetimes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		some := func(name string, most time.Duration) time.Duration {
+		draw := func(name string, most time.Duration) time.Duration {
 			return time.Duration(rapid.OneOf(rapid.Just[int64](0), rapid.Int64Range(0, int64(most/time.Minute))).Draw(t, name)) * time.Minute
 		}
-		set := Lifetimes{some("root", identity.RootTTL), some("CA", identity.IntermediateTTL), some("every", usualIntermediate), some("leaf", longestLeaf), some("workload", brief.Day), 0}
-		p := Policy{Set: set, ConfiguredLeaf: some("configured", longestLeaf)}
+		set := Lifetimes{draw("root", identity.RootTTL), draw("CA", identity.IntermediateTTL), draw("every", defaultIntermediate), draw("leaf", longestLeaf), draw("workload", brief.Day), 0}
+		p := Policy{Set: set, ConfiguredLeaf: draw("configured", longestLeaf)}
 		if l := p.Lifetimes(); p.Validate() == nil && (l.Root < 6*l.Intermediate || l.Intermediate < max(6*l.Leaf, 6*l.Workload, 6*p.Leaf(p.ConfiguredLeaf), 2*l.Every)) {
 			t.Fatalf("%+v follow from %+v", l, p)
 		}
@@ -125,8 +131,10 @@ func TestHoldersBeyondLimitAreMerged(t *testing.T) {
 	for i := range 2 * maxHolders {
 		all = all.With(now, Holder{Kind: Workloads, Chain: Chain{CA: identity.KeyID{1}}, Sequence: uint64(i), Until: now.Add(time.Duration(i+1) * time.Hour), Names: []string{fmt.Sprint(i)}})
 	}
+	// The holders beyond the limit share one last entry, which assumes the worst: it lasts as long as the latest of them, relies on
+	// every key, and rejects every new root.
 	rest := all[len(all)-1]
 	if len(all) != maxHolders+1 || len(rest.Names) != maxNames || !rest.Until.Equal(now.Add(2*maxHolders*time.Hour)) || !rest.rely(&Key{}) || !rest.refuses(Root, &Key{Listed: 1}) {
-		t.Errorf("found %d holders, the last %+v", len(all), rest)
+		t.Errorf("expected one worst-case entry after maxHolders others, found %d holders, the last %+v", len(all), rest)
 	}
 }

@@ -65,11 +65,11 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 	}
 	p.skipForTaint(histories, o.Without)
 	var effects []string
-	goesOn := o.Forces() && slices.ContainsFunc(histories, func(l *KeyHistory) bool { return !l.Settled() })
+	onlyContinue := o.Forces() && slices.ContainsFunc(histories, func(l *KeyHistory) bool { return !l.Settled() })
 	for _, l := range histories {
 		switch {
-		case goesOn && l.Settled():
-		case goesOn || l.Round != 0:
+		case onlyContinue && l.Settled():
+		case onlyContinue || l.Round != 0:
 			l.continueWithout(o)
 			effects = append(effects, "The rotation of the "+name(l.Level, l.Region)+" is already under way.")
 		default:
@@ -84,7 +84,7 @@ func (p *Plan) Rotate(o Order) ([]string, error) {
 	if o.Level == Root {
 		effects = append(effects, "federator cannot tell whether a program has loaded the new bundle. Restart programs that read it only at startup.")
 	}
-	if slices.ContainsFunc(histories, (*KeyHistory).urgent) { // a pause does not delay the replacement of a tainted key
+	if slices.ContainsFunc(histories, (*KeyHistory).hasTaintedKey) { // a pause does not delay the replacement of a tainted key
 		return effects, nil
 	}
 	return append(effects, p.pauseNotice()...), nil
@@ -111,7 +111,7 @@ func (p *Plan) ordered(o Order) ([]*KeyHistory, error) {
 	case o.Level == Root:
 		return []*KeyHistory{&p.Root}, nil
 	case o.Region == "":
-		return p.Histories()[2:], nil
+		return p.Histories()[2:], nil // the regions, without the root and the spare
 	case l == nil:
 		return nil, fmt.Errorf("region %.64q has no CA; see federator ca status", o.Region)
 	default:
@@ -164,7 +164,9 @@ func (p *Plan) TakeOver(region string, o Order, stolen bool, now time.Time) ([]s
 	}
 	p.Spare = KeyHistory{Level: Spare, Keys: slices.DeleteFunc(p.Spare.Keys, func(k Key) bool { return k.ID == spare.ID })}
 	p.Spare.taint(Prepared, Published)
-	p.Version, p.Authority, spare.Phase, spare.Sealed = p.Version+TakeoverLead, region, Published, nil
+	p.Version += TakeoverLead
+	p.Authority = region
+	spare.Phase, spare.Sealed = Published, nil
 	p.Root.Keys = append(p.Root.Keys, spare)
 	p.begin(&p.Root, o)
 	p.Spare.continueWithout(o)

@@ -18,6 +18,7 @@ func (f *fixture) rotate(order Order) string {
 	return strings.Join(append(output, order.Risks()...), " ")
 }
 
+// A token lives for up to an hour, so the old key stays listed for exactly that long.
 func TestForcedJWTRotationKeepsTheOldKeyForItsTokens(t *testing.T) {
 	f := newFixture(t)
 	output := f.rotate(Order{Level: JWT, Region: "west", WithoutWorkloads: true})
@@ -30,6 +31,7 @@ func TestForcedJWTRotationKeepsTheOldKeyForItsTokens(t *testing.T) {
 	f.expectJWTPhases(Active)
 }
 
+// In a manual rotation a new key signs after 25 minutes (five refreshes of the bundle), while an old key stays for an hour.
 func TestForcedJWTRotationCreatesAKeyWhileAnOldOneIsListed(t *testing.T) {
 	for name, order := range map[string]Order{
 		"without workloads": {WithoutWorkloads: true},
@@ -51,7 +53,7 @@ func TestForcedJWTRotationCreatesAKeyWhileAnOldOneIsListed(t *testing.T) {
 func TestJWTRotationThatCreatesNoKeyIsAnError(t *testing.T) {
 	f := newFixture(t)
 	order := Order{Level: JWT, Region: "west", WithoutWorkloads: true}
-	for range maxListed - 1 {
+	for range maxListed - 1 { // with the first key, this fills the list
 		f.rotate(order)
 	}
 	if output, err := f.Plan.Rotate(order); err == nil || !strings.Contains(err.Error(), "within an hour") {
@@ -59,6 +61,7 @@ func TestJWTRotationThatCreatesNoKeyIsAnError(t *testing.T) {
 	}
 }
 
+// Pod certificates last from 1 to 8 hours. The operator is told if --workload lies outside that range.
 func TestSetPolicyReportsPodLifetime(t *testing.T) {
 	for lifetime, want := range map[time.Duration]string{10 * time.Minute: "still get 1h", 2 * time.Hour: "", 12 * time.Hour: "still get at most 8h"} {
 		output, err := newFixture(t).Plan.SetPolicy(Policy{Set: Lifetimes{Workload: lifetime}})
@@ -68,6 +71,7 @@ func TestSetPolicyReportsPodLifetime(t *testing.T) {
 	}
 }
 
+// A taint replaces the CA, the root and the gossip key. Skipping east for one must skip it for all, even after a second taint.
 func TestSkippedRegionAppliesToWholeTaint(t *testing.T) {
 	f := newFixture(t)
 	f.Plan.Taint(Order{Level: Intermediate, Region: "west"}, f.Now)

@@ -136,7 +136,7 @@ func (l *KeyHistory) Key(id identity.KeyID) *Key {
 // Settled reports whether no rotation is under way.
 func (l *KeyHistory) Settled() bool { return l.Round == 0 && len(l.Listed()) == 1 }
 
-func (l *KeyHistory) urgent() bool {
+func (l *KeyHistory) hasTaintedKey() bool {
 	return slices.ContainsFunc(l.Listed(), func(k *Key) bool { return k.Tainted })
 }
 
@@ -222,7 +222,6 @@ func (p *Plan) Bridges() []*Key {
 
 func (p *Plan) withdrawn(k *Key) bool { return slices.Contains(p.Withdrawn, k.ID) }
 
-// untainted returns the listed CAs of all regions that no taint has touched.
 func (p *Plan) untainted() (keys []*Key) {
 	for i := range p.Regions {
 		keys = append(keys, p.Regions[i].Listed()...)
@@ -287,7 +286,7 @@ func (p *Plan) IsOldPin(pins []identity.KeyID) bool {
 		if pinned && k.Tainted {
 			return true
 		}
-		old = k.Tainted || old && !pinned
+		old = k.Tainted || old && !pinned // true from a tainted root until a later root that is pinned
 	}
 	return old
 }
@@ -304,7 +303,6 @@ func (p *Plan) Successor() *Plan {
 	return &next
 }
 
-// name returns the display name of a key history.
 func name(level Level, region string) string {
 	switch level {
 	case Intermediate:

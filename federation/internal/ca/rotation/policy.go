@@ -29,10 +29,10 @@ const (
 	// ratio is the minimum ratio between the lifetimes of a level and the level below it.
 	ratio = 6
 
-	usualRoot, usualIntermediate, usualEvery = 365 * brief.Day, 60 * brief.Day, 14 * brief.Day
-	shortestLeaf, shortestWorkload           = time.Minute, 10 * time.Second
-	longestLeaf                              = 30 * brief.Day
-	maxWindows                               = 32
+	defaultRoot, defaultIntermediate, defaultEvery = 365 * brief.Day, 60 * brief.Day, 14 * brief.Day
+	shortestLeaf, shortestWorkload                 = time.Minute, 10 * time.Second
+	longestLeaf                                    = 30 * brief.Day
+	maxWindows                                     = 32
 )
 
 // Policy is what operators have set.
@@ -51,13 +51,13 @@ type Policy struct {
 func (p Policy) Lifetimes() Lifetimes {
 	l := p.Set
 	if l.Intermediate == 0 {
-		l.Intermediate = max(usualIntermediate, ratio*cmp.Or(l.Leaf, p.ConfiguredLeaf), 2*l.Every)
+		l.Intermediate = max(defaultIntermediate, ratio*cmp.Or(l.Leaf, p.ConfiguredLeaf), 2*l.Every)
 		if l.Root != 0 {
 			l.Intermediate = min(l.Intermediate, l.Root/ratio)
 		}
 	}
-	l.Root = cmp.Or(l.Root, max(usualRoot, ratio*l.Intermediate))
-	l.Every = cmp.Or(l.Every, min(usualEvery, l.Intermediate/4))
+	l.Root = cmp.Or(l.Root, max(defaultRoot, ratio*l.Intermediate))
+	l.Every = cmp.Or(l.Every, min(defaultEvery, l.Intermediate/4))
 	l.Leaf = cmp.Or(l.Leaf, min(identity.ReplicaTTL, l.Intermediate/ratio))
 	l.Workload = cmp.Or(l.Workload, min(identity.WorkloadTTL, l.Intermediate/ratio))
 	l.Refresh = cmp.Or(l.Refresh, min(bundle.UsualRefresh, l.Every/4/refreshesAhead))
@@ -139,7 +139,7 @@ func (l Lifetimes) Due(level Level, k *Key) time.Time {
 	if level == Intermediate || level == JWT || k.NotAfter.Sub(k.Since) > life+life/2 {
 		signs = l.Every
 	}
-	return k.Since.Add(signs - signs/10/256*time.Duration(k.ID[0]))
+	return k.Since.Add(signs - signs/10/256*time.Duration(k.ID[0])) // the ID's first byte selects one of 256 steps
 }
 
 // ParseWindow reads "[DAY,DAY ]15:04-15:04", or two times of RFC 3339 with a slash between them.

@@ -92,8 +92,8 @@ func (p *Plan) Apply(s Step, now time.Time) {
 		}
 	case Adopt, Forget:
 		p.keepFormer(l)
-		its := func(l KeyHistory) bool { return l.Region == s.Region }
-		p.Regions, p.JWT = slices.DeleteFunc(p.Regions, its), slices.DeleteFunc(p.JWT, its)
+		ofRegion := func(l KeyHistory) bool { return l.Region == s.Region }
+		p.Regions, p.JWT = slices.DeleteFunc(p.Regions, ofRegion), slices.DeleteFunc(p.JWT, ofRegion)
 		s.Key.Phase, s.Key.Since = Active, now
 		if s.Action == Adopt {
 			p.Regions = append(p.Regions, KeyHistory{Level: Intermediate, Region: s.Region, Epoch: s.Epoch, Keys: []Key{s.Key}})

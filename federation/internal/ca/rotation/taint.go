@@ -104,7 +104,7 @@ func (p *Plan) invalidatePins(o Order, now time.Time) []string {
 // stillTrusted returns the key histories through which a stolen CA is still accepted.
 func (p *Plan) stillTrusted() (histories []*KeyHistory) {
 	for _, l := range p.Histories() {
-		if l.Level == Intermediate && l.urgent() || l.Level == Root && l.Active().Tainted {
+		if l.Level == Intermediate && l.hasTaintedKey() || l.Level == Root && l.Active().Tainted {
 			histories = append(histories, l)
 		}
 	}

@@ -9,14 +9,14 @@ import (
 type Why string
 
 const (
-	Silent    Why = "silent"
+	Silent    Why = "silent" // a region or replica does not answer
 	Outdated  Why = "outdated"
-	Behind    Why = "behind"
-	Files     Why = "files"
+	Behind    Why = "behind" // a replica answers, but has not acknowledged yet
+	Files     Why = "files"  // issued certificates, bundles or tokens have not expired yet
 	OldClient Why = "old-client"
 	Paused    Why = "paused"
 	Window    Why = "window"
-	Crowded   Why = "crowded"
+	Crowded   Why = "crowded" // the trust list has no room for another key
 	// Clock means that the clock of the authority region's leader is in doubt.
 	Clock Why = "clock"
 	// Caches means that clients may still have cached an older bundle.
@@ -33,7 +33,7 @@ const (
 // Wait is one thing that a rotation waits for.
 type Wait struct {
 	Level Level
-	Of    string
+	Of    string // the region whose key is rotated; "" for the root
 	// Region is the region of Who. If Who is empty, the wait is for the whole region.
 	Region, Who string
 	Why         Why
@@ -73,14 +73,14 @@ func (w Wait) String() string {
 
 // Unaware implements [Gate].
 func (w World) Unaware(l *KeyHistory, k *Key) []Wait {
-	waits := append(w.held(l, l.Ordered), w.partners(l, k)...)
+	waits := append(w.held(l, l.Ordered), w.waitForPartners(l, k)...)
 	for _, m := range w.Members {
 		waits = append(waits, m.Lagging(l, func(a Ack) bool { return a.Sequence < k.Listed })...)
 		if l.Level == Spare && m.Report != nil && !slices.Contains(m.Report.Spares, k.ID) {
 			waits = append(waits, Wait{Region: m.Name, Why: Behind})
 		}
 		if !l.WithoutWorkloads {
-			waits = append(waits, m.holding(func(h Holder) bool { return h.refuses(l.Level, k) && (h.Kind != OldOperators || !l.urgent()) })...)
+			waits = append(waits, m.holding(func(h Holder) bool { return h.refuses(l.Level, k) && (h.Kind != OldOperators || !l.hasTaintedKey()) })...)
 		}
 	}
 	return waits
@@ -106,8 +106,8 @@ func (w World) Relying(l *KeyHistory, k *Key) []Wait {
 			return k.Tainted && a.Sequence < w.Sequence || slices.ContainsFunc(a.Uses, func(c Chain) bool { return c.CA != active && c.Root != active })
 		})...)
 		waits = append(waits, m.holding(func(h Holder) bool {
-			givenUp := l.WithoutWorkloads || w.Plan.IsTainted(h.CA) || k.Tainted && l.Level == Intermediate
-			return h.rely(k) && (h.Kind == Replicas || !givenUp)
+			skipped := l.WithoutWorkloads || w.Plan.IsTainted(h.CA) || k.Tainted && l.Level == Intermediate
+			return h.rely(k) && (h.Kind == Replicas || !skipped)
 		})...)
 	}
 	return waits

@@ -17,6 +17,8 @@ import (
 	"github.com/federator/federator/internal/test/suite"
 )
 
+const daysInTenYears = 3653
+
 // federation is a model of regions that follow a plan in virtual time. Its keys are numbers.
 type federation struct {
 	t       rapid.TB
@@ -47,12 +49,13 @@ type region struct {
 	parties []*party
 }
 
+// party is a replica, a workload or an operator, with its certificate and its copy of the trust list.
 type party struct {
 	kind  Kind
 	life  time.Duration
 	knows *trust
 	Chain
-	due, ends time.Time
+	due, ends time.Time // when the certificate is renewed, and when it expires
 }
 
 func newFederation(t rapid.TB, seed uint64, policy Policy) *federation {
@@ -275,7 +278,7 @@ func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 			policy.Blocked = []catalog.Window{ParseWindow("fri,sat,sun 00:00-00:00")}
 		}
 		f := newFederation(t, rapid.Uint64().Draw(t, "seed"), policy)
-		if err := f.simulate(3653, f.disturb); err != nil {
+		if err := f.simulate(daysInTenYears, f.disturb); err != nil {
 			t.Fatal(err)
 		}
 		if f.steps[Root] < 7 || f.steps[Spare] < 2 || f.steps[Intermediate] < 90 || f.steps[Gossip] < 20 {
@@ -284,6 +287,7 @@ func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
 	})
 }
 
+// This tests the model itself: if regions acknowledge what they have not done, some valid certificate must be rejected.
 func TestModelNoticesFalseAcknowledgements(t *testing.T) {
 	for name, tamper := range map[string]func(*Report){
 		"of a list":            func(r *Report) { r.Acks[1].Sequence = 1 << 60 },
@@ -292,7 +296,7 @@ func TestModelNoticesFalseAcknowledgements(t *testing.T) {
 	} {
 		f := newFederation(t, 1, Policy{})
 		f.tamper = tamper
-		if f.simulate(3653, func() {}) == nil {
+		if f.simulate(daysInTenYears, func() {}) == nil {
 			t.Errorf("a false acknowledgement %s broke nothing", name)
 		}
 	}

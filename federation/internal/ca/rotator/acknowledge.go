@@ -26,7 +26,7 @@ func (r *Rotator) Follow() func(context.Context) error {
 	}
 	return r.paced(func(ctx context.Context) error {
 		err := r.Certs.FollowPlan(ctx)
-		r.keepLedger()
+		r.completeLedger()
 		return errors.Join(err, r.acknowledge(ctx))
 	})
 }
@@ -46,7 +46,7 @@ func (r *Rotator) acknowledge(ctx context.Context) error {
 	var ackErr, holdersErr error
 	req.Ack, ackErr = json.Marshal(ack)
 	req.Holders, holdersErr = json.Marshal(holders)
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	answer, err := consensus.OnLeader(ctx, r.Region, func(ctx context.Context, c *grpc.ClientConn) (*pb.AcknowledgeResponse, error) {
 		return pb.NewSiblingsClient(c).Acknowledge(ctx, req)

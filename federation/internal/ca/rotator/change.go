@@ -27,7 +27,7 @@ const (
 )
 
 const (
-	changeWithin    = 20 * time.Second
+	changeTimeout   = 20 * time.Second
 	downgradeNotice = "After the first rotation you can no longer downgrade to 0.1."
 )
 
@@ -47,7 +47,7 @@ func (r *Rotator) Change(ctx context.Context, change *pb.ChangeCARequest, actor,
 	if to == self {
 		answer, err = r.Decide(ctx, req)
 	} else if err = permitted(req, to); err == nil {
-		answer, err = membership.Ask(ctx, r.Peers, r.Members.Of(to), changeWithin, forward(req))
+		answer, err = membership.Ask(ctx, r.Peers, r.Members.Of(to), changeTimeout, forward(req))
 	}
 	if err != nil && rpc.Reason(err) != refusal {
 		// Drop the transport's reason code, which the command line would report as an unreachable agent.
@@ -76,13 +76,13 @@ func orderOf(c *pb.ChangeCARequest) rotation.Order {
 
 // permitted limits what a region other than the authority region may request. It may not skip any replica or
 // workload.
-func permitted(req *pb.ForwardCAChangeRequest, decides string) error {
+func permitted(req *pb.ForwardCAChangeRequest, authorityRegion string) error {
 	action, o := req.GetChange().GetAction(), orderOf(req.GetChange())
 	ownCA := action == taint && o.Level == rotation.Intermediate && o.Region == req.GetRegion()
-	if req.GetRegion() == decides || !o.Forces() && (action == rotate || ownCA) {
+	if req.GetRegion() == authorityRegion || !o.Forces() && (action == rotate || ownCA) {
 		return nil
 	}
-	return failedPrecondition("region %s may only rotate keys and taint its own CA, without skipping anything; run this on a replica of the authority region %s", req.GetRegion(), decides)
+	return failedPrecondition("region %s may only rotate keys and taint its own CA, without skipping anything; run this on a replica of the authority region %s", req.GetRegion(), authorityRegion)
 }
 
 // Decide applies a change if this replica is the leader, and otherwise forwards it to the leader.

@@ -46,7 +46,6 @@ type advisor struct {
 	region string
 }
 
-// checkRotations reports what key rotations are waiting for, and which clients a taint affects.
 func (a advisor) checkRotations() (out []feature.Problem) {
 	out = a.checkUpstreamConstraints()
 	if a.Fault != nil {
@@ -97,7 +96,6 @@ func (a advisor) inAuthority(command string) string {
 	return command
 }
 
-// rotateCommand returns the command that controls the rotation to which a wait belongs.
 func rotateCommand(w *pb.RotationWait) string {
 	switch level := rotation.Level(w.GetLevel()); {
 	case level == rotation.Gossip:

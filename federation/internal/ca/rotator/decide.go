@@ -45,7 +45,7 @@ func (r *Rotator) decide(ctx context.Context) error {
 		steps, waits := rotation.Next(w)
 		if len(steps) == 0 && !rev.rootChanged() && rev.plan.Recovery == rev.held.Recovery {
 			r.noteProgress(w, waits)
-			return r.keepRegistry(ctx, w)
+			return r.updateRegistry(ctx, w)
 		}
 		if err := r.take(ctx, rev, w, steps); err != nil {
 			return err
@@ -68,7 +68,9 @@ func (r *Rotator) revise() (*revision, error) {
 		return nil, fmt.Errorf("%w: the root is not unsealed on the leader", enroll.ErrUnavailable)
 	}
 	rev.stored, rev.rootGeneration, _ = r.Keystore.CA(keystore.SecretRoot)
-	rev.now, rev.held, rev.plan = r.Certs.Clock.Now(), rev.stored, r.Certs.Plan().Successor()
+	rev.now = r.Certs.Clock.Now()
+	rev.held = rev.stored
+	rev.plan = r.Certs.Plan().Successor()
 	if r.Certs.Verifier.Lineage().Version != rev.plan.Version-1 {
 		return nil, fmt.Errorf("%w: this replica has not read the latest rotation plan yet", enroll.ErrUnavailable)
 	}
@@ -171,8 +173,8 @@ func (r *Rotator) writesOf(rev *revision) ([]state.SecretWrite, error) {
 	return append(writes, root), err
 }
 
-// keepRegistry records in the registry which certificate each region signs with.
-func (r *Rotator) keepRegistry(ctx context.Context, w rotation.World) error {
+// updateRegistry records in the registry which certificate each region signs with.
+func (r *Rotator) updateRegistry(ctx context.Context, w rotation.World) error {
 	for _, m := range w.Members {
 		active := w.Plan.Region(m.Name).Active().Certificate
 		if m.Report != nil && bytes.Equal(m.Report.Signer, active) && !bytes.Equal(m.CA.Certificate, active) {

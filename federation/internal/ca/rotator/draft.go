@@ -77,7 +77,6 @@ func (d *draft) certify(s *rotation.Step, report *rotation.Report) (*x509.Certif
 	return d.root.SignIntermediateFor(s.Region, s.Epoch, shown.PublicKey, s.Lifetime, d.now)
 }
 
-// newRoot makes the next root, or a spare.
 func (d *draft) newRoot(s *rotation.Step) error {
 	next, err := identity.NewRootFor(d.root.TrustDomain(), s.Lifetime, d.now)
 	if err != nil {

@@ -50,7 +50,7 @@ func (r *Rotator) KeepKeyring(ctx context.Context) error {
 	if own.Stage == keystore.Installing {
 		history.Keys = []rotation.Key{{Phase: rotation.Active}, {Phase: rotation.Published}}
 	}
-	step, waits := rotation.Advance(history, r.lacking(ctx, w, history, own))
+	step, waits := rotation.Advance(history, r.keyringGate(ctx, w, history, own))
 	r.mu.Lock()
 	r.gossipWaits = waits
 	r.mu.Unlock()
@@ -60,13 +60,13 @@ func (r *Rotator) KeepKeyring(ctx context.Context) error {
 	return r.PutKeyring(ctx, own.Next(), generation)
 }
 
-// lacking is the [rotation.Gate] of the gossip key. Both steps wait for the regions that lack the keyring.
-type lacking []rotation.Wait
+// keyringGate is the [rotation.Gate] of the gossip key. Both steps wait for the regions that lack the keyring.
+type keyringGate []rotation.Wait
 
-func (l lacking) Unaware(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
-func (l lacking) Relying(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
+func (l keyringGate) Unaware(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
+func (l keyringGate) Relying(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
 
-func (r *Rotator) lacking(ctx context.Context, w rotation.World, history *rotation.KeyHistory, own keystore.Keyring) (waits lacking) {
+func (r *Rotator) keyringGate(ctx context.Context, w rotation.World, history *rotation.KeyHistory, own keystore.Keyring) (waits keyringGate) {
 	var unacknowledged []string // regions that have the keyring, but whose replicas send no acknowledgements
 	laggards := r.LaggingRegions(ctx, own)
 	for _, m := range w.Members {
@@ -79,8 +79,8 @@ func (r *Rotator) lacking(ctx context.Context, w rotation.World, history *rotati
 			unacknowledged = append(unacknowledged, m.Name)
 		}
 	}
-	if len(waits) == 0 && len(unacknowledged) > 0 && !r.spread.since(own.Version, time.Now(), keyringGrace) {
-		waits = lacking{{Region: unacknowledged[0], Why: rotation.Behind}}
+	if len(waits) == 0 && len(unacknowledged) > 0 && !r.spread.heldFor(own.Version, time.Now(), keyringGrace) {
+		waits = keyringGate{{Region: unacknowledged[0], Why: rotation.Behind}}
 	}
 	for i := range waits {
 		waits[i].Level = rotation.Gossip
@@ -94,8 +94,8 @@ type spreadKeyring struct {
 	at      time.Time
 }
 
-// since reports whether every region has held the version for at least grace.
-func (s *spreadKeyring) since(version uint64, now time.Time, grace time.Duration) bool {
+// heldFor reports whether every region has held the version for at least grace.
+func (s *spreadKeyring) heldFor(version uint64, now time.Time, grace time.Duration) bool {
 	if s.version != version {
 		*s = spreadKeyring{version, now}
 	}
@@ -116,11 +116,11 @@ func (r *Rotator) followKeyring(ctx context.Context, region string, own keystore
 	if err != nil {
 		return fmt.Errorf("gossip keys of region %s: %w", region, err)
 	}
-	ours := r.Members.Authority() == r.Members.Self.Region
+	isAuthority := r.Members.Authority() == r.Members.Self.Region
 	switch {
-	case ring.Version == own.Version && (ours || reflect.DeepEqual(ring, own)):
+	case ring.Version == own.Version && (isAuthority || reflect.DeepEqual(ring, own)):
 		return nil
-	case ours && !slices.ContainsFunc(ring.Keys, func(key []byte) bool { return bytes.Equal(key, own.Keys[0]) }):
+	case isAuthority && !slices.ContainsFunc(ring.Keys, func(key []byte) bool { return bytes.Equal(key, own.Keys[0]) }):
 		ring = keystore.Keyring{Version: ring.Version + 1, Stage: keystore.Installing, Without: ring.Without, Keys: append(ring.Keys, newGossipKey())}
 	}
 	return r.PutKeyring(ctx, ring, generation)

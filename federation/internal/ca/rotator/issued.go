@@ -12,8 +12,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// longestOperator is how long the certificate of an operator can live.
-const longestOperator = 30 * brief.Day
+const maxOperatorTTL = 30 * brief.Day
 
 // HandOutSVID records the certificate of a workload.
 func (r *Rotator) HandOutSVID(name string, chain [][]byte) {
@@ -23,7 +22,7 @@ func (r *Rotator) HandOutSVID(name string, chain [][]byte) {
 // Bundle returns what workloads trust.
 func (r *Rotator) Bundle() [][]byte { return identity.DER(r.Certs.Verifier.Bundle()) }
 
-// HandOutOperator records the certificate of an operator.
+// HandOutOperator records the certificate of an operator. follows is true if its client fetches new trust lists by itself.
 func (r *Rotator) HandOutOperator(name string, chain [][]byte, follows bool) {
 	kind := rotation.OldOperators
 	if follows {
@@ -40,8 +39,8 @@ func (r *Rotator) awaitKubelets() {
 	}
 }
 
-// keepLedger completes a lost or missing ledger with the worst case that the region's state allows.
-func (r *Rotator) keepLedger() {
+// completeLedger completes a lost or missing ledger with the worst case that the region's state allows.
+func (r *Rotator) completeLedger() {
 	if _, complete := r.Certs.Ledger.Holders(); complete || !r.Region.IsCurrent() && !r.Region.About().NeedsEpoch {
 		return
 	}
@@ -51,7 +50,7 @@ func (r *Rotator) keepLedger() {
 		workloads = workloads || slices.ContainsFunc(s.Audit(0), func(e state.AuditEntry) bool { return strings.HasPrefix(e.Detail, "sign-svid:") })
 		for _, o := range s.Objects() {
 			if o.Kind == catalog.KindOperator && !o.Deleted {
-				worst = append(worst, rotation.Holder{Kind: rotation.Operators, Until: time.Unix(0, o.Version.HLC).Add(longestOperator), Names: []string{o.Name}})
+				worst = append(worst, rotation.Holder{Kind: rotation.Operators, Until: time.Unix(0, o.Version.HLC).Add(maxOperatorTTL), Names: []string{o.Name}})
 			}
 		}
 	})

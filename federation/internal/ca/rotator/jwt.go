@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/internal/spiffe/jwtsvid"
 )
 
-// keepJWT creates the JWT key that the plan requires, and drops the keys that the plan has removed.
-func (r *Rotator) keepJWT(ctx context.Context, plan *rotation.Plan) error {
+// reconcileJWTKeys creates the JWT key that the plan requires, and drops the keys that the plan has removed.
+func (r *Rotator) reconcileJWTKeys(ctx context.Context, plan *rotation.Plan) error {
 	history := plan.JWTOf(r.Members.Self.Region)
 	signers, held, generation := r.Keystore.JWT()
 	if history == nil || held.Key == nil || generation != r.secret(keystore.SecretIntermediate).Generation {
@@ -20,9 +20,10 @@ func (r *Rotator) keepJWT(ctx context.Context, plan *rotation.Plan) error {
 	next.JWT = nil
 	for i, signer := range signers {
 		k := history.Key(identity.SPKIKeyID(signer.Public))
-		waiting := k == nil && i == len(signers)-1 && held.JWTRound >= history.Round // a new leader's plan may be behind
-		offered = waiting
-		if waiting || k != nil && k.Phase != rotation.Removed {
+		// The newest key stays while the plan does not list it yet. Its round may be ahead, if a new leader has an older plan.
+		awaitsPublication := k == nil && i == len(signers)-1 && held.JWTRound >= history.Round
+		offered = awaitsPublication
+		if awaitsPublication || k != nil && k.Phase != rotation.Removed {
 			next.JWT = append(next.JWT, held.JWT[i])
 		}
 	}

@@ -16,8 +16,7 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// retryProof is the delay between two requests for a proof.
-const retryProof = 200 * time.Millisecond
+const proofRetryDelay = 200 * time.Millisecond
 
 // ProveUnsealed seals the region's CA to a replica, and has the replica prove that it can unseal it. That is
 // required before it becomes a voter.
@@ -43,7 +42,7 @@ func (r *Rotator) ProveUnsealed(ctx context.Context, candidate catalog.Replica) 
 			return identity.CheckProof(nonce, answer.GetProof(), ca.Certificate)
 		case status.Code(err) != codes.FailedPrecondition:
 			return fmt.Errorf("replica %s: %w", candidate.Name, err)
-		case !wait.For(ctx, retryProof):
+		case !wait.For(ctx, proofRetryDelay):
 			return fmt.Errorf("replica %s could not unseal in time: %w", candidate.Name, err)
 		}
 	}

@@ -23,12 +23,12 @@ func (r *Rotator) Lead() func(context.Context) error {
 	return r.paced(func(ctx context.Context) error {
 		r.Certs.LearnAgreed()
 		plan := r.Certs.Plan()
-		return errors.Join(r.yieldAuthority(ctx, plan), r.keepCA(ctx, plan), r.keepJWT(ctx, plan), r.revokeTokens(ctx, plan), r.dropSpares(ctx, plan), r.report(ctx), r.decide(ctx))
+		return errors.Join(r.yieldAuthority(ctx, plan), r.reconcileCA(ctx, plan), r.reconcileJWTKeys(ctx, plan), r.revokeTokens(ctx, plan), r.dropSpares(ctx, plan), r.report(ctx), r.decide(ctx))
 	})
 }
 
-// keepCA writes the region's signing CA to Raft, and creates the next key when the plan requires one.
-func (r *Rotator) keepCA(ctx context.Context, plan *rotation.Plan) error {
+// reconcileCA writes the region's signing CA to Raft, and creates the next key when the plan requires one.
+func (r *Rotator) reconcileCA(ctx context.Context, plan *rotation.Plan) error {
 	history := plan.Region(r.Members.Self.Region)
 	held, generation, _ := r.Keystore.CA(keystore.SecretIntermediate)
 	signer, ok := r.Keystore.Signer()
@@ -36,7 +36,9 @@ func (r *Rotator) keepCA(ctx context.Context, plan *rotation.Plan) error {
 		return nil
 	}
 	next := held
-	if next.Certificate, next.Root, next.Key = signer.Certificate.Raw, signer.Root.Raw, held.KeyFor(signer.KeyID()); next.Key == nil {
+	next.Certificate, next.Root = signer.Certificate.Raw, signer.Root.Raw
+	next.Key = held.KeyFor(signer.KeyID())
+	if next.Key == nil {
 		return nil // the secret has just changed
 	}
 	if slices.ContainsFunc(history.In(rotation.Active, rotation.Old, rotation.Removed), isKey(held.Next)) {

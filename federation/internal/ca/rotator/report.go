@@ -46,14 +46,14 @@ func (r *Rotator) report(ctx context.Context) error {
 	if _, err := r.Certs.Verifier.VerifyChain(r.Certs.Source.Chain(), time.Now()); err != nil && len(replicas) > 0 {
 		return r.reportUnauthenticated(ctx, replicas[0], req)
 	}
-	answer, err := membership.Ask(ctx, r.Peers, replicas, askWithin, func(ctx context.Context, c *grpc.ClientConn) (*pb.ReportResponse, error) {
+	answer, err := membership.Ask(ctx, r.Peers, replicas, askTimeout, func(ctx context.Context, c *grpc.ClientConn) (*pb.ReportResponse, error) {
 		return pb.NewFederationClient(c).Report(ctx, req)
 	})
 	if err != nil {
 		return refusalOnly(enroll.FromStatus(err))
 	}
 	r.learn(answer.GetTrust(), answer.GetProgress())
-	return r.keepSpares(ctx, answer.GetSpares())
+	return r.storeSpares(ctx, answer.GetSpares())
 }
 
 // reportUnauthenticated reports for a region whose CA has expired or was replaced, as after the restore of an old
@@ -62,7 +62,7 @@ func (r *Rotator) reportUnauthenticated(ctx context.Context, to catalog.Replica,
 	if r.Certs.IsRevoked() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	trust, err := (&enroll.Joiner{Now: time.Now}).Report(ctx, to.PeerAddress, r.Members.TrustDomain, to.Region, req)
 	r.learn(trust, nil)

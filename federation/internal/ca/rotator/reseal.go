@@ -12,18 +12,17 @@ import (
 	"github.com/federator/federator/federation/state"
 )
 
-// candidacy is how long the region's CA stays sealed to a replica that is being promoted but is not a voter
+// promotionTimeout is how long the region's CA stays sealed to a replica that is being promoted but is not a voter
 // yet.
-const candidacy = 30 * time.Second
+const promotionTimeout = 30 * time.Second
 
-// noteCandidate remembers that a replica is about to become a voter.
 func (r *Rotator) noteCandidate(recipient string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.candidates == nil {
 		r.candidates = map[string]time.Time{}
 	}
-	maps.DeleteFunc(r.candidates, func(_ string, since time.Time) bool { return time.Since(since) >= candidacy })
+	maps.DeleteFunc(r.candidates, func(_ string, since time.Time) bool { return time.Since(since) >= promotionTimeout })
 	r.candidates[recipient] = time.Now()
 }
 
@@ -38,9 +37,9 @@ func (r *Rotator) holders() []string {
 	var out []string
 	for _, replica := range r.Region.Replicas() {
 		r.mu.Lock()
-		proven := time.Since(r.candidates[replica.Recipient]) < candidacy
+		beingPromoted := time.Since(r.candidates[replica.Recipient]) < promotionTimeout
 		r.mu.Unlock()
-		if voters[replica.RaftID()] || proven {
+		if voters[replica.RaftID()] || beingPromoted {
 			out = append(out, replica.Recipient)
 		}
 	}
@@ -91,8 +90,5 @@ func (r *Rotator) CouldOpen(replica catalog.Replica) bool {
 }
 
 func sameRecipients(a, b []string) bool {
-	a, b = slices.Clone(a), slices.Clone(b)
-	slices.Sort(a)
-	slices.Sort(b)
-	return slices.Equal(a, b)
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }

@@ -64,8 +64,8 @@ const (
 	Tick, idleTick, busyFor = 200 * time.Millisecond, 2 * time.Second, 5 * time.Second
 	// validFor is how long an acknowledgement stays valid.
 	validFor = 10 * time.Second
-	// askWithin limits a call to one replica.
-	askWithin = 2 * time.Second
+	// askTimeout limits a call to one replica.
+	askTimeout = 2 * time.Second
 )
 
 // pace decides at which ticks a task runs.

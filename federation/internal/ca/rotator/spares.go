@@ -30,8 +30,8 @@ func (r *Rotator) spare(k *rotation.Key) []byte {
 	return nil
 }
 
-// keepSpares stores the offered spare keys that the signed plan lists.
-func (r *Rotator) keepSpares(ctx context.Context, offered [][]byte) error {
+// storeSpares stores the offered spare keys that the signed plan lists.
+func (r *Rotator) storeSpares(ctx context.Context, offered [][]byte) error {
 	var writes []state.SecretWrite
 	for _, k := range r.Certs.Plan().Spare.Listed() {
 		if i := slices.IndexFunc(offered, func(sealed []byte) bool { return bytes.Equal(digest(sealed), k.Sealed) }); i >= 0 && r.spare(k) == nil {

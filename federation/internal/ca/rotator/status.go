@@ -72,7 +72,7 @@ func (r *Rotator) Status() *pb.CAStatusResponse {
 	self := r.Members.Self
 	for i, c := range slices.Backward(chain) {
 		k := rotation.KeyOf(c, identity.CertKeyID(chain[min(i+1, len(chain)-1)]))
-		if i == 0 || plan.Version == 0 {
+		if i == 0 || plan.Version == 0 { // the plan lists the CAs, if there is a plan, but never the leaf
 			k.Phase, k.Since = rotation.Active, c.NotAfter.Add(-identity.Life(c))
 			out.Keys = append(out.Keys, keyToPB(chainLevels[i], []string{self.Region + "/" + self.Name, self.Region, ""}[i], &k))
 		}

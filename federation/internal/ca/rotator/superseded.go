@@ -26,7 +26,7 @@ func (r *Rotator) HandOverSuperseded(ctx context.Context) error {
 	if r.Region.IsLeader() && r.Authority.HoldsRoot() && r.Authority.MaySign() {
 		return errors.Join(err, r.repeat(ctx, pending[0].Loss))
 	}
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var sending sync.WaitGroup
 	for _, to := range r.Members.Of(r.authority()) {

@@ -126,6 +126,6 @@ func revokes(list identity.List, r identity.Revocation) bool {
 }
 
 func sameTarget(a, b identity.Revocation) bool {
-	a.Reason, a.At = b.Reason, b.At
+	a.Reason, a.At = b.Reason, b.At // ignore these fields
 	return a == b
 }

@@ -29,6 +29,7 @@ func (t *Trust) add(region string, ca identity.KeyID) {
 	t.Plan.Regions = append(t.Plan.Regions, rotation.KeyHistory{Level: rotation.Intermediate, Region: region, Epoch: 1, Keys: []rotation.Key{{ID: ca, Phase: rotation.Active}}})
 }
 
+// old is the list of a former authority region, and current that of the takeover. Compare returns what only old has decided.
 func TestCompare(t *testing.T) {
 	revoked := func(region string, key identity.KeyID) []identity.Revocation {
 		return []identity.Revocation{{Region: region, KeyID: key}}
@@ -79,6 +80,8 @@ func TestCompare(t *testing.T) {
 	}
 }
 
+// A peer offers list 7 with a revocation that the current list 100 lacks. The store keeps it as pending only if its signer proves
+// it. A plan version above TakeoverLead means that a takeover has happened.
 func TestStoreAcceptsOnlyListsOfTrustedRoots(t *testing.T) {
 	newRoot := func() *identity.Root { return must.Get(identity.NewRootFor("test.example", time.Hour, time.Now())) }
 	former, active, unknown := newRoot(), newRoot(), newRoot()

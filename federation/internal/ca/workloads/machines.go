@@ -56,18 +56,18 @@ func (w *Workloads) MachineSVID(ctx context.Context, a enroll.MachineAttempt) (*
 }
 
 // addresses returns those of the region's replicas in the order in which a machine should try them. A machine that
-// registers in a cluster begins with the keeper of its leases, which saves it a redirect. Others begin with this replica.
+// registers in a cluster begins with the replica that holds its leases, which saves it a redirect. Others begin with this replica.
 func (w *Workloads) addresses(cluster string) []string {
-	var keeper string
+	var leaseOwner string
 	w.Members.Catalog.Records(w.Members.Self.Region, catalog.RecordCluster, func(r *catalog.Record) bool {
 		if r.Cluster.Name == cluster {
-			keeper = r.Cluster.HealthOwner
+			leaseOwner = r.Cluster.HealthOwner
 		}
 		return true
 	})
 	addresses := []string{w.Members.Self.PeerAddress}
 	for _, sibling := range w.Members.Siblings() {
-		if sibling.Name == keeper {
+		if sibling.Name == leaseOwner {
 			addresses = slices.Insert(addresses, 0, sibling.PeerAddress)
 		} else {
 			addresses = append(addresses, sibling.PeerAddress)
@@ -84,7 +84,7 @@ func (w *Workloads) Authenticate(ctx context.Context, proof machinetoken.Proof, 
 	if err != nil {
 		return machinetoken.Grant{}, err
 	}
-	m, _, err := w.current(ctx, proof.TokenID, func(m machinetoken.Record, _ bool) bool { return m.Admits(key, proof.Ticket) })
+	m, _, err := w.validToken(ctx, proof.TokenID, func(m machinetoken.Record, _ bool) bool { return m.Admits(key, proof.Ticket) })
 	if m.Revokes(key) {
 		return machinetoken.Grant{}, errMachineRevoked
 	}
@@ -97,12 +97,12 @@ func (w *Workloads) Authenticate(ctx context.Context, proof machinetoken.Proof, 
 // CheckToken returns nil while a token is valid for the machines that redeemed it. The error wraps
 // [enroll.ErrMachineToken] if the token was revoked, and [enroll.ErrUnavailable] if this replica cannot tell.
 func (w *Workloads) CheckToken(ctx context.Context, id string) error {
-	_, _, err := w.current(ctx, id, func(machinetoken.Record, bool) bool { return true })
+	_, _, err := w.validToken(ctx, id, func(machinetoken.Record, bool) bool { return true })
 	return err
 }
 
-// current returns a token that is not revoked, and that accept accepts. Before it refuses, it catches up with the leader.
-func (w *Workloads) current(ctx context.Context, id string, accept func(m machinetoken.Record, caughtUp bool) bool) (
+// validToken returns a token that is not revoked, and that accept accepts. Before it refuses, it catches up with the leader.
+func (w *Workloads) validToken(ctx context.Context, id string, accept func(m machinetoken.Record, caughtUp bool) bool) (
 	machinetoken.Record, catalog.ObjectVersion, error,
 ) {
 	if w.Provenance.IsTainted(provenance.Machine(id)) {
@@ -127,7 +127,7 @@ func (w *Workloads) current(ctx context.Context, id string, accept func(m machin
 // admit returns the token of a machine, and its ticket if it is of a group. It needs a leader only to
 // redeem a single-use token, or to refuse. Renewals work without one.
 func (w *Workloads) admit(ctx context.Context, a enroll.MachineAttempt) (m machinetoken.Record, ticket []byte, err error) {
-	m, version, err := w.current(ctx, a.TokenID, func(m machinetoken.Record, caughtUp bool) bool {
+	m, version, err := w.validToken(ctx, a.TokenID, func(m machinetoken.Record, caughtUp bool) bool {
 		return m.Admits(a.Key, []byte(a.Ticket)) || (caughtUp || m.Group != nil) && a.Secret.Matches(m.SecretHash)
 	})
 	switch {
