@@ -9,7 +9,7 @@ import (
 // Investigate lets the features ask other replicas about the traffic that fails. They send no requests while no traffic fails.
 func (v *View) Investigate(ctx context.Context) {
 	for i, snapshot := range v.Features {
-		if investigator, is := snapshot.(health.Investigator); is {
+		if investigator, ok := snapshot.(health.Investigator); ok {
 			v.Features[i] = investigator.Investigate(ctx, v.Traffic)
 		}
 	}
@@ -25,7 +25,7 @@ func (v *View) FindCauses(ctx context.Context, e *health.Examination, reports []
 	}
 	c.Calls = func() health.Calls {
 		for _, snapshot := range v.Features {
-			if source, is := snapshot.(health.CallSource); is {
+			if source, ok := snapshot.(health.CallSource); ok {
 				return source.Calls(ctx)
 			}
 		}

@@ -28,14 +28,15 @@ const (
 func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 	out := &pb.CheckResponse{}
 	var found []feature.Problem
-	finder := map[string]string{} // the examination that found a problem, keyed by code and also by code and subject
+	examinationOf := map[string]string{} // the examination that found a problem, keyed by code and also by code and subject
 	for _, e := range v.examine() {
 		if len(e.Problems) > 0 || !e.Skipped {
 			out.Checked = append(out.Checked, e.Name)
 		}
 		for _, p := range e.Problems {
-			found, finder[p.Code.String()+" "+p.Subject] = append(found, p), e.Name
-			finder[p.Code.String()] = e.Name // for the line that summarizes the omitted problems
+			found = append(found, p)
+			examinationOf[p.Code.String()+" "+p.Subject] = e.Name
+			examinationOf[p.Code.String()] = e.Name // for the line that summarizes the omitted problems
 		}
 	}
 	v.excuseStarting(found)
@@ -44,7 +45,7 @@ func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
 		return cmp.Or(byRank, strings.Compare(a.Code.String(), b.Code.String()), strings.Compare(a.Subject, b.Subject))
 	})
 	for _, p := range abridged(found) {
-		out.Problems = append(out.Problems, p.Proto(cmp.Or(finder[p.Code.String()+" "+p.Subject], finder[p.Code.String()])))
+		out.Problems = append(out.Problems, p.Proto(cmp.Or(examinationOf[p.Code.String()+" "+p.Subject], examinationOf[p.Code.String()])))
 	}
 	return out, found
 }
@@ -72,7 +73,7 @@ func abridged(found []feature.Problem) []feature.Problem {
 	return out
 }
 
-// combinedScope returns the scope of the first of the problems that one line stands for.
+// combinedScope returns everything that the first maxCombined problems affect.
 func combinedScope(problems []feature.Problem) (all feature.Scope) {
 	for _, p := range problems[:min(len(problems), maxCombined)] {
 		all.Add(p.Affects)

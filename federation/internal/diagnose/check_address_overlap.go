@@ -15,7 +15,6 @@ var codeAddressOverlap = problem.Declare("address-overlap", problem.Warning, "Cl
 	"Two Kubernetes clusters of one network have overlapping pod CIDRs or node addresses. Clients may reach the wrong pod. Put "+
 		"the clusters into [separate networks](networks.md).")
 
-// clusterPrefix is one client prefix of a cluster.
 type clusterPrefix struct {
 	netip.Prefix
 	network string
@@ -39,7 +38,8 @@ func (plan addressPlan) overlappingClusters() (out []feature.Problem) {
 		enclosing = slices.DeleteFunc(enclosing, func(q clusterPrefix) bool { return q.network != p.network || !q.Overlaps(p.Prefix) })
 		if i := slices.IndexFunc(enclosing, p.conflictsWith); i >= 0 {
 			if found := addressOverlap(enclosing[i], p); !reported[found.Subject] {
-				out, reported[found.Subject] = append(out, found), true
+				out = append(out, found)
+				reported[found.Subject] = true
 			}
 		}
 		enclosing = append(enclosing, p)
@@ -58,9 +58,9 @@ func (plan addressPlan) podPrefixes() (out []clusterPrefix) {
 	}
 	for i := range plan.clusters {
 		c := &plan.clusters[i]
-		if is, known := kubernetes[c.Name]; is || !known {
+		if isKubernetes, exports := kubernetes[c.Name]; isKubernetes || !exports {
 			for _, p := range c.Prefixes {
-				out = append(out, clusterPrefix{p.Prefix.Masked(), plan.topology.NetworkOf(c.Region), c, is})
+				out = append(out, clusterPrefix{p.Prefix.Masked(), plan.topology.NetworkOf(c.Region), c, isKubernetes})
 			}
 		}
 	}
@@ -70,7 +70,6 @@ func (plan addressPlan) podPrefixes() (out []clusterPrefix) {
 	return out
 }
 
-// addressOverlap describes a prefix that lies within one of another cluster.
 func addressOverlap(outer, inner clusterPrefix) feature.Problem {
 	a, b := outer.cluster, inner.cluster
 	if a.Name > b.Name {

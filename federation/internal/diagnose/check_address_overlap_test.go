@@ -40,8 +40,8 @@ func clusterWith(name, prefixes string) (c ClusterView) {
 func TestOverlappingPodCIDRsAreReportedOncePerPairOfClusters(t *testing.T) {
 	for name, tt := range map[string]struct {
 		source string // the source of cluster b, or "" if it exports nothing
-		a, b   string
-		want   string
+		a, b   string // the client prefixes of the Kubernetes cluster a, and of cluster b
+		want   string // the reported prefix, or "" for no problem
 	}{
 		"separate CIDRs":            {"kube", "10.1.0.0/24 10.3.0.0/24", "10.2.0.0/24", ""},
 		"two equal CIDRs":           {"kube", "10.1.0.0/24 10.1.1.0/24", "10.1.0.0/24 10.1.1.0/24", "10.1.0.0/24"},
@@ -66,6 +66,7 @@ func TestOverlappingPodCIDRsAreReportedOncePerPairOfClusters(t *testing.T) {
 	}
 }
 
+// Cluster a is in network aws. With b there too, the shared endpoint and the shared prefix are one problem each.
 func TestClustersInDifferentNetworksMayUseTheSameAddresses(t *testing.T) {
 	for _, source := range []string{"kube", "file"} {
 		for network, want := range map[string]int{"aws": 2, "gcp": 0} {

@@ -34,7 +34,7 @@ var _ = registerCases(
 		wantText: "(port 81)",
 	},
 	problemCase{
-		name:  "a caller has tried a wrong port twice",
+		name:  "two calls to a wrong port are too few to report",
 		setup: withCallerFault("checkout", signals.UnknownPort, "port 81", 2),
 	},
 	problemCase{

@@ -113,22 +113,23 @@ var _ = registerCases([]problemCase{{
 	want:     []finding{{Severity: "warning", Code: "replica-paused", Subject: "replica us-west-0"}},
 	wantText: "did not run for 45s within 1m0s (15 pauses of up to 4s)",
 }, {
-	name:     "another replica gets none",
+	name:     "another replica gets no CPU",
 	setup:    withStoredPauses("us-west/us-west-1", "us-west", noon),
 	want:     []finding{{Severity: "warning", Code: "replica-paused", Subject: "replica us-west-1"}},
 	wantText: "more CPU",
 }, {
-	name:  "a replica of another region gets none",
+	name:  "a replica of another region gets no CPU",
 	setup: withStoredPauses("asia-east/a", "asia-east", noon),
 	want:  []finding{{Severity: "warning", Code: "replica-paused", Subject: "replica asia-east/a"}},
 }, {
-	name:  "it got none a while ago",
+	name:  "a replica's pauses ended a minute ago",
 	setup: withStoredPauses("asia-east/a", "asia-east", noon.Add(-time.Minute)),
 }, {
-	name:  "a third region says so",
+	name:  "a region reports the pauses of another region's replica",
 	setup: withStoredPauses("asia-east/a", "eu-central", noon),
 }}...)
 
+// A new service that nobody calls may be unhealthy while it starts. That must not mark its cluster or the federation.
 func TestStartingServiceLeavesTheFederationHealthy(t *testing.T) {
 	v := healthyView()
 	withHistory(time.Minute, addressed("cart", catalog.Unhealthy))(v)

@@ -55,7 +55,7 @@ var _ = registerCases(
 		wantText: "10.7.0.1:80",
 	},
 	problemCase{
-		name: "that server is an egress gateway",
+		name: "a server without an identity is an egress gateway",
 		setup: func(v *View) {
 			withGatewayOfLegacy(v)
 			for _, s := range v.Services {
@@ -66,7 +66,7 @@ var _ = registerCases(
 		},
 	},
 	problemCase{
-		name: "that server is exempt",
+		name: "a server without an identity is exempt",
 		setup: func(v *View) {
 			withAnonymousService(v, `{"mtls": {"mode": "Strict", "exempt": [{"service": "shop/legacy"}]}}`)
 		},

@@ -24,7 +24,8 @@ func TestCheckReportsDrills(t *testing.T) {
 		return []catalog.DrillView{d}
 	}
 	end := &catalog.DrillEnd{Outcome: catalog.OutcomeAborted, Reason: "alarm door", At: noon.Add(-time.Minute)}
-	aside := func(v *View) {
+	// A drill is ignored for a service that it would leave without endpoints. Share is in millionths.
+	onlyEndpointEvacuated := func(v *View) {
 		v.Services = []*catalog.Service{serviceOf("checkout", catalog.Healthy)}
 		v.Conditions.Drills = []catalog.DrillInForce{{ID: "d1", Scope: catalog.Scope{Region: "us-west"}, Share: 1_000_000}}
 	}
@@ -40,7 +41,7 @@ func TestCheckReportsDrills(t *testing.T) {
 		},
 		"an ignored drill": {
 			drills: drillOf(func(*catalog.DrillView) {}),
-			change: aside,
+			change: onlyEndpointEvacuated,
 			want:   []finding{{Severity: "info", Code: "drill-running"}, {Severity: "warning", Code: "drill-set-aside"}},
 		},
 		"a successful drill": {

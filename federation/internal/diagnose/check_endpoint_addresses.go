@@ -36,12 +36,12 @@ func (v *View) checkEndpointAddresses() []feature.Problem {
 	if v.Conditions != nil {
 		plan.topology = v.Conditions.Topology
 	}
-	elsewhere := func(m MemberView) bool {
+	onOtherMachine := func(m MemberView) bool {
 		a, err := netip.ParseAddrPort(m.PeerAddress)
 		return err != nil || !a.Addr().IsLoopback()
 	}
 	var out []feature.Problem
-	if slices.ContainsFunc(v.Members, elsewhere) { // in a development setup, all replicas are on one machine
+	if slices.ContainsFunc(v.Members, onOtherMachine) { // in a development setup, all replicas are on one machine
 		out = plan.localEndpoints()
 	}
 	for _, o := range overlaps(plan.services, plan.topology) {
@@ -66,18 +66,18 @@ type inNetwork[T comparable] struct {
 // sharedNetworks reports client networks that are in the services files of two clusters. Those of
 // Kubernetes clusters are compared by [addressPlan.overlappingClusters].
 func (plan addressPlan) sharedNetworks() []feature.Problem {
-	ofFile := map[string]bool{}
+	onlyFromFile := map[string]bool{}
 	for _, s := range plan.services {
 		for _, b := range s.Backends {
 			key := b.Region + "/" + b.Set.Cluster
-			alone, known := ofFile[key]
-			ofFile[key] = b.Set.Source == file.SourceName && (alone || !known)
+			soFar, known := onlyFromFile[key]
+			onlyFromFile[key] = b.Set.Source == file.SourceName && (soFar || !known)
 		}
 	}
 	var out []feature.Problem
 	first := map[inNetwork[netip.Prefix]]string{}
 	for _, c := range plan.clusters {
-		if !ofFile[c.Region+"/"+c.Name] {
+		if !onlyFromFile[c.Region+"/"+c.Name] {
 			continue
 		}
 		name := c.Name + " of " + c.Region
@@ -151,7 +151,6 @@ type claim struct {
 	endpoints       int // of all services
 }
 
-// overlap holds the endpoints that two clusters both export.
 type overlap struct {
 	a, b      *claim
 	endpoints int

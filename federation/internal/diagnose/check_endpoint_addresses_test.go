@@ -25,7 +25,7 @@ func backendOf(region, cluster, source string, port uint16, addresses ...string)
 
 func TestCheckEndpointAddresses(t *testing.T) {
 	for name, tt := range map[string]struct {
-		peers       string
+		peers       string              // the replica's peer address; loopback means a development setup
 		services    [][]catalog.Backend // the backends of shop/0, shop/1 and so on
 		want        []finding
 		foundPrefix string
@@ -146,6 +146,7 @@ func TestDuplicateEndpointAdviceDependsOnSource(t *testing.T) {
 	}
 }
 
+// The keys are the sources of two clusters that list the same prefix. Kubernetes clusters have a separate check.
 func TestCheckFindsClientNetworkInTwoFiles(t *testing.T) {
 	network := []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}}
 	for sources, want := range map[string]int{"file file": 1, "kube kube": 0, "file kube": 0} {
@@ -161,11 +162,12 @@ func TestCheckFindsClientNetworkInTwoFiles(t *testing.T) {
 	}
 }
 
+// Both clusters export 10.1.0.1, but one overrides the port, so these are different endpoints.
 func TestDuplicateEndpointsConsiderPortOverrides(t *testing.T) {
 	a, b := backendOf("us", "a", "file", 80, "10.1.0.1"), backendOf("eu", "b", "file", 80, "10.1.0.1")
 	b.Set.Endpoints[0].Ports = map[string]uint16{"http": 81}
 	s := &catalog.Service{Backends: []catalog.Backend{a, b}}
 	if found := overlaps([]*catalog.Service{s}, nil); len(found) != 0 {
-		t.Errorf("found %+v", found[0])
+		t.Errorf("expected no overlap, found %+v", found[0])
 	}
 }

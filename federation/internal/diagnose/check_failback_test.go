@@ -23,7 +23,7 @@ var _ = registerCases(
 			o := object(catalog.KindScopedEvacuation, "eu-central/a", e)
 			snapshotOf[*evacuation.Snapshot](v).Scoped = []*catalog.ActiveEvacuation{{ScopedEvacuation: e, Object: o}}
 			v.KnownRegions = v.Conditions.Regions()
-			v.Members[0].MaxProtocol = 18
+			v.Members[0].MaxProtocol = 18 // a release without scoped evacuations
 		},
 		want: []finding{
 			{Severity: "warning", Code: "evacuation-not-followed", Subject: "region eu-central/a"},

@@ -16,8 +16,8 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// withNetworks puts eu-central into a second network, with working gateways and lanes, and then
-// applies change.
+// withNetworks puts eu-central into a second network, with working gateways, and then applies change. The remote endpoint has slot
+// 1 and an open lane, which is the port on the local gateways that leads to that slot.
 func withNetworks(change func(*View, *catalog.Topology)) func(*View) {
 	return func(v *View) {
 		t := &catalog.Topology{
@@ -223,11 +223,12 @@ func TestStatusShowsNetworksGatewaysPathsAndLanes(t *testing.T) {
 	withNetworks(func(v *View, t *catalog.Topology) {
 		loseGateway(time.Minute)(v, t)
 		t.Pools["eu-central"].Gateways[1].Withdrawn = true
-		remoteBackend(v).Set.Endpoints[0].Slot = 2
+		remoteBackend(v).Set.Endpoints[0].Slot = 2 // only slot 1 has a lane, so one lane is missing
 	})(v)
 	gateway := func(region, network, name, address, state string) *pb.GatewayStatus {
 		return &pb.GatewayStatus{Name: name, Region: region, Network: network, Address: address, Advertised: []string{region + ".example:7445"}, State: state}
 	}
+	// The last byte of a gateway's address is the ASCII code of its name.
 	lost := gateway("us-west", "aws", "a", "10.0.0.97", "unreachable")
 	lost.Error, lost.Since = "connection refused", feature.Timestamp(noon.Add(-time.Minute))
 	want := &pb.TopologyStatus{

@@ -76,14 +76,14 @@ func (v *View) checkRevokedReplicas() []feature.Problem {
 // checkSecrets reports secrets that this replica should be able to open and
 // cannot. The certificate authorities are for voters only.
 func (v *View) checkSecrets() []feature.Problem {
-	votes := false
+	isVoter := false
 	if self := v.regionReplica(v.Self.Name); self != nil {
-		votes = self.Role == "voter" || self.Role == "leader"
+		isVoter = self.Role == "voter" || self.Role == "leader"
 	}
 	var out []feature.Problem
 	for _, secret := range v.Secrets {
 		err := v.LockedSecrets[secret.Name]
-		if err == nil || errors.Is(err, identity.ErrNotRecipient) && !votes {
+		if err == nil || errors.Is(err, identity.ErrNotRecipient) && !isVoter {
 			continue
 		}
 		p := feature.Problem{Severity: severe, Code: codeSecretLocked, Subject: "secret " + secret.Name, Expected: "this replica's key can unseal the secret", Found: err.Error(),

@@ -59,7 +59,6 @@ func (i *Imports) toProto() *pb.ImportsStatus {
 	}
 }
 
-// checkImports reports why imports are not written to this replica's Kubernetes cluster.
 func (v *View) checkImports() []feature.Problem {
 	i := v.Imports
 	if i == nil {

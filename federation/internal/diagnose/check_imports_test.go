@@ -63,7 +63,7 @@ func importCases() []problemCase {
 		want:     []finding{{Severity: "warning", Code: "imports-contested", Subject: "Service shop/derived-x"}},
 		wantText: "federator.dev/import",
 	}, {
-		name:     "something reports on an export",
+		name:     "another controller overwrites the conditions of an export",
 		setup:    with(Imports{Writer: true, Holder: "us-west-0", Contested: []string{"ServiceExport shop/checkout"}}),
 		want:     []finding{{Severity: "warning", Code: "imports-contested", Subject: "ServiceExport shop/checkout"}},
 		wantText: "one controller",
@@ -73,11 +73,11 @@ func importCases() []problemCase {
 func TestStatusShowsImports(t *testing.T) {
 	v := healthyView()
 	if got := v.Status().GetImports(); got != nil {
-		t.Errorf("outside of Kubernetes it tells %v", got)
+		t.Errorf("expected no imports outside Kubernetes, found %v", got)
 	}
 	v.Imports = &Imports{Writer: true, Holder: "us-west-0", Imports: 3, Behind: 1, Foreign: []string{"a"}, Contested: []string{"b"}}
 	want := &pb.ImportsStatus{Writer: true, Holder: "us-west-0", Imports: 3, Behind: 1, Foreign: []string{"a"}, Contested: []string{"b"}}
 	if got := v.Status().GetImports(); !proto.Equal(got, want) {
-		t.Errorf("it tells %v, expected %v", got, want)
+		t.Errorf("found %v, expected %v", got, want)
 	}
 }

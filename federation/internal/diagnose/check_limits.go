@@ -13,7 +13,6 @@ var (
 			"refused.")
 )
 
-// checkLimits reports the resources that are near or at their supported limit.
 func (v *View) checkLimits() []feature.Problem {
 	var out []feature.Problem
 	for _, use := range v.Usage.Uses() {

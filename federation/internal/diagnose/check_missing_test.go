@@ -117,7 +117,7 @@ var _ = registerCases([]problemCase{{
 	name: "an older replica may have its Envoy",
 	setup: func(v *View) {
 		withGatewayEnvoys(time.Hour, nil)(v)
-		v.Members[0].MaxProtocol = 14
+		v.Members[0].MaxProtocol = 14 // a release that does not record its Envoys
 	},
 }, {
 	name:  "only another region serves a Gateway",

@@ -12,14 +12,14 @@ import (
 var codeServiceInPanic = problem.Declare("service-in-panic", problem.Warning, "Traffic goes to failing endpoints",
 	"Clients of a service are [sent to failing endpoints](failover.md#panic), although some endpoints are healthy.")
 
-// lastingPanic is how long a service may be in panic mode before check warns. A restart of its
+// panicWarningDelay is how long a service may be in panic mode before check warns. A restart of its
 // endpoints, or the first health checks, may cause a shorter one.
-const lastingPanic = 15 * time.Second
+const panicWarningDelay = 15 * time.Second
 
 // checkPanics reports services whose clients have been sent to failing endpoints for a while
 // although some endpoints are healthy. [checkEndpoints] reports those without any.
 func (v *View) checkPanics() (out []feature.Problem) {
-	var bySplit []catalog.ServiceName
+	var causedByPartition []catalog.ServiceName
 	for _, p := range v.Panics {
 		available, total := 0, 0
 		for _, b := range p.Service.Backends {
@@ -30,11 +30,11 @@ func (v *View) checkPanics() (out []feature.Problem) {
 				}
 			}
 		}
-		if available == 0 || v.Now.Sub(p.Since) < lastingPanic {
+		if available == 0 || v.Now.Sub(p.Since) < panicWarningDelay {
 			continue
 		}
 		if v.failsOnlyWhereUnreachable(p.Service) {
-			bySplit = append(bySplit, p.Service.Name)
+			causedByPartition = append(causedByPartition, p.Service.Name)
 			continue
 		}
 		name := p.Service.Name.String()
@@ -50,5 +50,5 @@ func (v *View) checkPanics() (out []feature.Problem) {
 	}
 	return append(out, ofServices(feature.Problem{Severity: warning, Code: codeServiceInPanic, Expected: "traffic only to healthy endpoints",
 		Found: "panic mode: too many endpoints in unreachable regions do not answer from here, so health is ignored and clients are also sent to those",
-	}, bySplit)...)
+	}, causedByPartition)...)
 }

@@ -41,7 +41,6 @@ var (
 		"Many [changes of a region](operations.md#data-of-a-region-is-stale) have not arrived yet.")
 )
 
-// checkReach reports the regions that this replica cannot reach.
 func (v *View) checkReach() []feature.Problem {
 	if v.Conditions.Isolated {
 		action := "check the network from this region to the others: UDP to their gossip ports, and TCP to their peer ports"
@@ -162,7 +161,6 @@ func (v *View) checkPeers() []feature.Problem {
 // maxQuietSkew is the largest clock skew that check does not report.
 const maxQuietSkew = time.Second
 
-// checkClocks compares this replica's clock with the clocks of all other replicas.
 func (v *View) checkClocks() []feature.Problem {
 	var out []feature.Problem
 	peers := 0
@@ -184,7 +182,7 @@ func (v *View) checkClocks() []feature.Problem {
 		}
 		out = append(out, p)
 	}
-	if len(out) > 1 && 2*len(out) > peers {
+	if len(out) > 1 && 2*len(out) > peers { // most clocks differ from this one, so this one is probably wrong
 		for i := range out {
 			out[i].Action = fmt.Sprintf("set the clock of this replica (%s) with NTP: it differs from most other replicas", v.Self.Name)
 		}
@@ -242,7 +240,6 @@ func mixedBuilds(builds map[string][]string) []feature.Problem {
 		Found: strings.Join(parts, "; "), Action: "finish the upgrade"}}
 }
 
-// reachCodes has the code for each state of an unreachable region.
 var reachCodes = map[catalog.Reach]problem.Code{
 	catalog.Silent:           codeRegionSilent,
 	catalog.ControlPlaneLost: codeRegionControlPlaneLost,

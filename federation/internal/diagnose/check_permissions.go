@@ -22,7 +22,6 @@ type MissingRight struct {
 	Since time.Time
 }
 
-// checkPermissions reports the Kubernetes permissions that this replica needs and lacks.
 func (v *View) checkPermissions() []feature.Problem {
 	var out []feature.Problem
 	for _, r := range v.MissingRights {

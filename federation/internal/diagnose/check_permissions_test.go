@@ -23,9 +23,9 @@ func TestCheckPermissions(t *testing.T) {
 	p := found[0]
 	if p.Severity != severe || p.Code != codeKubernetesRights || p.Subject != "create events of the core API group" || !p.Since.Equal(since) ||
 		!strings.Contains(p.Found, "for shop") || !strings.Contains(p.Action, "ClusterRole federator") {
-		t.Errorf("found %+v", p)
+		t.Errorf("expected an error with the permission, its namespace, its role and its start, found %+v", p)
 	}
 	if strings.Contains(found[1].Found, " for ") {
-		t.Errorf("for all: found %+v", found[1])
+		t.Errorf("expected no namespace for a cluster-wide permission, found %+v", found[1])
 	}
 }

@@ -67,7 +67,6 @@ func (v *View) diskHangs() bool {
 	return slices.ContainsFunc(v.RaftErrors, func(err error) bool { return state.CodeOf(err) == "disk-hung" })
 }
 
-// replicaSubject and regionSubject name this replica and its region in a problem.
 func (v *View) replicaSubject() string { return "replica " + v.Self.Name }
 
 func (v *View) regionSubject() string { return "region " + v.Self.Region }

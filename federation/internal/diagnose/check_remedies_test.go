@@ -8,24 +8,24 @@ import (
 // Advice that loses data must come after the harmless checks. A replica behind a firewall or with an unmounted directory looks
 // like a lost one.
 func TestAdviceListsHarmlessCausesFirst(t *testing.T) {
-	looked := 0
+	examined := 0
 	for _, c := range problemCases {
 		v := healthyView()
 		c.setup(v)
 		for _, p := range v.check().GetProblems() {
-			for _, loses := range []string{"federator region recover", "federator leave", "federator region remove", "federator restore", "join again"} {
-				before, _, advised := strings.Cut(p.GetAction(), loses)
+			for _, destructive := range []string{"federator region recover", "federator leave", "federator region remove", "federator restore", "join again"} {
+				before, _, advised := strings.Cut(p.GetAction(), destructive)
 				if !advised {
 					continue
 				}
-				looked++
+				examined++
 				if !strings.HasPrefix(before, "check whether") || !strings.Contains(strings.ToLower(before), "only if") {
-					t.Errorf("%s advises %q before anything harmless: %s", p.GetCode(), loses, p.GetAction())
+					t.Errorf("%s advises %q before anything harmless: %s", p.GetCode(), destructive, p.GetAction())
 				}
 			}
 		}
 	}
-	if looked < 6 {
-		t.Errorf("expected such remedies, found %d: this proves nothing", looked)
+	if examined < 6 {
+		t.Errorf("expected at least 6 destructive remedies among the cases, found %d", examined)
 	}
 }

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -56,30 +55,29 @@ func (v *View) LacksOnlyUDP(u Unreached) bool {
 
 // checkUDP reports the replicas, in any region, that are reachable over TCP but not over UDP.
 func (v *View) checkUDP() []feature.Problem {
-	var there, here []string
+	var blockedTo, blockedFrom []string // the replicas that get no UDP from this one, and those from which it gets none
 	for i := range v.Members {
 		m := &v.Members[i]
 		name := m.Replica.Region + "/" + m.Replica.Name + " (" + m.GossipAddress + ")"
 		if m.LostThere {
-			there = append(there, name)
+			blockedTo = append(blockedTo, name)
 		}
 		if m.LostHere {
-			here = append(here, name)
+			blockedFrom = append(blockedFrom, name)
 		}
 	}
 	var out []feature.Problem
-	for _, direction := range []struct {
-		lost       []string
-		from, into string
-	}{{there, "this replica", ""}, {here, "", "this replica (" + v.Self.GossipAddress + ")"}} {
-		if len(direction.lost) == 0 {
-			continue
-		}
-		others := strings.Join(brief.Most(direction.lost, 3), ", ")
+	report := func(from, to string) {
 		out = append(out, feature.Problem{Severity: warning, Code: codeUDPBlocked, Subject: v.replicaSubject(),
 			Expected: "UDP reaches the gossip addresses of all replicas",
-			Found:    fmt.Sprintf("UDP from %s to %s does not arrive; TCP does, and is used for health and membership meanwhile", cmp.Or(direction.from, others), cmp.Or(direction.into, others)),
+			Found:    fmt.Sprintf("UDP from %s to %s does not arrive; TCP does, and is used for health and membership meanwhile", from, to),
 			Action:   "allow UDP in both directions in all firewalls; no data is lost, and no recovery is needed. If a replica's address is wrong, start it with --gossip-address"})
+	}
+	if len(blockedTo) > 0 {
+		report("this replica", strings.Join(brief.Most(blockedTo, 3), ", "))
+	}
+	if len(blockedFrom) > 0 {
+		report(strings.Join(brief.Most(blockedFrom, 3), ", "), "this replica ("+v.Self.GossipAddress+")")
 	}
 	return out
 }

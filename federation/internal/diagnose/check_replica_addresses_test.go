@@ -6,6 +6,8 @@ import (
 	"github.com/federator/federator/federation/gossip"
 )
 
+// Once gossip knows that only UDP to a replica is lost, failed tests of gossip addresses in either direction are left to the
+// problem udp-blocked. A failed test of the TCP address is still reported by itself.
 func TestBlockedUDPIsNotReportedAsWrongAddress(t *testing.T) {
 	v := healthyView()
 	regionReplica := v.regionReplica("us-west-1")
@@ -15,8 +17,8 @@ func TestBlockedUDPIsNotReportedAsWrongAddress(t *testing.T) {
 		t.Error("expected a replica that gossip does not reach over TCP either to be named")
 	}
 	regionReplica.Member = gossip.Member{Region: "us-west", Name: regionReplica.Replica.Name, LostThere: true}
-	theirs := Unreached{Replica: v.Self.Name, By: regionReplica.Replica.Name, Address: v.Self.GossipAddress, Error: "no echo"}
-	if !v.LacksOnlyUDP(udp) || !v.LacksOnlyUDP(theirs) || v.LacksOnlyUDP(tcp) {
-		t.Errorf("expected UDP to be left to udp-blocked, and TCP not; found %v, %v, %v", v.LacksOnlyUDP(udp), v.LacksOnlyUDP(theirs), v.LacksOnlyUDP(tcp))
+	udpInbound := Unreached{Replica: v.Self.Name, By: regionReplica.Replica.Name, Address: v.Self.GossipAddress, Error: "no echo"}
+	if !v.LacksOnlyUDP(udp) || !v.LacksOnlyUDP(udpInbound) || v.LacksOnlyUDP(tcp) {
+		t.Errorf("expected UDP to be left to udp-blocked, and TCP not; found %v, %v, %v", v.LacksOnlyUDP(udp), v.LacksOnlyUDP(udpInbound), v.LacksOnlyUDP(tcp))
 	}
 }

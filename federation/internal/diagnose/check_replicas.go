@@ -108,7 +108,7 @@ func merge(self catalog.Replica, own *pb.CheckResponse, reports []Report) *pb.Ch
 	}
 	for _, p := range m.out.Problems {
 		if slices.Sort(p.Replicas); len(p.Replicas) == m.replicas {
-			p.Replicas = nil
+			p.Replicas = nil // a problem that every replica has names none
 		}
 	}
 	slices.SortStableFunc(m.out.Problems, health.CompareProblems)
@@ -172,7 +172,7 @@ func (m *merger) addProblems(r Report, names map[string]string) {
 	reword := strings.NewReplacer("this replica ("+r.Replica+")", named, "this replica", named)
 	for _, p := range r.Result.GetProblems() {
 		known := m.index[keyOf(p)]
-		if len(known) > 0 && known[0].Replicas[0] != r.Replica {
+		if len(known) > 0 && known[0].Replicas[0] != r.Replica { // another replica has reported it first
 			for _, k := range known {
 				if len(p.Found) > len(k.Found) && strings.HasPrefix(p.Found, k.Found) {
 					k.Found = reword.Replace(p.Found)
@@ -184,7 +184,8 @@ func (m *merger) addProblems(r Report, names map[string]string) {
 			continue
 		}
 		p.Expected, p.Found, p.Action = reword.Replace(p.Expected), reword.Replace(p.Found), reword.Replace(p.Action)
-		p.Replicas, p.Check = []string{r.Replica}, cmp.Or(names[p.Check], p.Check)
+		p.Replicas = []string{r.Replica}
+		p.Check = cmp.Or(names[p.Check], p.Check)
 		m.index[keyOf(p)] = append(known, p)
 		m.out.Problems = append(m.out.Problems, p)
 	}

@@ -38,6 +38,8 @@ func TestExamineReportsUncheckedReplicas(t *testing.T) {
 	}
 }
 
+// All three replicas see two conflicts, and two replicas cannot sign for pods. Each problem is listed once, and names its replicas
+// unless all have it.
 func TestExamineMergesDuplicateProblems(t *testing.T) {
 	region := []*View{healthyView(), healthyViewOn("us-west-1"), healthyViewOn("us-west-2")}
 	for i, v := range region {
@@ -69,6 +71,7 @@ func TestExamineMergesDuplicateProblems(t *testing.T) {
 	}
 }
 
+// Each client causes an error and a notice with very long texts. Together they exceed MaxReport.
 func TestReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 	v := healthyView()
 	long := strings.Repeat("é", 1<<20)

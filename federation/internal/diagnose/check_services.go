@@ -65,7 +65,6 @@ func (v *View) checkSources() []feature.Problem {
 	return out
 }
 
-// checkServices reports conflicting exports, and services without healthy endpoints.
 func (v *View) checkServices() []feature.Problem {
 	var out []feature.Problem
 	var unknown []*catalog.Service
@@ -91,7 +90,7 @@ func (v *View) checkServices() []feature.Problem {
 	}
 	out = append(out, strandedServices(stranded)...)
 	for _, snapshot := range v.Features {
-		if checks, is := snapshot.(*HealthChecks); is {
+		if checks, ok := snapshot.(*HealthChecks); ok {
 			unknown = checks.overdue(unknown, v.Now)
 		}
 	}
@@ -112,7 +111,7 @@ func (v *View) checkServices() []feature.Problem {
 func checkErrorsOf(snapshots []feature.Snapshot) map[catalog.SetKey]string {
 	all := map[catalog.SetKey]string{}
 	for _, snapshot := range snapshots {
-		if source, is := snapshot.(feature.CheckErrorSource); is {
+		if source, ok := snapshot.(feature.CheckErrorSource); ok {
 			maps.Copy(all, source.CheckErrors())
 		}
 	}
@@ -122,24 +121,25 @@ func checkErrorsOf(snapshots []feature.Snapshot) map[catalog.SetKey]string {
 // whyUnhealthy returns the end of a finding about the endpoints of a region, or of all regions if that is empty. Only the
 // replica that runs a check knows its error, so that comes last; see [merger.addProblems].
 func (v *View) whyUnhealthy(s *catalog.Service, region string, checkErrors map[catalog.SetKey]string) string {
-	why, last, unreachable := "; their source reports them as unhealthy", "", ""
+	why := "; their source reports them as unhealthy"
+	lastError, someUnreachable := "", false
 	for _, b := range s.Backends {
 		switch {
 		case region != "" && b.Region != region, !slices.Contains(b.Health, catalog.Unhealthy):
 		case v.isUnreachable(b.Region):
-			unreachable = "; some are in unreachable regions, and of the others"
+			someUnreachable = true
 		case b.Set.Check != nil || setmerge.HasOrigins(b.Set):
 			why = "; their health check fails"
-			last = cmp.Or(last, checkErrors[b.Set.SetKey])
+			lastError = cmp.Or(lastError, checkErrors[b.Set.SetKey])
 		case b.Set.Source == kubeOrigin:
 			why = "; their pods are not ready"
 		}
 	}
-	if unreachable != "" {
-		why = unreachable + "," + strings.TrimPrefix(why, ";")
+	if someUnreachable {
+		why = "; some are in unreachable regions, and of the others," + strings.TrimPrefix(why, ";")
 	}
-	if last != "" {
-		return why + ", last at " + last
+	if lastError != "" {
+		return why + ", last at " + lastError
 	}
 	return why
 }
@@ -225,7 +225,6 @@ func (v *View) recordsLostWrite(key catalog.ObjectKey) bool {
 	})
 }
 
-// checkWrites reports writes that lost a conflict or that this region rejected.
 func (v *View) checkWrites() []feature.Problem {
 	var out []feature.Problem
 	for key, lost := range v.Conflicts {

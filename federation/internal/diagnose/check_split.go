@@ -17,7 +17,6 @@ import (
 // minSplit is the number of unreachable regions from which they are reported as one split of the network.
 const minSplit = 3
 
-// isUnreachable reports whether this replica cannot reach the replicas of a region.
 func (v *View) isUnreachable(region string) bool {
 	r := v.region(region)
 	return r != nil && !r.Own && r.Reach != catalog.Reachable

@@ -103,6 +103,7 @@ var _ = registerCases(
 	},
 )
 
+// A region's time is that of its nearest live replica. It is 0 without a measurement, and for the local region us-west.
 func TestStatusShowsMeasuredRoundTripTimes(t *testing.T) {
 	v := healthyView()
 	for name, rtt := range map[string]time.Duration{"eu-central-0": 5, "eu-central-1": 80, "eu-central-2": 81, "us-west-1": 1} {

@@ -13,7 +13,7 @@ import (
 
 func (v *View) endpointHistory() *endpointhistory.History {
 	for _, snapshot := range v.Features {
-		if history, is := snapshot.(*endpointhistory.History); is {
+		if history, ok := snapshot.(*endpointhistory.History); ok {
 			return history
 		}
 	}

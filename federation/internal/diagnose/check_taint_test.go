@@ -124,6 +124,6 @@ func TestAdviceForLostAuthorityStartsWithTakeover(t *testing.T) {
 	v := healthyView()
 	v.Regions[0].Authority, v.Regions[0].Reach = true, catalog.Out
 	if found := v.checkReach(); len(found) != 1 || !strings.Contains(found[0].Action, "federator ca takeover --key-file RECOVERY-KEY, and then federator region remove asia-east") {
-		t.Errorf("found %v", found)
+		t.Errorf("expected the advice to take over before removing the region, found %v", found)
 	}
 }

@@ -444,7 +444,9 @@ func identityCases() []problemCase {
 	}, {
 		name: "the certificate is about to expire",
 		setup: func(v *View) {
-			v.certificates().Renewal.NotBefore, v.certificates().Renewal.NotAfter, v.certificates().Renewal.Life = noon.Add(-20*time.Hour), noon.Add(4*time.Hour), 24*time.Hour
+			renewal := &v.certificates().Renewal
+			renewal.NotBefore, renewal.NotAfter = noon.Add(-20*time.Hour), noon.Add(4*time.Hour)
+			renewal.Life = 24 * time.Hour
 		},
 		want:     []finding{{Severity: "warning", Code: "certificate-expiring", Subject: "certificate of us-west-0"}},
 		wantText: "4h0m0s left",
@@ -707,6 +709,7 @@ func clusterPolicy(standing catalog.Standing, region string) catalog.PolicyStand
 	return p
 }
 
+// Of 100 equal problems, 20 (maxPerCode) are listed. Two lines follow: one for the other 80, and the unrelated dns-off.
 func TestCheckLimitsProblemsPerCode(t *testing.T) {
 	v := healthyView()
 	for i := range 100 {

@@ -17,15 +17,15 @@ func (v *View) checkUnregistered() (out []feature.Problem) {
 	regions := slices.Clone(v.UnregisteredRegions)
 	// The authority region publishes a region's record before the trust list that has its CA.
 	hasRegistry := slices.ContainsFunc(v.Regions, func(r *RegionView) bool { return r.Authority && r.Record != nil })
-	current := hasRegistry && v.PublishedTrustSequence >= v.Trust.Sequence
+	registryIsCurrent := hasRegistry && v.PublishedTrustSequence >= v.Trust.Sequence
 	for _, listed := range v.Trust.Intermediates {
 		registered := func(r *RegionView) bool { return r.Name == listed.Region && r.Record != nil }
-		if current && !slices.ContainsFunc(v.Regions, registered) {
+		if registryIsCurrent && !slices.ContainsFunc(v.Regions, registered) {
 			regions = append(regions, listed.Region)
 		}
 	}
 	for _, r := range v.Regions {
-		if current && r.Record == nil && r.Name != v.Self.Region && !slices.Contains(regions, r.Name) {
+		if registryIsCurrent && r.Record == nil && r.Name != v.Self.Region && !slices.Contains(regions, r.Name) {
 			out = append(out, feature.Problem{
 				Severity: warning,
 				Code:     codeRegionUnregistered,

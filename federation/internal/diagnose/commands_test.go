@@ -23,7 +23,11 @@ func TestHarmlessCommandPrecedesEveryDestructiveOne(t *testing.T) {
 				if i == 0 && command.Destructive {
 					t.Errorf("%s advises %q before any harmless command: %s", p.GetCode(), command.Line, p.GetAction())
 				}
-				lines = append(lines, map[bool]string{false: "harmless ", true: "destructive "}[command.Destructive]+command.Line+"\n")
+				label := "harmless "
+				if command.Destructive {
+					label = "destructive "
+				}
+				lines = append(lines, label+command.Line+"\n")
 			}
 		}
 	}

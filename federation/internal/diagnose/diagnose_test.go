@@ -70,6 +70,8 @@ func TestOversizedReportIsRefused(t *testing.T) {
 	}
 }
 
+// With two of three endpoints unhealthy, the service is in panic mode. Each step lasts 61 s, and a panic is dated from the next
+// sample, which is taken every 5 s.
 func TestPanicsTrackDuration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, self, seq := testcatalog.Region(t, 1, 3), catalog.Replica{Region: "r"}, uint64(1)
@@ -88,9 +90,9 @@ func TestPanicsTrackDuration(t *testing.T) {
 			health   catalog.Health
 			wantAges []time.Duration
 		}{
-			{catalog.Unhealthy, []time.Duration{56 * time.Second}},
+			{catalog.Unhealthy, []time.Duration{56 * time.Second}}, // from 5 s to 61 s
 			{catalog.Healthy, nil},
-			{catalog.Unhealthy, []time.Duration{58 * time.Second}},
+			{catalog.Unhealthy, []time.Duration{58 * time.Second}}, // begins at 122 s, and counts from 125 s to 183 s
 		} {
 			setStandbys(step.health)
 			time.Sleep(61 * time.Second)

@@ -12,16 +12,9 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// greenView is [healthyView] without its one failing endpoint.
-func greenView() *View {
-	v := healthyView()
-	v.Services[0].Backends[0].Health = []catalog.Health{catalog.Healthy, catalog.Healthy}
-	return v
-}
-
 // healthOf evaluates an examination against a catalog in which all is well, so that only its problems count.
 func healthOf(e *health.Examination, services ...*catalog.Service) *health.Result {
-	green := greenView()
+	green := healthyView()
 	e.Began = noon
 	return health.Evaluate(health.Input{Now: noon, Examination: e, Conditions: green.Conditions, Services: append(green.Services, services...)})
 }
@@ -29,8 +22,9 @@ func healthOf(e *health.Examination, services ...*catalog.Service) *health.Resul
 // ofTheWholeFederation are the errors that are about no region, cluster or service.
 var ofTheWholeFederation = []string{"export-rule-unreadable", "export-rule-beyond", "bundle-expires", "policy-unreadable"}
 
+// An error makes the federation unhealthy and a warning degraded, whether this replica or another one has found it.
 func TestHealthReflectsEveryProblem(t *testing.T) {
-	if h := healthOf(greenView().Examine(nil)).Federation; h.Level != health.Healthy {
+	if h := healthOf(healthyView().Examine(nil)).Federation; h.Level != health.Healthy {
 		t.Fatalf("expected a healthy federation without a problem, found %v", h)
 	}
 	reported := map[string]bool{}
@@ -58,7 +52,7 @@ func TestHealthReflectsEveryProblem(t *testing.T) {
 	}
 	for _, code := range documentedErrors(t) {
 		if !reported[code] {
-			t.Errorf("docs/problems.md says that %s can be an error, and no test provokes it as one: register a case with provoke", code)
+			t.Errorf("docs/problems.md says that %s can be an error, and no test causes it as one: add a case with registerCases", code)
 		}
 	}
 }
@@ -105,8 +99,10 @@ func documentedErrors(t *testing.T) (codes []string) {
 	return codes
 }
 
+// Check lists only maxPerCode problems of a kind, but health counts all local ones. Another replica's report has the listed ones,
+// and maxCombined more in its summary line. The catalog shows the services as healthy, so that only the problems count.
 func TestHealthReflectsUnlistedProblems(t *testing.T) {
-	faulty := greenView()
+	faulty := healthyView()
 	var wellAgain []*catalog.Service
 	for i := range 2 * maxCombined {
 		faulty.Services = append(faulty.Services, serviceOf(fmt.Sprint("s", i), catalog.Unhealthy))
@@ -123,9 +119,9 @@ func TestHealthReflectsUnlistedProblems(t *testing.T) {
 
 func TestHealthOfUncheckedReplica(t *testing.T) {
 	for _, report := range failedReports() {
-		result := healthOf(greenView().Examine([]Report{report}))
+		result := healthOf(healthyView().Examine([]Report{report}))
 		if result.Federation.Level == health.Healthy || result.Region("us-west").Level == health.Healthy {
-			t.Errorf("after %v: found %v and %v", report.Err, result.Federation, result.Region("us-west"))
+			t.Errorf("after %v: expected neither the federation nor the region to be healthy, found %v and %v", report.Err, result.Federation, result.Region("us-west"))
 		}
 	}
 }

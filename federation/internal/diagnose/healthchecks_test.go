@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
+// Only the first replica runs the health check, but check must show its error on both.
 func TestHealthCheckErrorIsSharedWithAllReplicas(t *testing.T) {
 	region := []*View{healthyView(), healthyViewOn("us-west-1")}
 	for _, v := range region {
@@ -22,16 +23,18 @@ func TestHealthCheckErrorIsSharedWithAllReplicas(t *testing.T) {
 	region[0].Features = append(region[0].Features, checks)
 	for _, result := range askEach(t, region...) {
 		if found := result.GetProblems()[0].GetFound(); !strings.HasSuffix(found, `health check fails, last at 10.0.0.7:80: "found 503"`) {
-			t.Errorf("found %s", found)
+			t.Errorf("expected the error of the health check, found %s", found)
 		}
 	}
 	region[0].Now = noon.Add(time.Minute)
 	region[0].examine()
 	if old := checks.CheckErrors(); len(old) != 0 {
-		t.Errorf("found %v", old)
+		t.Errorf("expected the error to be forgotten after a minute, found %v", old)
 	}
 }
 
+// Unknown health is a problem after the check's interval (a minute) plus firstResultWithin. The steps add up, and a result resets
+// the time.
 func TestNewServiceHasTimeForItsFirstHealthCheck(t *testing.T) {
 	v := healthyView()
 	v.Features = append(v.Features, &HealthChecks{})
@@ -47,7 +50,7 @@ func TestNewServiceHasTimeForItsFirstHealthCheck(t *testing.T) {
 		v.Services = []*catalog.Service{serviceOf("checkout", step.health)}
 		v.Services[0].Backends[0].Set.Check = &catalog.Check{Interval: time.Minute}
 		if found := v.checkServices(); len(found) != step.problems {
-			t.Errorf("step %d: found %v", i, found)
+			t.Errorf("step %d: expected %d problems, found %v", i, step.problems, found)
 		}
 	}
 }

@@ -64,7 +64,6 @@ func (r *RegionView) staleNote(now time.Time) string {
 	return fmt.Sprintf("its replicas answer, but its stream has been idle for %s; serving the last known state", brief.About(now.Sub(r.Link.LastEvent)))
 }
 
-// unreachableFor says how long the region's replicas have been unreachable.
 func (r *RegionView) unreachableFor(now time.Time) string {
 	since := r.heard
 	if since.IsZero() {

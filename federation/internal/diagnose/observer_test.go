@@ -8,25 +8,25 @@ import (
 
 func TestMemberState(t *testing.T) {
 	for _, c := range []struct {
-		state     gossip.MemberState
-		gossiping bool
-		answers   bool
-		remote    string
-		sibling   string
+		state             gossip.MemberState
+		gossiping         bool // memberlist still lists the replica
+		answers           bool // it answers the faster heartbeats within a region
+		wantInOtherRegion string
+		wantInOwnRegion   string
 	}{
-		{state: gossip.MemberAlive, gossiping: true, answers: true, remote: "alive", sibling: "alive"},
-		{state: gossip.MemberAlive, gossiping: true, remote: "alive", sibling: "suspect"},
-		{state: gossip.MemberSilent, gossiping: true, remote: "suspect", sibling: "dead"},
-		{state: gossip.MemberSilent, remote: "dead", sibling: "dead"},
-		{state: gossip.MemberUnknown, remote: "unknown", sibling: "unknown"},
-		{state: "", remote: "unknown", sibling: "unknown"},
+		{state: gossip.MemberAlive, gossiping: true, answers: true, wantInOtherRegion: "alive", wantInOwnRegion: "alive"},
+		{state: gossip.MemberAlive, gossiping: true, wantInOtherRegion: "alive", wantInOwnRegion: "suspect"},
+		{state: gossip.MemberSilent, gossiping: true, wantInOtherRegion: "suspect", wantInOwnRegion: "dead"},
+		{state: gossip.MemberSilent, wantInOtherRegion: "dead", wantInOwnRegion: "dead"},
+		{state: gossip.MemberUnknown, wantInOtherRegion: "unknown", wantInOwnRegion: "unknown"},
+		{state: "", wantInOtherRegion: "unknown", wantInOwnRegion: "unknown"},
 	} {
 		m := gossip.Member{State: c.state, Gossiping: c.gossiping}
-		if got := stateOf(m); got != c.remote {
-			t.Errorf("%+v: expected %s, found %s", c, c.remote, got)
+		if got := stateOf(m); got != c.wantInOtherRegion {
+			t.Errorf("%+v: expected %s, found %s", c, c.wantInOtherRegion, got)
 		}
-		if got := regionReplicaState(m, c.answers); got != c.sibling {
-			t.Errorf("%+v: expected %s, found %s", c, c.sibling, got)
+		if got := regionReplicaState(m, c.answers); got != c.wantInOwnRegion {
+			t.Errorf("%+v: expected %s, found %s", c, c.wantInOwnRegion, got)
 		}
 	}
 }

@@ -43,7 +43,6 @@ func (p *Panics) Run(ctx context.Context, self catalog.Replica, c *catalog.Catal
 	return nil
 }
 
-// update examines the services that have changed.
 func (p *Panics) update(self catalog.Replica, c *catalog.Catalog, changed []catalog.ServiceName, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,7 +63,8 @@ func (p *Panics) current(self catalog.Replica, c *catalog.Catalog, now time.Time
 	var out []Panic
 	for _, s := range c.Services() {
 		if found, ok := p.examine(self, conditions, s, now); ok {
-			since[s.Name], out = found.Since, append(out, found)
+			since[s.Name] = found.Since
+			out = append(out, found)
 		}
 	}
 	p.since = since

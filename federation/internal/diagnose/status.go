@@ -55,7 +55,6 @@ func (c *ClusterView) toProto() *pb.ClusterStatus {
 	}
 }
 
-// raft returns this replica's Raft status.
 func (v *View) raft() *pb.RaftStatus {
 	out := &pb.RaftStatus{
 		State: strings.ToLower(v.Stats.State), Leader: catalog.ReplicaName(v.Stats.Leader), Term: v.Stats.Term,
@@ -84,7 +83,6 @@ func (v *View) raft() *pb.RaftStatus {
 	return out
 }
 
-// regionStatus returns the status of a region as this replica sees it.
 func (v *View) regionStatus(r *RegionView) *pb.RegionStatus {
 	out := &pb.RegionStatus{
 		Name: r.Name, Own: r.Own, Authority: r.Authority, Removed: r.removed(),

@@ -73,12 +73,13 @@ func TestStatusOfLocalRegion(t *testing.T) {
 	}
 }
 
+// The stream arrives through us-west-2 of the local region. It has announced change 12, and healthyView has 9, so the lag is 3.
 func TestRelayedStreamNamesTheRegionThatRelays(t *testing.T) {
 	v := healthyView()
 	r := v.region("eu-central")
 	r.Link.Upstream, r.Link.Announced.Seq = "us-west-2", 12
 	if s := v.regionStatus(r); s.GetRelayedBy() != "us-west" || s.GetStreamFrom() != "us-west-2" || s.GetLag() != 3 {
-		t.Errorf("unexpected status: %v", s)
+		t.Errorf("expected a relay by us-west-2 and a lag of 3, found %v", s)
 	}
 }
 

@@ -158,7 +158,6 @@ func (v *View) CountServices() {
 	}
 }
 
-// region returns what is known of a region, or nil.
 func (v *View) region(name string) *RegionView {
 	for _, r := range v.Regions {
 		if r.Name == name {
@@ -171,5 +170,4 @@ func (v *View) region(name string) *RegionView {
 // Pods identifies the StatefulSet that the replica runs in.
 type Pods struct{ Namespace, StatefulSet string }
 
-// kubectl returns a kubectl command line for the namespace of the pods.
 func (p Pods) kubectl(args string) string { return "kubectl -n " + p.Namespace + " " + args }

@@ -24,7 +24,8 @@ func (k *Cluster) DescribePod(ctx context.Context, name sidecar.PodName) (d side
 		return d, true
 	}
 	d.Workload = strings.ToLower(owner.Kind) + "/" + owner.Name
-	deployment, found := strings.CutSuffix(owner.Name, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey]) // a ReplicaSet is named DEPLOYMENT-HASH
+	// The ReplicaSet of a Deployment is named DEPLOYMENT-HASH.
+	deployment, found := strings.CutSuffix(owner.Name, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
 	if found && owner.Kind == "ReplicaSet" {
 		d.Workload = "deployment/" + deployment
 	}

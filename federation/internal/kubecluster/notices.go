@@ -47,7 +47,8 @@ func (s *snapshot) addScoped(active []*catalog.ActiveEvacuation) {
 	s.evacuations = maps.Clone(s.evacuations)
 	for _, e := range active {
 		if !e.FromCluster() {
-			reason := fmt.Sprintf("%s; it moves %g %% of the traffic", cmp.Or(e.Reason, "no reason given"), float64(e.Target)/10_000) // Target is in millionths
+			// Target is in millionths.
+			reason := fmt.Sprintf("%s; it moves %g %% of the traffic", cmp.Or(e.Reason, "no reason given"), float64(e.Target)/10_000)
 			s.evacuations[e.Scope.String()] = catalog.Evacuation{Duration: catalog.Duration(e.Shape.Length()), Reason: reason}
 			s.hasScoped = true
 		}

@@ -198,7 +198,8 @@ func firstObjects(objects []catalog.Object) []catalog.Object {
 	}
 	slices.SortStableFunc(signatures, func(a, b catalog.Object) int { return strings.Compare(a.Version.Region, b.Version.Region) })
 	n := len(fitting(signatures))
-	for end := n + catalog.SignatureParts; n < min(end, len(signatures)) && signatures[n].Version.Region == signatures[n-1].Version.Region; { // do not split the signatures of one region
+	// Do not split the signatures of one region.
+	for end := n + catalog.SignatureParts; n < min(end, len(signatures)) && signatures[n].Version.Region == signatures[n-1].Version.Region; {
 		n++
 	}
 	if len(first)+n > state.MaxObjects {

@@ -25,10 +25,9 @@ import (
 )
 
 const (
-	usualPeer, usualXDS = "7443", 7444
-	maxConnections      = 16384
-	// reopenEvery is the delay between attempts to listen.
-	reopenEvery = 2 * time.Second
+	defaultPeerPort, defaultXDSPort = "7443", 7444
+	maxConnections                  = 16384
+	listenRetryDelay                = 2 * time.Second
 	// followEvery is short, so that the clients of a leaving replica have moved when "federator leave" returns.
 	followEvery = 200 * time.Millisecond
 )
@@ -39,8 +38,8 @@ func Number(configured *int, peerAddress string) int {
 	if configured != nil {
 		return *configured
 	}
-	if _, peer, _ := net.SplitHostPort(peerAddress); peer == usualPeer {
-		return usualXDS
+	if _, peer, _ := net.SplitHostPort(peerAddress); peer == defaultPeerPort {
+		return defaultXDSPort
 	}
 	return 0
 }
@@ -79,7 +78,7 @@ func (p *Server) Run(ctx context.Context) error {
 	g.Go(func() error { return p.followRegion(ctx, missing) })
 	g.Go(func() error { return p.reviewSidecars(ctx) })
 	open := p.listen()
-	for open == nil && wait.For(ctx, reopenEvery) {
+	for open == nil && wait.For(ctx, listenRetryDelay) {
 		open = p.listen()
 	}
 	if open != nil {
@@ -157,7 +156,7 @@ func (p *Server) Replicas() []netip.Addr {
 	if known := p.replicas.Load(); known != nil {
 		return *known
 	}
-	return p.lookAtReplicas()
+	return p.replicaIPs()
 }
 
 func (p *Server) followRegion(ctx context.Context, missing []string) error {
@@ -176,7 +175,7 @@ func (p *Server) updateFacts(regions []string) (missing []string) {
 		}
 	}
 	p.gate.set(p.Removed())
-	replicas := p.lookAtReplicas()
+	replicas := p.replicaIPs()
 	p.replicas.Store(&replicas)
 	facts := xds.RegionFacts{Missing: missing}
 	if !p.Advertised.IsValid() { // otherwise clients do not reach the peer addresses
@@ -188,7 +187,7 @@ func (p *Server) updateFacts(regions []string) (missing []string) {
 	return missing
 }
 
-func (p *Server) lookAtReplicas() (out []netip.Addr) {
+func (p *Server) replicaIPs() (out []netip.Addr) {
 	replicas := p.Members.Siblings()
 	if !p.Members.IsRemoved() {
 		replicas = append(replicas, p.Self)

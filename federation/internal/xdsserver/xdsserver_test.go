@@ -17,6 +17,7 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
+// A replica with an unusual peer port may share its machine, so it gets no xDS port (0) unless one is configured.
 func TestNumberDefaultsOnlyWithDefaultPeerPort(t *testing.T) {
 	for _, tt := range []struct {
 		configured *int
@@ -51,8 +52,9 @@ func TestServerReportsPortInUse(t *testing.T) {
 	}
 	expect("the port is taken")
 	_ = other.Close()
+	// The port is free now, but it belongs to a stopped replica, which could not start again if xDS took it.
 	p.Members.Seeds = []catalog.Replica{{Name: "stopped", Region: "r", PeerAddress: other.Addr().String()}}
 	expect("the peer address of a replica")
 	p.Members.Seeds = nil
-	expect("")
+	expect("") // no error: the port opens
 }
