@@ -53,7 +53,7 @@ var _ = registerCases([]problemCase{{
 	name:     "every request fails",
 	setup:    withVotes(1000, health.Votes{Callers: 2, Failing: 2}),
 	want:     []finding{{Severity: "error", Code: "requests-failing", Subject: "service shop/checkout"}},
-	wantText: "2 of its 2 callers",
+	wantText: "2 of its 2 current callers",
 }, {
 	name: "every connection fails",
 	setup: func(v *View) {
@@ -62,7 +62,7 @@ var _ = registerCases([]problemCase{{
 		withTraffic(false, t)(v)
 	},
 	want:     []finding{{Severity: "error", Code: "connections-failing", Subject: "service shop/checkout"}},
-	wantText: "1 of its 1 callers",
+	wantText: "1 of its 1 current callers",
 }, {
 	name:     "one of two callers claims a flood of errors",
 	setup:    withVotes(999, health.Votes{Callers: 2, Failing: 1}),
