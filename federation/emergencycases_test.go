@@ -80,6 +80,16 @@ func TestEmergencyCases(t *testing.T) {
 			f.must(f.deleteRegion(f.node(1, 1), f.regions[1]))
 			f.must(f.takeOver(f.node(2, 1)))
 		}},
+		{"two regions remove each other, and the third has seen only the first removal", []int{1, 1, 1}, func(f *simFederation) {
+			f.ledger.mayOverrule = true
+			f.split(allPackets, 2)
+			f.wait(5 * time.Second)
+			f.must(f.deleteRegion(f.node(1, 1), f.regions[1]))
+			f.wait(2 * time.Second)
+			f.must(f.takeOver(f.node(2, 1)))
+			f.wait(2 * time.Second)
+			f.must(f.deleteRegion(f.node(2, 1), f.regions[0]))
+		}},
 		{"a replica is revoked and a region joins while another takes over", []int{1, 1, 3}, func(f *simFederation) {
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)

@@ -33,7 +33,8 @@ type Members struct {
 	// changed.
 	heard []caller
 
-	registry atomic.Pointer[registry] // see [Members.currentRegistry]
+	registry   atomic.Pointer[registry] // see [Members.currentRegistry]
+	designated atomic.Value             // the region of the last [Members.SetAuthority]
 }
 
 // caller is the record that a calling replica sent, and when.
@@ -51,6 +52,12 @@ const (
 
 // Authority is the region that owns the registry.
 func (m *Members) Authority() string { return m.Catalog.Authority() }
+
+// SetAuthority names the authority region of the newest signed lineage. It becomes [Members.Authority] when its registry arrives.
+func (m *Members) SetAuthority(region string) {
+	m.designated.Store(region)
+	m.Catalog.SetAuthority(region)
+}
 
 // Of returns the known replicas of a region, or the seeds of the join
 // while nothing else is known.
@@ -144,6 +151,9 @@ func (m *Members) Others() []string {
 		}
 	}
 	addUnregistered(index.source.authority)
+	if index.source.designated != "" {
+		addUnregistered(index.source.designated)
+	}
 	for i := range m.Seeds {
 		addUnregistered(m.Seeds[i].Region)
 	}
@@ -262,22 +272,29 @@ type registry struct {
 
 // registrySource identifies the records that an index was built from.
 type registrySource struct {
-	authority string
-	version   catalog.Version
-	partial   bool
-	repairs   uint64
+	authority  string
+	designated string
+	version    catalog.Version
+	partial    bool
+	repairs    uint64
 }
 
 // currentRegistry returns the index, and rebuilds it if the authority region has published anything since.
 func (m *Members) currentRegistry() *registry {
 	authority := m.Authority()
+	designated, _ := m.designated.Load().(string)
 	// The version is read before the records, so the index is never older than its source says.
-	source := registrySource{authority, m.Catalog.Version(authority), m.Catalog.Partial(authority), m.Catalog.Repairs()}
+	source := registrySource{authority, designated, m.Catalog.Version(authority), m.Catalog.Partial(authority), m.Catalog.Repairs()}
 	if cached := m.registry.Load(); cached != nil && cached.source == source {
 		return cached
 	}
 	index := &registry{source: source, byName: map[string]*catalog.Region{}}
 	m.Catalog.Records(authority, catalog.RecordRegion, func(rec *catalog.Record) bool {
+		// The former authority may have removed the region that then took over. The takeover overrules that. Otherwise this
+		// replica would never import the new registry, and would stay with the old one for as long as its owner is away.
+		if rec.Region.Removed && rec.Region.Name == designated {
+			return true
+		}
 		index.regions = append(index.regions, rec.Region)
 		index.byName[rec.Region.Name] = rec.Region
 		return true

@@ -80,7 +80,7 @@ func (c *Issuer) readPlan() {
 		return
 	}
 	c.plan.Store(plan)
-	c.Members.Catalog.SetAuthority(plan.Authority)
+	c.Members.SetAuthority(plan.Authority)
 }
 
 // publishSigners passes the keys that verify the signatures of objects to the catalog.
