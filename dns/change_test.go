@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ func TestUnhealthyEndpointLeavesTheAnswersAtOnce(t *testing.T) {
 	f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{
 		{Service: shop, Endpoint: "10.1.0.1", Health: catalog.Unhealthy, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 1}}}}, epoch)
 	apply(0)
-	if got := fmt.Sprint(addresses(t, s, svc, "10.1.0.9")); strings.Contains(got, "10.1.0.1 ") || got == "[]" {
+	if got := addresses(t, s, svc, "10.1.0.9"); slices.Contains(got, "10.1.0.1") || len(got) == 0 {
 		t.Errorf("got %s, want an answer without the unhealthy 10.1.0.1", got)
 	}
 }

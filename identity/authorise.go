@@ -47,6 +47,9 @@ func AllowID(want ID) Authoriser {
 // AllowAny admits a peer if any of the authorisers admits it.
 func AllowAny(authorisers ...Authoriser) Authoriser {
 	return func(id ID) error {
+		if len(authorisers) == 0 {
+			return fmt.Errorf("peer %s: %w", id, ErrNotAuthorised)
+		}
 		var errs []error
 		for _, a := range authorisers {
 			err := a(id)

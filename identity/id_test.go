@@ -54,6 +54,7 @@ func TestAuthorisers(t *testing.T) {
 		"a region":  {AllowRegion(td, "us-west"), []ID{west}},
 		"operators": {AllowOperator(td), []ID{jo}},
 		"one ID":    {AllowID(web), []ID{web}},
+		"none":      {AllowAny(), nil},
 		"either":    {AllowAny(AllowOperator(td), AllowRegion(td, "us-west")), []ID{west, jo}},
 	} {
 		admitted := map[ID]bool{}

@@ -182,8 +182,9 @@ func TestHigherEpochTakesEffectOnlyWithItsCompleteSnapshot(t *testing.T) {
 			t.Fatalf("after %d events of the snapshot: version %s, expected still %s", n, f.Version("eu"), held)
 		}
 	}
-	if d := (catalog.Delta{Region: "eu", Version: catalog.Version{Epoch: 2, Seq: held.Seq + 1}}); !errors.Is(
-		f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Delta{Delta: DeltaToPB(d)}}), catalog.ErrGap) && f.receiver.part == nil {
+	replay(1) // only the hello
+	early := catalog.Delta{Region: "eu", Version: catalog.Version{Epoch: 2, Seq: held.Seq + 1}}
+	if err := f.handle(&pb.WatchEvent{Event: &pb.WatchEvent_Delta{Delta: DeltaToPB(early)}}); !errors.Is(err, catalog.ErrGap) {
 		t.Fatal("a delta of the new epoch was accepted before its snapshot")
 	}
 	replay(4)
