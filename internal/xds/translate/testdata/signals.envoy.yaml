@@ -1402,7 +1402,7 @@ listeners:
                         %DURATION%
                         %RESPONSE_CODE%
                         %GRPC_STATUS_NUMBER%
-                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS%,deadline=%REQ(grpc-timeout):10% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
+                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS%,upload=%REQUEST_DURATION%,deadline=%REQ(grpc-timeout):10% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
                         %METADATA(ROUTE:federator.guards)%
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
