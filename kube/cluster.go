@@ -40,7 +40,7 @@ type Cluster struct {
 // New makes the clients and informers of a cluster. It does not contact the API
 // server.
 func New(config *rest.Config) (*Cluster, error) {
-	// Multi-Cluster Services are custom resources, which are JSON only.
+	// Built-in kinds use protobuf. The other clients keep JSON, the only encoding of custom resources.
 	core := rest.CopyConfig(config)
 	core.ContentType = "application/vnd.kubernetes.protobuf"
 	core.AcceptContentTypes = "application/vnd.kubernetes.protobuf,application/json"

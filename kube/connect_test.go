@@ -33,7 +33,7 @@ func TestConnectFindsTheServerOfAContext(t *testing.T) {
 			t.Fatal(err)
 		}
 		if config.Host != want || config.UserAgent != "federator/v1.2.3" || config.Timeout <= 0 || config.QPS <= 0 {
-			t.Errorf("context %q: host %s, agent %s, timeout %s, qps %v; want host %s and bounds",
+			t.Errorf("context %q: host %s, agent %s, timeout %s, qps %v; want host %s with our user agent, a timeout and a rate limit",
 				context, config.Host, config.UserAgent, config.Timeout, config.QPS, want)
 		}
 	}
@@ -45,13 +45,13 @@ func TestConnectErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
-	for name, access := range map[string]kube.Access{
+	for wantError, access := range map[string]kube.Access{
 		"in a pod":                 {},
 		"context \"nowhere\"":      {Kubeconfig: path, Context: "nowhere"},
 		"kubeconfig /no/such/file": {Kubeconfig: "/no/such/file"},
 	} {
-		if _, err := kube.Connect(access, ""); err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("got %v, want an error that says %q", err, name)
+		if _, err := kube.Connect(access, ""); err == nil || !strings.Contains(err.Error(), wantError) {
+			t.Errorf("got %v, want an error that says %q", err, wantError)
 		}
 	}
 }

@@ -55,10 +55,10 @@ type retryingListWatch struct {
 	lastWatchEvent time.Time // when a watch last delivered data
 	// changed signals a change of state. It has a capacity of one.
 	changed chan struct{}
-	// installed is closed when one of federator's own kinds becomes readable, because the
-	// others probably follow. eager is when that last happened.
-	installed chan struct{}
-	eager     time.Time
+	// installed is closed when an optional kind becomes readable, which ends the slow retries of all others: CRDs are
+	// usually applied together. lastInstall is when that last happened.
+	installed   chan struct{}
+	lastInstall time.Time
 }
 
 // resourceKey identifies the requests of one informer. Two informers of a resource hold different lists, so the relist
@@ -93,10 +93,10 @@ func (i *trackedInformer) RunWithContext(ctx context.Context) {
 // resourceState is the state of the requests of one informer.
 type resourceState struct {
 	fault *fault
-	// listed is the round in which the server last returned a full list. taken is the round
-	// whose list the informer is known to hold. 0 means none.
-	listed, taken uint64
-	watches       map[*watchBody]struct{}
+	// listedRound is the round in which the server last returned a full list. heldRound is the round whose list the
+	// informer is known to hold. 0 means none.
+	listedRound, heldRound uint64
+	watches                map[*watchBody]struct{}
 }
 
 // fault is why a kind of object cannot be read.
@@ -143,7 +143,7 @@ func (p *retryingListWatch) relisted() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, l := range p.resources {
-		if l.fault == nil && l.taken != p.round {
+		if l.fault == nil && l.heldRound != p.round {
 			return false
 		}
 	}
@@ -188,14 +188,17 @@ func (p *retryingListWatch) worstFault() *fault {
 	defer p.mu.Unlock()
 	var worst *fault
 	for at, l := range p.resources {
-		if f := l.fault; f != nil && !l.tolerable(at.path) && (worst == nil || f.serverDown && !worst.serverDown || f.serverDown == worst.serverDown && f.since.Before(worst.since)) {
+		f := l.fault
+		if f == nil || l.tolerable(at.path) {
+			continue
+		}
+		if worst == nil || f.serverDown && !worst.serverDown || f.serverDown == worst.serverDown && f.since.Before(worst.since) {
 			worst = f
 		}
 	}
 	return worst
 }
 
-// watchActiveSince reports whether any watch has delivered data since t.
 func (p *retryingListWatch) watchActiveSince(t time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -214,22 +217,21 @@ func (p *retryingListWatch) resource(key resourceKey) *resourceState {
 func (p *retryingListWatch) setFault(key resourceKey, f *fault) {
 	p.mu.Lock()
 	l := p.resource(key)
-	news := (f == nil) != (l.fault == nil)
+	readabilityChanged := (f == nil) != (l.fault == nil)
 	if f != nil && l.fault != nil && f.serverDown == l.fault.serverDown {
 		f.since = l.fault.since
 	}
 	l.fault = f
-	if news && f == nil && optional(key.path) {
+	if readabilityChanged && f == nil && optional(key.path) {
 		close(p.installed)
-		p.installed, p.eager = make(chan struct{}), p.clock()
+		p.installed, p.lastInstall = make(chan struct{}), p.clock()
 	}
 	p.mu.Unlock()
-	if news {
+	if readabilityChanged {
 		wait.Wake(p.changed)
 	}
 }
 
-// informerRequest is a parsed list or watch request.
 type informerRequest struct {
 	resourceKey
 	watch    bool
@@ -248,7 +250,6 @@ func parseRequest(req *http.Request) informerRequest {
 	}
 }
 
-// isFullList reports whether the request lists all objects from the start.
 func (a informerRequest) isFullList() bool {
 	return !a.watch && !a.nextPage && (a.version == "" || a.version == "0")
 }
@@ -259,17 +260,16 @@ func (p *retryingListWatch) admit(a informerRequest) (round uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.resource(a.resourceKey)
-	if l.listed != p.round && !a.isFullList() && !a.nextPage {
+	if l.listedRound != p.round && !a.isFullList() && !a.nextPage {
 		return 0, false
 	}
-	if a.watch && l.taken != p.round { // a watch shows that the informer has received the list
-		l.taken = p.round
+	if a.watch && l.heldRound != p.round { // a watch shows that the informer has received the list
+		l.heldRound = p.round
 		wait.Wake(p.changed)
 	}
 	return p.round, true
 }
 
-// retryingTransport is the HTTP transport of one client.
 type retryingTransport struct {
 	*retryingListWatch
 	next http.RoundTripper
@@ -287,12 +287,12 @@ func (t *retryingTransport) RoundTrip(req *http.Request) (*http.Response, error)
 		if req.Context().Err() != nil {
 			return resp, err
 		}
-		f, again := t.classify(a, resp, err)
+		f, retry := t.classify(a, resp, err)
 		t.setFault(a.resourceKey, f)
 		if f == nil {
 			return t.recordResponse(a, round, resp), err
 		}
-		if !again {
+		if !retry {
 			return resp, err
 		}
 		if resp != nil {
@@ -313,7 +313,7 @@ func (p *retryingListWatch) nextRetry(a informerRequest, f *fault) (pause time.D
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.clock()
-	if optional(a.path) && errors.Is(f.err, ErrNotInstalled) && now.Sub(f.since) >= fastRetryPeriod && now.Sub(p.eager) >= fastRetryPeriod {
+	if optional(a.path) && errors.Is(f.err, ErrNotInstalled) && now.Sub(f.since) >= fastRetryPeriod && now.Sub(p.lastInstall) >= fastRetryPeriod {
 		return slowRetryDelay, p.installed
 	}
 	return p.pause, nil
@@ -329,7 +329,7 @@ func (t *retryingTransport) recordResponse(a informerRequest, round uint64, resp
 	l := t.resource(a.resourceKey)
 	switch {
 	case a.isFullList():
-		l.listed = round
+		l.listedRound = round
 	case a.watch:
 		w := &watchBody{ReadCloser: resp.Body, of: t.retryingListWatch, resource: l}
 		l.watches[w] = struct{}{}
@@ -342,7 +342,7 @@ func (t *retryingTransport) recordResponse(a informerRequest, round uint64, resp
 }
 
 // classify returns the fault that a response indicates, and whether to retry.
-func (t *retryingTransport) classify(a informerRequest, resp *http.Response, err error) (f *fault, again bool) {
+func (t *retryingTransport) classify(a informerRequest, resp *http.Response, err error) (f *fault, retry bool) {
 	now := t.clock()
 	if err != nil {
 		return &fault{since: now, err: unreachableError(err), serverDown: true}, true
@@ -394,7 +394,7 @@ func expiredResponse(req *http.Request) *http.Response {
 	}
 }
 
-// watchBody is the body of a watch.
+// watchBody is the response body of a watch. It records when data arrives, and lets relist close the watch.
 type watchBody struct {
 	io.ReadCloser
 	of       *retryingListWatch

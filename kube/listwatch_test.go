@@ -10,31 +10,31 @@ import (
 	"time"
 )
 
-// absentUntil is a transport that responds with 404 for federator's own kinds until they are installed.
-type absentUntil struct {
-	mu    sync.Mutex
-	there string // a substring of the paths of the installed kinds
-	asked map[string][]time.Time
+// crdServer is a transport that responds with 404 for federator's own kinds until they are installed.
+type crdServer struct {
+	mu        sync.Mutex
+	installed string // a substring of the paths of the installed kinds
+	asked     map[string][]time.Time
 }
 
-func (a *absentUntil) RoundTrip(req *http.Request) (*http.Response, error) {
+func (a *crdServer) RoundTrip(req *http.Request) (*http.Response, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.asked[req.URL.Path] = append(a.asked[req.URL.Path], time.Now())
 	status := http.StatusNotFound
-	if a.there != "" && strings.Contains(req.URL.Path, a.there) {
+	if a.installed != "" && strings.Contains(req.URL.Path, a.installed) {
 		status = http.StatusOK
 	}
 	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader("{}")), Request: req}, nil
 }
 
-func (a *absentUntil) install(kinds string) {
+func (a *crdServer) install(kinds string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.there = kinds
+	a.installed = kinds
 }
 
-func (a *absentUntil) count() (n int) {
+func (a *crdServer) count() (n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, times := range a.asked {
@@ -58,16 +58,16 @@ func findKind(t *testing.T, client *retryingTransport, kind string) {
 // CRDs are applied one after another, so the API server starts to serve them at different times.
 func TestListWatchFindsNextCRDQuickly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := &absentUntil{asked: map[string][]time.Time{}}
+		server := &crdServer{asked: map[string][]time.Time{}}
 		client := &retryingTransport{newRetryingListWatch(), server}
 		var first, second sync.WaitGroup
 		first.Go(func() { findKind(t, client, "resolutionpolicies") })
 		second.Go(func() { findKind(t, client, "drills") })
-		time.Sleep(10 * time.Minute)
+		time.Sleep(10 * time.Minute) // long enough for both to be retried slowly
 		server.install("resolutionpolicies")
 		first.Wait()
 		time.Sleep(5 * time.Second)
-		server.install("/")
+		server.install("/") // matches the paths of all kinds
 		installed := time.Now()
 		second.Wait()
 		if took := time.Since(installed); took > 2*retryDelay {
@@ -78,7 +78,7 @@ func TestListWatchFindsNextCRDQuickly(t *testing.T) {
 
 func TestListWatchPollsMissingCRDsSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := &absentUntil{asked: map[string][]time.Time{}}
+		server := &crdServer{asked: map[string][]time.Time{}}
 		client := &retryingTransport{newRetryingListWatch(), server}
 		var found sync.WaitGroup
 		ask := func(kind string) { findKind(t, client, kind) }
@@ -87,13 +87,13 @@ func TestListWatchPollsMissingCRDsSlowly(t *testing.T) {
 		found.Go(func() { ask("drills") })
 
 		time.Sleep(100 * time.Second)
-		if n := server.count(); n < 200 {
+		if n := server.count(); n < 200 { // 120 s of one kind and 100 s of the other
 			t.Errorf("expected each kind to be asked for every second while it may be being installed, found %d requests", n)
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // now both are past fastRetryPeriod
 		before := server.count()
 		time.Sleep(10 * time.Minute)
-		if n := server.count() - before; n < 18 || n > 22 {
+		if n := server.count() - before; n < 18 || n > 22 { // two kinds for ten minutes
 			t.Errorf("expected both kinds to be asked for once a minute, found %d requests in ten", n)
 		}
 

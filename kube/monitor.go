@@ -44,7 +44,7 @@ func newAPIMonitor(core kubernetes.Interface) *apiMonitor {
 		version: func(ctx context.Context) (uint64, error) {
 			// A limited list is read from the store, and costs next to nothing.
 			list, err := core.DiscoveryV1().EndpointSlices("").List(ctx, metav1.ListOptions{Limit: 1})
-			if refused(err) {
+			if isClientError(err) {
 				return 0, nil // the server is up; the informers report the missing permission
 			}
 			if err != nil {
@@ -56,8 +56,7 @@ func newAPIMonitor(core kubernetes.Interface) *apiMonitor {
 	}
 }
 
-// refused reports whether the server responded with a 4xx status.
-func refused(err error) bool {
+func isClientError(err error) bool {
 	var status apierrors.APIStatus
 	return errors.As(err, &status) && status.Status().Code >= 400 && status.Status().Code < 500
 }
@@ -83,21 +82,20 @@ func (l *apiMonitor) next() <-chan struct{} {
 func (l *apiMonitor) setState(since time.Time, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if text(err) != text(l.err) || !since.Equal(l.since) {
+	if errorText(err) != errorText(l.err) || !since.Equal(l.since) {
 		l.since, l.err = since, err
 		close(l.changed)
 		l.changed = make(chan struct{})
 	}
 }
 
-func text(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
 	return err.Error()
 }
 
-// run monitors the API server until done is closed.
 func (l *apiMonitor) run(done <-chan struct{}) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -165,14 +163,14 @@ var errRelisting = errors.New("kubernetes: the API server is available again; re
 // went backwards means that the store was restored or replaced.
 func (o *outage) checked(at time.Time, version uint64, err error) {
 	o.lastErr = err
-	back := version != 0 && version < o.highest
+	wentBackwards := version != 0 && version < o.highest
 	o.failed++
 	if err == nil {
 		o.failed = 0
 	}
-	if err != nil || back {
+	if err != nil || wentBackwards {
 		o.begin(at)
-		o.confirmed = o.confirmed || back || o.failed > 1
+		o.confirmed = o.confirmed || wentBackwards || o.failed > 1
 	}
 	if version != 0 {
 		o.highest = version
@@ -204,7 +202,7 @@ func (o *outage) shouldRelist(f *fault) bool {
 	return true
 }
 
-// state returns the state to report now.
+// state returns what [Cluster.State] reports. An outage is hidden during outageGrace, and lasts until the relist is complete.
 func (o *outage) state(now time.Time, f *fault, relisted bool) (since time.Time, err error) {
 	if o.relisting && relisted {
 		o.since, o.relisting, o.reported, o.confirmed = time.Time{}, false, false, false

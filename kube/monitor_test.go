@@ -80,7 +80,7 @@ func (l *monitorFixture) awaitSlices(want addresses) {
 	})
 }
 
-// untilState waits for a state of the link.
+// untilState waits until the result of Cluster.State satisfies a condition.
 func (l *monitorFixture) untilState(what string, is func(since time.Time, err error) bool) {
 	l.t.Helper()
 	deadline := time.After(30 * time.Second)
@@ -131,7 +131,7 @@ func TestMonitorReportsOutageAndKeepsCaches(t *testing.T) {
 	}
 	families, err := reg.Gather()
 	if err != nil || len(families) != 2 || families[0].GetMetric()[0].GetCounter().GetValue() < 1 {
-		t.Errorf("metrics %v, %v", families, err)
+		t.Errorf("expected two metrics and at least one relist, found %v, %v", families, err)
 	}
 }
 
@@ -140,12 +140,12 @@ func TestMonitorReportsOutageAndKeepsCaches(t *testing.T) {
 func TestInformersRecoverQuicklyAfterFailures(t *testing.T) {
 	s := newServer(t)
 	s.put("a", "10.0.0.1")
-	s.broken = 8
+	s.failingLists = 8
 	start := time.Now()
 	l := connect(t, s)
 	l.awaitSlices(addresses{"a": {"10.0.0.1"}})
 	if took := time.Since(start); took > 10*time.Second {
-		t.Errorf("it was read after %v", took)
+		t.Errorf("expected the slices within 10 s, found them after %v", took)
 	}
 	l.untilState("a healthy connection", healthy)
 }
@@ -206,7 +206,7 @@ func TestInformersPickUpKindInstalledLater(t *testing.T) {
 	}
 	l.awaitProcessed()
 	l.untilState("that Services can be read", healthy)
-	lists := s.counted()
+	lists := s.listCount()
 	s.mu.Lock()
 	s.absent = false
 	s.mu.Unlock()
@@ -215,45 +215,46 @@ func TestInformersPickUpKindInstalledLater(t *testing.T) {
 	for !exports.HasSynced() {
 		time.Sleep(10 * time.Millisecond)
 	}
-	if n := s.counted(); n != lists {
+	if n := s.listCount(); n != lists {
 		t.Errorf("another kind was listed %d times more", n-lists)
 	}
 }
 
 func TestMonitorToleratesForbiddenOptionalKinds(t *testing.T) {
 	s := newServer(t)
-	s.forbidden = custom + "serviceimports"
+	s.forbidden = mcsPath + "serviceimports"
 	l := connect(t, s)
 	s.put("a", "10.0.0.1")
 	l.awaitSlices(addresses{"a": {"10.0.0.1"}})
 	await.True(t, 30*time.Second, "the informer to be refused", func() bool {
 		l.monitor.listWatch.mu.Lock()
 		defer l.monitor.listWatch.mu.Unlock()
-		line := l.monitor.listWatch.resources[resourceKey{path: s.forbidden}]
-		return line != nil && line.fault != nil && line.fault.forbidden
+		state := l.monitor.listWatch.resources[resourceKey{path: s.forbidden}]
+		return state != nil && state.fault != nil && state.fault.forbidden
 	})
 	l.awaitProcessed()
 	l.untilState("a healthy connection", healthy)
+	// Only an outage, or unreadable Services or EndpointSlices, make the whole cluster count as stale.
 	for kind, c := range map[string]struct {
-		fault   fault
-		read    bool
-		counted bool
+		fault     fault
+		wasListed bool
+		wantStale bool
 	}{
-		"/api/v1/namespaces":      {fault{forbidden: true}, false, false},
-		"/api/v1/nodes":           {fault{forbidden: true}, true, false},
-		"/api/v1/nodes/":          {fault{forbidden: true}, false, false},
-		"/api/v1/services":        {fault{forbidden: true}, true, true},
-		custom + "serviceexports": {fault{forbidden: true}, true, false},
-		custom + "serviceimports": {fault{}, true, false}, // not installed
-		builtIn:                   {fault{serverDown: true, forbidden: true}, true, true},
+		"/api/v1/namespaces":       {fault: fault{forbidden: true}},
+		"/api/v1/nodes":            {fault: fault{forbidden: true}, wasListed: true},
+		"/api/v1/nodes/":           {fault: fault{forbidden: true}},
+		"/api/v1/services":         {fault: fault{forbidden: true}, wasListed: true, wantStale: true},
+		mcsPath + "serviceexports": {fault: fault{forbidden: true}, wasListed: true},
+		mcsPath + "serviceimports": {fault: fault{}, wasListed: true}, // not installed
+		slicesPath:                 {fault: fault{serverDown: true, forbidden: true}, wasListed: true, wantStale: true},
 	} {
 		p := newRetryingListWatch()
-		if c.read {
-			p.resource(resourceKey{path: kind}).taken = p.round
+		if c.wasListed {
+			p.resource(resourceKey{path: kind}).heldRound = p.round
 		}
 		p.setFault(resourceKey{path: kind}, &c.fault)
-		if got := p.worstFault() != nil; got != c.counted {
-			t.Errorf("%s: counted %v, expected %v", kind, got, c.counted)
+		if got := p.worstFault() != nil; got != c.wantStale {
+			t.Errorf("%s: stale is %v, expected %v", kind, got, c.wantStale)
 		}
 	}
 }
@@ -275,7 +276,7 @@ func TestMonitorToleratesMissingFederatorCRDs(t *testing.T) {
 	l.awaitProcessed()
 	l.untilState("a healthy connection", healthy)
 	s.mu.Lock()
-	s.own = true
+	s.own = true // installs federator's CRDs
 	s.mu.Unlock()
 	for !l.FederatorInformers.ResolutionPolicies().HasSynced() {
 		time.Sleep(5 * time.Millisecond)
@@ -292,30 +293,30 @@ func TestOutageState(t *testing.T) {
 	}
 	at := func(seconds int) time.Time { return time.Unix(1000, 0).Add(time.Duration(seconds) * time.Second) }
 	away := errors.New("away")
-	transport := func(seconds int) *fault {
+	serverDownSince := func(seconds int) *fault {
 		return &fault{since: at(seconds), err: errors.New("refused"), serverDown: true}
 	}
 	absent := &fault{since: at(0), err: errors.New("absent")}
 	type step struct {
-		at       int
-		check    error
-		version  uint64
-		fault    *fault
-		relisted bool
-		relist   bool
+		at       int    // the time in seconds; outageGrace is 3
+		check    error  // the error of the probe
+		version  uint64 // the resource version that the probe found
+		fault    *fault // the informers' worst fault
+		relisted bool   // the informers hold a current list
+		relist   bool   // whether this step must start a relist
 		want     report
 	}
 	for name, steps := range map[string][]step{
 		"healthy": {{at: 0, version: 5, relisted: true}, {at: 2, version: 6, relisted: true}},
 		"a restart causes a relist, but no report": {
-			{at: 0, version: 5, relisted: true}, {at: 1, fault: transport(1), relisted: true},
+			{at: 0, version: 5, relisted: true}, {at: 1, fault: serverDownSince(1), relisted: true},
 			{at: 2, version: 6, relist: true}, {at: 3, version: 7, relisted: true}},
 		"an outage": {
 			{at: 0, version: 5, relisted: true}, {at: 2, check: away, relisted: true}, {at: 5, check: away, relisted: true, want: report{Since: at(2), Error: "away"}},
 			{at: 6, version: 9, relist: true, want: report{Since: at(2), Error: errRelisting.Error()}}, {at: 7, version: 9, relisted: true}},
 		"probes succeed, but the informers cannot connect": {
-			{at: 0, version: 5, fault: transport(0), relisted: true},
-			{at: 4, version: 5, fault: transport(0), relisted: true, want: report{Since: at(0), Error: "refused"}}},
+			{at: 0, version: 5, fault: serverDownSince(0), relisted: true},
+			{at: 4, version: 5, fault: serverDownSince(0), relisted: true, want: report{Since: at(0), Error: "refused"}}},
 		"a second outage during the relist": {
 			{at: 0, check: away}, {at: 4, check: away, want: report{Since: at(0), Error: "away"}}, {at: 5, version: 1, relist: true, want: report{Since: at(0), Error: errRelisting.Error()}},
 			{at: 6, check: away, want: report{Since: at(0), Error: "away"}}, {at: 7, version: 1, relist: true, want: report{Since: at(0), Error: errRelisting.Error()}}, {at: 8, version: 1, relisted: true}},

@@ -42,7 +42,7 @@ func TestPodsAreListedInStrippedPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(all.Items) != server.count || all.Continue != "" || all.ResourceVersion != "7" || server.largestPage != podPageSize {
-		t.Errorf("got %d pods and %+v, in pages of up to %d", len(all.Items), all.ListMeta, server.largestPage)
+		t.Errorf("expected all pods as one list of version 7, read in pages; got %d pods and %+v, in pages of up to %d", len(all.Items), all.ListMeta, server.largestPage)
 	}
 	if spec := all.Items[0].Spec; spec.NodeName != "n1" || spec.Volumes != nil {
 		t.Errorf("expected the node and no volumes, got %+v", spec)

@@ -44,6 +44,8 @@ func (s *routeServer) RoundTrip(req *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
+// Two informers watch one resource, and the watch request of the slow one hangs. The server is then restored to a state without
+// the route. The fast informer's new list must not count for the slow one, which still holds the route.
 func TestRelistCoversEachInformerOfAResource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := &routeServer{failFirstWatch: make(chan struct{})}

@@ -75,7 +75,7 @@ func (d Denial) Role() string {
 
 type right struct{ verb, resource, group string }
 
-// denied is the stored form of a denial.
+// denied is a Denial with the state that is needed to check it again.
 type denied struct {
 	Denial
 	last     time.Time // the time of the latest denial
@@ -110,13 +110,13 @@ func (r *Rights) Watch(config *rest.Config) (*rest.Config, error) {
 	if r == nil {
 		return config, nil
 	}
-	asks, err := kubernetes.NewForConfig(config)
+	reviewClient, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, fmt.Errorf("kubernetes: client of %s: %w", config.Host, err)
 	}
 	watched := rest.CopyConfig(config)
 	watched.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return &rbacTransport{r, next, asks.AuthorizationV1().SelfSubjectAccessReviews()}
+		return &rbacTransport{r, next, reviewClient.AuthorizationV1().SelfSubjectAccessReviews()}
 	})
 	return watched, nil
 }
@@ -140,7 +140,6 @@ func (t *rbacTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// replayedBody is a response body whose beginning was read and put back.
 type replayedBody struct {
 	io.Reader
 	io.Closer
@@ -166,6 +165,7 @@ func (r *Rights) recordForbidden(answer []byte, review authorization.SelfSubject
 	now := r.clock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// The submatches are the object's name, the verb, the resource, the API group and the namespace.
 	key := right{verb: string(m[2]), resource: string(m[3]), group: string(m[4])}
 	d := r.denied[key]
 	if d == nil {
@@ -238,7 +238,7 @@ func (d *denied) accessReview() *authorizationv1.SelfSubjectAccessReview {
 	}}
 }
 
-// reviewed records the result of an access review.
+// reviewed records the result of an access review. A starting API server denies everything, so reports wait for outageGrace.
 func (r *Rights) reviewed(d *denied, granted bool, err error) {
 	now := r.clock()
 	r.mu.Lock()

@@ -20,10 +20,10 @@ import (
 
 // denyingServer is a fake API server that denies every request except access reviews, whose result is the field allowed.
 type denyingServer struct {
-	message atomic.Pointer[string]
-	allowed atomic.Bool
-	silent  atomic.Bool
-	asked   atomic.Pointer[authorizationv1.ResourceAttributes]
+	message     atomic.Pointer[string]
+	allowed     atomic.Bool
+	reviewsFail atomic.Bool
+	asked       atomic.Pointer[authorizationv1.ResourceAttributes]
 }
 
 // ServeHTTP implements [http.Handler].
@@ -37,7 +37,7 @@ func (s *denyingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		})
 		return
 	}
-	if s.silent.Load() {
+	if s.reviewsFail.Load() {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
@@ -86,8 +86,8 @@ func (c *rightsFixture) refuse(message string) {
 	}
 }
 
-// reviewed advances the clock, and reviews all denials.
-func (c *rightsFixture) reviewed(after time.Duration) []Denial {
+// deniedAfter advances the clock, and reviews all denials.
+func (c *rightsFixture) deniedAfter(after time.Duration) []Denial {
 	c.now = c.now.Add(after)
 	c.rights.reviewAll(c.Context())
 	return c.rights.Denied()
@@ -111,10 +111,10 @@ func TestRightsRememberDenialUntilGranted(t *testing.T) {
 		c.log.Reset()
 		c.refuse(message)
 		want.Since = c.now
-		if got := c.reviewed(0); len(got) != 0 {
+		if got := c.deniedAfter(0); len(got) != 0 {
 			t.Errorf("a starting API server denies everything: expected no report yet, found %v", got)
 		}
-		if got := c.reviewed(outageGrace); len(got) != 1 || got[0] != want {
+		if got := c.deniedAfter(outageGrace); len(got) != 1 || got[0] != want {
 			t.Fatalf("expected %+v, found %+v", want, got)
 		}
 		asked := c.asked.Load()
@@ -127,13 +127,13 @@ func TestRightsRememberDenialUntilGranted(t *testing.T) {
 				t.Errorf("expected %q once in the log, found %s", word, c.log.String())
 			}
 		}
-		c.silent.Store(true)
-		if len(c.reviewed(outageGrace)) != 1 {
-			t.Error("expected it to stay while the API server does not say")
+		c.reviewsFail.Store(true)
+		if len(c.deniedAfter(outageGrace)) != 1 {
+			t.Error("expected the denial to stay while access reviews fail")
 		}
-		c.silent.Store(false)
+		c.reviewsFail.Store(false)
 		c.allowed.Store(true)
-		if got := c.reviewed(0); len(got) != 0 {
+		if got := c.deniedAfter(0); len(got) != 0 {
 			t.Errorf("expected it to be forgotten once it is allowed, found %+v", got)
 		}
 	}
@@ -154,12 +154,12 @@ func TestRightsIgnoreNonRBACRefusals(t *testing.T) {
 
 func TestRightsForgetOldUnreviewableDenial(t *testing.T) {
 	c := newRightsFixture(t)
-	c.silent.Store(true)
+	c.reviewsFail.Store(true)
 	c.refuse(`services is forbidden: User "u" cannot list resource "services" in API group "" at the cluster scope`)
-	if got := c.reviewed(outageGrace); len(got) != 1 {
+	if got := c.deniedAfter(outageGrace); len(got) != 1 {
 		t.Errorf("expected a report although the review fails, found %v", got)
 	}
-	if got := c.reviewed(forgetAfter); len(got) != 0 {
+	if got := c.deniedAfter(forgetAfter); len(got) != 0 {
 		t.Errorf("expected it to be forgotten, found %v", got)
 	}
 }

@@ -31,18 +31,18 @@ type server struct {
 	absent  bool // the Multi-Cluster Services CRDs are missing
 	own     bool // federator's own CRDs are installed
 	// forbidden is the path of a kind that may not be read.
-	forbidden string
-	broken    int // the number of full lists that will fail with status 500
-	changed   chan struct{}
-	lists     int
-	http      *http.Server
+	forbidden    string
+	failingLists int // the number of full lists that will fail with status 500
+	changed      chan struct{}
+	lists        int
+	http         *http.Server
 }
 
 // The paths that the server knows.
 const (
-	builtIn = "/apis/discovery.k8s.io/v1/endpointslices"
-	custom  = "/apis/multicluster.x-k8s.io/v1beta1/"
-	own     = "/apis/federator.dev/v1alpha1/resolutionpolicies"
+	slicesPath = "/apis/discovery.k8s.io/v1/endpointslices"
+	mcsPath    = "/apis/multicluster.x-k8s.io/v1beta1/"
+	own        = "/apis/federator.dev/v1alpha1/resolutionpolicies"
 )
 
 type event struct {
@@ -112,7 +112,7 @@ func (s *server) restore(version uint64, slices map[string]*discoveryv1.Endpoint
 	s.wake()
 }
 
-func (s *server) counted() int {
+func (s *server) listCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lists
@@ -122,21 +122,21 @@ func (s *server) counted() int {
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	absent, known, forbidden := s.absent, s.own && r.URL.Path == own, r.URL.Path == s.forbidden
-	broken := s.broken > 0 && r.URL.Path == builtIn && r.URL.Query().Get("limit") != "1"
-	if broken {
-		s.broken--
+	failingLists := s.failingLists > 0 && r.URL.Path == slicesPath && r.URL.Query().Get("limit") != "1"
+	if failingLists {
+		s.failingLists--
 	}
 	s.mu.Unlock()
 	switch {
 	case forbidden:
 		http.Error(w, "forbidden", http.StatusForbidden)
-	case broken:
+	case failingLists:
 		http.Error(w, "etcdserver: no leader", http.StatusInternalServerError)
 	case known && r.URL.Query().Get("watch") == "":
 		s.list(w, r)
 	case known:
 		s.watch(w, r)
-	case absent && strings.HasPrefix(r.URL.Path, custom), !strings.HasPrefix(r.URL.Path, custom) && r.URL.Path != builtIn:
+	case absent && strings.HasPrefix(r.URL.Path, mcsPath), !strings.HasPrefix(r.URL.Path, mcsPath) && r.URL.Path != slicesPath:
 		http.Error(w, "not found", http.StatusNotFound)
 	case r.URL.Query().Get("watch") != "":
 		s.watch(w, r)
@@ -152,11 +152,11 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) {
 		TypeMeta: metav1.TypeMeta{Kind: "EndpointSliceList", APIVersion: "discovery.k8s.io/v1"},
 		ListMeta: metav1.ListMeta{ResourceVersion: fmt.Sprint(s.version)},
 	}
-	if r.URL.Path != builtIn {
+	if r.URL.Path != slicesPath {
 		kinds := map[string]string{
-			own:                       "ResolutionPolicyList",
-			custom + "serviceexports": "ServiceExportList",
-			custom + "serviceimports": "ServiceImportList",
+			own:                        "ResolutionPolicyList",
+			mcsPath + "serviceexports": "ServiceExportList",
+			mcsPath + "serviceimports": "ServiceImportList",
 		}
 		group := strings.TrimPrefix(r.URL.Path[:strings.LastIndex(r.URL.Path, "/")], "/apis/")
 		list.TypeMeta = metav1.TypeMeta{Kind: kinds[r.URL.Path], APIVersion: group}
@@ -189,7 +189,7 @@ func (s *server) watch(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 		s.mu.Unlock()
-		if r.URL.Path != builtIn {
+		if r.URL.Path != slicesPath {
 			due = nil
 		}
 		for _, e := range due {

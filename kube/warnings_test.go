@@ -21,6 +21,7 @@ func TestWarningOfTheAPIServerIsLoggedOnceAnHour(t *testing.T) {
 	now := time.Date(2026, 11, 26, 0, 0, 0, 0, time.UTC)
 	w := newWarnings()
 	w.log, w.now = &log, func() time.Time { return now }
+	// The warning about "a" is logged at 0 and after one hour. That about "b" has a limit of its own.
 	for _, at := range []time.Duration{0, time.Minute, 59 * time.Minute, time.Hour, 2*time.Hour - time.Second} {
 		now = time.Date(2026, 11, 26, 0, 0, 0, 0, time.UTC).Add(at)
 		w.HandleWarningHeaderWithContext(t.Context(), 299, "-", `unknown field "a"`)

@@ -12,20 +12,20 @@ func unsignedToken(claims string) string {
 	return "eyJhbGciOiJSUzI1NiJ9." + base64.RawURLEncoding.EncodeToString([]byte(claims)) + ".c2lnbmF0dXJl"
 }
 
-const whole = `{"aud":["federator.acme.example"],"exp":1893553445,"sub":"system:serviceaccount:shop:web","kubernetes.io":{"namespace":"shop","pod":{"name":"web-0","uid":"u1"},"serviceaccount":{"name":"web","uid":"u2"}}}`
+const validClaims = `{"aud":["federator.acme.example"],"exp":1893553445,"sub":"system:serviceaccount:shop:web","kubernetes.io":{"namespace":"shop","pod":{"name":"web-0","uid":"u1"},"serviceaccount":{"name":"web","uid":"u2"}}}`
 
-var before = time.Unix(1893553445, 0).Add(-time.Minute)
+var beforeExpiry = time.Unix(1893553445, 0).Add(-time.Minute)
 
 func TestClaimsCheck(t *testing.T) {
-	c, err := Read(unsignedToken(whole))
+	c, err := Read(unsignedToken(validClaims))
 	if err != nil || c.Namespace != "shop" || c.ServiceAccount != "web" || c.Pod != "web-0" || c.PodUID != "u1" {
 		t.Fatalf("found %+v, %v", c, err)
 	}
-	if err := c.Check(audience, before); err != nil {
+	if err := c.Check(audience, beforeExpiry); err != nil {
 		t.Error(err)
 	}
-	single := strings.Replace(whole, `["federator.acme.example"]`, `"federator.acme.example"`, 1)
-	if c, err := Read(unsignedToken(single)); err != nil || c.Check(audience, before) != nil {
+	single := strings.Replace(validClaims, `["federator.acme.example"]`, `"federator.acme.example"`, 1)
+	if c, err := Read(unsignedToken(single)); err != nil || c.Check(audience, beforeExpiry) != nil {
 		t.Errorf("one audience without a list: %+v, %v", c, err)
 	}
 	for name, tt := range map[string]struct {
@@ -36,22 +36,22 @@ func TestClaimsCheck(t *testing.T) {
 		"for the API server": {
 			from:      `["federator.acme.example"]`,
 			to:        `["https://kubernetes.default.svc"]`,
-			now:       before,
+			now:       beforeExpiry,
 			wantError: "audience: federator.acme.example",
 		},
 		"for others too": {
 			from:      `["federator.acme.example"]`,
 			to:        `["federator.acme.example","vault"]`,
-			now:       before,
+			now:       beforeExpiry,
 			wantError: "no other",
 		},
-		"no audience":     {from: `"aud"`, to: `"x"`, now: before, wantError: "no other"},
-		"a person's":      {from: "system:serviceaccount:shop:web", to: "jo", now: before, wantError: "service account"},
-		"bound to no pod": {from: `"pod"`, to: `"node"`, now: before, wantError: "bound to no pod"},
-		"expired":         {now: before.Add(time.Hour), wantError: "it expired at 2030-01-02T03:04:05Z"},
-		"without an end":  {from: `"exp"`, to: `"x"`, now: before, wantError: "it expired"},
+		"no audience":     {from: `"aud"`, to: `"x"`, now: beforeExpiry, wantError: "no other"},
+		"a user's token":  {from: "system:serviceaccount:shop:web", to: "jo", now: beforeExpiry, wantError: "service account"},
+		"bound to no pod": {from: `"pod"`, to: `"node"`, now: beforeExpiry, wantError: "bound to no pod"},
+		"expired":         {now: beforeExpiry.Add(time.Hour), wantError: "it expired at 2030-01-02T03:04:05Z"},
+		"no expiry":       {from: `"exp"`, to: `"x"`, now: beforeExpiry, wantError: "it expired"},
 	} {
-		c, err := Read(unsignedToken(strings.Replace(whole, tt.from, tt.to, 1)))
+		c, err := Read(unsignedToken(strings.Replace(validClaims, tt.from, tt.to, 1)))
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -60,8 +60,8 @@ func TestClaimsCheck(t *testing.T) {
 			t.Errorf("%s: expected an error with %q, found %v", name, tt.wantError, err)
 		}
 	}
-	if err := (Claims{}).Check(audience, before); strings.Count(err.Error(), "\n") < 3 {
-		t.Errorf("expected everything that is wrong, found %v", err)
+	if err := (Claims{}).Check(audience, beforeExpiry); strings.Count(err.Error(), "\n") < 3 {
+		t.Errorf("expected a line for each of the four problems of empty claims, found %v", err)
 	}
 }
 
@@ -69,19 +69,19 @@ func TestReadDoesNotQuoteMalformedToken(t *testing.T) {
 	for name, text := range map[string]string{
 		"nothing": "", "a word": "hunter2-hunter2", "two parts": "hunter2.hunter2", "four parts": "hunter2.a.b.c",
 		"not base64": "a.hunter2!.c", "not JSON": "a." + base64.RawURLEncoding.EncodeToString([]byte("hunter2")) + ".c",
-		"a wrong type": unsignedToken(`{"exp":"hunter2"}`), "an end of no time": unsignedToken(`{"exp":1e300}`),
-		"no signature": strings.TrimSuffix(unsignedToken(whole), "c2lnbmF0dXJl"),
+		"a wrong type": unsignedToken(`{"exp":"hunter2"}`), "an expiry out of range": unsignedToken(`{"exp":1e300}`),
+		"no signature": strings.TrimSuffix(unsignedToken(validClaims), "c2lnbmF0dXJl"),
 		"too long":     strings.Repeat("hunter2", MaxToken),
 	} {
 		_, err := Read(text)
 		if err == nil || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: expected an error that does not quote the token, found %v", name, err)
 		}
 	}
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add(unsignedToken(whole))
+	f.Add(unsignedToken(validClaims))
 	f.Add(unsignedToken(`{"aud":null,"exp":-1}`))
 	f.Add("a.b.c")
 	f.Add("...")
@@ -93,6 +93,6 @@ func FuzzRead(f *testing.F) {
 		if len(token) > MaxToken || c.Expires.Year() > 9999 {
 			t.Fatalf("accepted %d bytes, %s", len(token), c.Expires)
 		}
-		_ = c.Check(audience, before)
+		_ = c.Check(audience, beforeExpiry)
 	})
 }

@@ -6,14 +6,15 @@ import (
 )
 
 func TestGatewayAudienceIsOnlyForGateways(t *testing.T) {
-	for _, test := range []struct{ account, has, want string }{
+	// A token is reviewed for GatewayAudience only if it claims that audience and belongs to a gateway's service account.
+	for _, test := range []struct{ account, claimed, want string }{
 		{"federator-gateway", GatewayAudience, GatewayAudience},
 		{"federator-gateway", audience, audience},
 		{"web", GatewayAudience, audience},
 	} {
-		claims, err := Read(unsignedToken(strings.NewReplacer("shop:web", "shop:"+test.account, audience, test.has).Replace(whole)))
+		claims, err := Read(unsignedToken(strings.NewReplacer("shop:web", "shop:"+test.account, audience, test.claimed).Replace(validClaims)))
 		if got := New(nil, "a", "acme.example").audienceFor(claims); err != nil || got != test.want {
-			t.Errorf("%s with the audience %s is reviewed for %s (%v), want %s", test.account, test.has, got, err, test.want)
+			t.Errorf("%s with the audience %s is reviewed for %s (%v), want %s", test.account, test.claimed, got, err, test.want)
 		}
 	}
 }

@@ -21,8 +21,8 @@ import (
 const (
 	// reviewTimeout bounds one review.
 	reviewTimeout = 10 * time.Second
-	// reviews limits concurrent reviews, because unauthenticated clients can trigger them.
-	reviews = 16
+	// maxConcurrentReviews limits concurrent reviews, because unauthenticated clients can trigger them.
+	maxConcurrentReviews = 16
 	// reviewsPerSecond and reviewBurst limit the rate of reviews, which share the replica's
 	// client-side rate limit with its other requests.
 	reviewsPerSecond = 50
@@ -44,7 +44,7 @@ type Reviewer struct {
 
 // New returns a reviewer for the tokens of a trust domain. cluster is used only in messages.
 func New(core kubernetes.Interface, cluster, trustDomain string) *Reviewer {
-	return &Reviewer{core: core, cluster: cluster, audience: Audience(trustDomain), slots: make(chan struct{}, reviews), limiter: rate.NewLimiter(reviewsPerSecond, reviewBurst)}
+	return &Reviewer{core: core, cluster: cluster, audience: Audience(trustDomain), slots: make(chan struct{}, maxConcurrentReviews), limiter: rate.NewLimiter(reviewsPerSecond, reviewBurst)}
 }
 
 // Review returns the pod that a token belongs to. Results are not cached. An error wraps
@@ -61,7 +61,7 @@ func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 	case r.slots <- struct{}{}:
 		defer func() { <-r.slots }()
 	case <-ctx.Done():
-		return Pod{}, fmt.Errorf("%w: %d reviews are already in progress in cluster %s; try again", ErrUnavailable, reviews, r.cluster)
+		return Pod{}, fmt.Errorf("%w: %d reviews are already in progress in cluster %s; try again", ErrUnavailable, maxConcurrentReviews, r.cluster)
 	}
 	if err := r.limiter.Wait(ctx); err != nil {
 		return Pod{}, fmt.Errorf("%w: more than %d reviews per second were requested in cluster %s; try again", ErrUnavailable, reviewsPerSecond, r.cluster)
@@ -82,14 +82,13 @@ func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 
 // audienceFor returns the audience that a token must have. The review verifies the claims afterwards.
 func (r *Reviewer) audienceFor(c Claims) string {
-	installed := slices.Contains([]string{catalog.GatewayAccount, "federator-ingress", "federator-egress"}, c.ServiceAccount)
-	if installed && slices.Contains(c.Audiences, GatewayAudience) {
+	ofGateway := slices.Contains([]string{catalog.GatewayAccount, "federator-ingress", "federator-egress"}, c.ServiceAccount)
+	if ofGateway && slices.Contains(c.Audiences, GatewayAudience) {
 		return GatewayAudience
 	}
 	return r.audience
 }
 
-// recordResult remembers whether the API server answered the last review.
 func (r *Reviewer) recordResult(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,7 +106,6 @@ func (r *Reviewer) Fault() (since time.Time, err error) {
 	return r.since, r.fault
 }
 
-// unavailable says why there was no review.
 func (r *Reviewer) unavailable(err error, token string) error {
 	if apierrors.IsForbidden(err) {
 		return fmt.Errorf("%w: the replicas of cluster %s may not `create tokenreviews.authentication.k8s.io`; grant this permission, as deploy/clusters/base/rbac.yaml does", ErrUnavailable, r.cluster)

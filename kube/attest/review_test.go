@@ -22,8 +22,8 @@ import (
 
 func TestMain(m *testing.M) { leaks.Main(m) }
 
-// server starts a fake API server that answers TokenReviews with a handler.
-func server(t *testing.T, answer func(w http.ResponseWriter, review *authentication.TokenReview)) *Reviewer {
+// newReviewer starts a fake API server that answers TokenReviews with a handler.
+func newReviewer(t *testing.T, answer func(w http.ResponseWriter, review *authentication.TokenReview)) *Reviewer {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var review authentication.TokenReview
@@ -52,9 +52,9 @@ func send(w http.ResponseWriter, v any) { _ = json.NewEncoder(w).Encode(v) }
 
 func TestReviewAlwaysRequestsOurAudience(t *testing.T) {
 	asked := 0
-	r := server(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
+	r := newReviewer(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
 		asked++
-		if len(review.Spec.Audiences) != 1 || review.Spec.Audiences[0] != audience || review.Spec.Token != unsignedToken(whole) {
+		if len(review.Spec.Audiences) != 1 || review.Spec.Audiences[0] != audience || review.Spec.Token != unsignedToken(validClaims) {
 			t.Errorf("asked for %+v", review.Spec.Audiences)
 		}
 		review.TypeMeta.Kind, review.TypeMeta.APIVersion = "TokenReview", "authentication.k8s.io/v1"
@@ -62,7 +62,7 @@ func TestReviewAlwaysRequestsOurAudience(t *testing.T) {
 		send(w, review)
 	})
 	for range 2 {
-		if p, err := r.Review(t.Context(), unsignedToken(whole)); err != nil || p.Name != "web-0" {
+		if p, err := r.Review(t.Context(), unsignedToken(validClaims)); err != nil || p.Name != "web-0" {
 			t.Fatalf("found %+v, %v", p, err)
 		}
 	}
@@ -75,7 +75,7 @@ func TestReviewAlwaysRequestsOurAudience(t *testing.T) {
 }
 
 func TestReviewSkipsMalformedTokens(t *testing.T) {
-	r := server(t, func(http.ResponseWriter, *authentication.TokenReview) { t.Error("the API server was asked") })
+	r := newReviewer(t, func(http.ResponseWriter, *authentication.TokenReview) { t.Error("the API server was asked") })
 	for _, token := range []string{"", "x", strings.Repeat("a", MaxToken+1), "a.b.c.d"} {
 		if _, err := r.Review(t.Context(), token); !errors.Is(err, ErrRefused) {
 			t.Errorf("%.10q: %v", token, err)
@@ -84,7 +84,7 @@ func TestReviewSkipsMalformedTokens(t *testing.T) {
 }
 
 func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
-	token := unsignedToken(whole)
+	token := unsignedToken(validClaims)
 	for name, tt := range map[string]struct {
 		code      int
 		wantError string
@@ -95,7 +95,7 @@ func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
 		"internal error": {500, "west-1"},
 		"unavailable":    {503, "try again"},
 	} {
-		r := server(t, func(w http.ResponseWriter, _ *authentication.TokenReview) {
+		r := newReviewer(t, func(w http.ResponseWriter, _ *authentication.TokenReview) {
 			w.WriteHeader(tt.code)
 			send(w, map[string]any{
 				"kind":       "Status",
@@ -116,7 +116,7 @@ func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
 			t.Errorf("%s: expected it to be remembered, found %s, %v", name, since, fault)
 		}
 	}
-	gone := server(t, nil)
+	gone := newReviewer(t, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := gone.Review(ctx, token); !errors.Is(err, ErrUnavailable) {
@@ -128,30 +128,30 @@ func TestReviewDistinguishesUnavailableFromRefused(t *testing.T) {
 }
 
 func TestReviewScrubsTokenFromServerErrors(t *testing.T) {
-	token := unsignedToken(whole)
-	r := server(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
+	token := unsignedToken(validClaims)
+	r := newReviewer(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
 		review.Status = authentication.TokenReviewStatus{Error: "bad " + token + " and " + strings.Split(token, ".")[1]}
 		send(w, review)
 	})
 	_, err := r.Review(t.Context(), token)
 	if !errors.Is(err, ErrRefused) || strings.Contains(err.Error(), strings.Split(token, ".")[1]) || !strings.Contains(err.Error(), "[token]") {
-		t.Errorf("found %v", err)
+		t.Errorf("expected a refusal with [token] in place of the token, found %v", err)
 	}
 }
 
 func TestReviewLimitsConcurrency(t *testing.T) {
 	release := make(chan struct{})
-	r := server(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
+	r := newReviewer(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
 		<-release
 		review.Status = *validReview()
 		send(w, review)
 	})
-	done := make(chan error, reviews)
-	for range reviews {
-		go func() { _, err := r.Review(t.Context(), unsignedToken(whole)); done <- err }()
+	done := make(chan error, maxConcurrentReviews)
+	for range maxConcurrentReviews {
+		go func() { _, err := r.Review(t.Context(), unsignedToken(validClaims)); done <- err }()
 	}
 	deadline := time.After(10 * time.Second)
-	for len(r.slots) < reviews {
+	for len(r.slots) < maxConcurrentReviews {
 		select {
 		case <-deadline:
 			t.Fatalf("%d reviews are under way", len(r.slots))
@@ -160,11 +160,11 @@ func TestReviewLimitsConcurrency(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if _, err := r.Review(ctx, unsignedToken(whole)); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "already in progress") {
+	if _, err := r.Review(ctx, unsignedToken(validClaims)); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "already in progress") {
 		t.Errorf("one too many: %v", err)
 	}
 	close(release)
-	for range reviews {
+	for range maxConcurrentReviews {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
@@ -173,28 +173,29 @@ func TestReviewLimitsConcurrency(t *testing.T) {
 
 func TestReviewLimitsRate(t *testing.T) {
 	var asked atomic.Int64
-	r := server(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
+	r := newReviewer(t, func(w http.ResponseWriter, review *authentication.TokenReview) {
 		asked.Add(1)
 		send(w, review) // the token is not authenticated
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	begun := time.Now()
 	var pods sync.WaitGroup
-	for range 4 * reviews {
+	for range 4 * maxConcurrentReviews {
 		pods.Go(func() {
 			for ctx.Err() == nil {
-				if _, err := r.Review(ctx, unsignedToken(whole)); !errors.Is(err, ErrRefused) && ctx.Err() == nil {
+				if _, err := r.Review(ctx, unsignedToken(validClaims)); !errors.Is(err, ErrRefused) && ctx.Err() == nil {
 					t.Errorf("expected a refusal, found %v", err)
 				}
 			}
 		})
 	}
-	for asked.Load() < reviewBurst+reviewsPerSecond/2 {
+	for asked.Load() < reviewBurst+reviewsPerSecond/2 { // until the burst is used up, and half a second more
 		time.Sleep(5 * time.Millisecond)
 	}
 	cancel()
 	pods.Wait()
-	if most := reviewBurst + int(time.Since(begun).Seconds()*reviewsPerSecond) + reviews; int(asked.Load()) > most {
+	// The limit is the burst, plus the rate for the elapsed time, plus the reviews in flight.
+	if most := reviewBurst + int(time.Since(begun).Seconds()*reviewsPerSecond) + maxConcurrentReviews; int(asked.Load()) > most {
 		t.Errorf("expected at most %d reviews, found %d", most, asked.Load())
 	}
 }

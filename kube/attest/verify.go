@@ -53,9 +53,9 @@ const (
 
 // Limits on the strings in an API server's response, in bytes.
 const (
-	maxName  = 253
-	maxExtra = 256
-	maxWords = 300
+	maxName       = 253
+	maxExtra      = 256
+	maxErrorBytes = 300
 )
 
 // verifyReview returns the pod that a TokenReview for the audience identifies. It rejects any response
@@ -87,8 +87,8 @@ func verifyReview(s *authentication.TokenReviewStatus, audience string) (Pod, er
 // authenticator could return such a user name without them.
 func account(u authentication.UserInfo) (Pod, error) {
 	rest, isAccount := strings.CutPrefix(u.Username, userPrefix)
-	namespace, name, two := strings.Cut(rest, ":")
-	if !isAccount || !two || catalog.ValidateLabel("namespace", namespace) != nil || !isName(name) {
+	namespace, name, hasName := strings.Cut(rest, ":")
+	if !isAccount || !hasName || catalog.ValidateLabel("namespace", namespace) != nil || !isName(name) {
 		return Pod{}, refused("its user is %.100q: expected a service account (%sNAMESPACE:NAME)", u.Username, userPrefix)
 	}
 	if !slices.Contains(u.Groups, groupPrefix+namespace) {
@@ -134,5 +134,5 @@ func quoteServerError(s string) string {
 	if s == "" {
 		return "that it is not valid"
 	}
-	return fmt.Sprintf("%q", s[:min(len(s), maxWords)])
+	return fmt.Sprintf("%q", s[:min(len(s), maxErrorBytes)])
 }

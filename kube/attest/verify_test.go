@@ -43,7 +43,7 @@ func TestVerifyReviewRequiresTokenOfExistingPod(t *testing.T) {
 		wantError string
 	}{
 		"not authenticated":           {func(s *status) { s.Authenticated = false }, "read the token file again"},
-		"an error beside a yes":       {func(s *status) { s.Error = "who knows" }, "who knows"},
+		"authenticated with an error": {func(s *status) { s.Error = "who knows" }, "who knows"},
 		"another cluster's":           {func(s *status) { *s = status{Error: "[invalid bearer token]"} }, "a replica of the pod's own cluster"},
 		"no audience in the response": {func(s *status) { s.Audiences = nil }, "expected " + audience},
 		"for the API server":          {func(s *status) { s.Audiences = []string{"https://kubernetes.default.svc"} }, "kubernetes.default"},
@@ -55,15 +55,15 @@ func TestVerifyReviewRequiresTokenOfExistingPod(t *testing.T) {
 		"a name of three parts":       {func(s *status) { s.User.Username = "system:serviceaccount:shop:web:x" }, "expected a service account"},
 		"a path for a name":           {func(s *status) { s.User.Username = "system:serviceaccount:shop:web/x" }, "expected a service account"},
 		"a path for a namespace":      {func(s *status) { s.User.Username = "system:serviceaccount:shop/x:web" }, "expected a service account"},
-		"a service account in name":   {func(s *status) { s.User.Groups = []string{"system:authenticated"} }, "not in the group"},
-		"the group of another":        {func(s *status) { s.User.Groups = []string{"system:serviceaccounts:bank"} }, "not in the group"},
+		"no service account group":    {func(s *status) { s.User.Groups = []string{"system:authenticated"} }, "not in the group"},
+		"another namespace's group":   {func(s *status) { s.User.Groups = []string{"system:serviceaccounts:bank"} }, "not in the group"},
 		"bound to nothing":            {func(s *status) { s.User.Extra = nil }, "bound to no pod"},
 		"bound to a node only":        {func(s *status) { delete(s.User.Extra, podNameKey); delete(s.User.Extra, podUIDKey) }, "serviceAccountToken"},
 		"a pod without a UID":         {func(s *status) { delete(s.User.Extra, podUIDKey) }, "bound to no pod"},
 		"a pod without a name":        {func(s *status) { delete(s.User.Extra, podNameKey) }, "bound to no pod"},
 		"two pods":                    {extra(podNameKey, "a", "b"), "bound to no pod"},
 		"an empty UID":                {extra(podUIDKey, ""), "bound to no pod"},
-		"a UID with a line's end":     {extra(podUIDKey, "a\nb"), "bound to no pod"},
+		"a UID with a newline":        {extra(podUIDKey, "a\nb"), "bound to no pod"},
 		"a UID that is far too long":  {extra(podUIDKey, strings.Repeat("a", 257)), "bound to no pod"},
 		"an invalid pod name":         {extra(podNameKey, "Web_0"), "bound to no pod"},
 	} {
@@ -82,7 +82,7 @@ func TestVerifyReviewAcceptsMinimalResponse(t *testing.T) {
 	delete(s.User.Extra, credentialKey)
 	s.User.Username, s.User.Groups = "system:serviceaccount:shop:web.front", []string{"system:serviceaccounts:shop"}
 	if got, err := verifyReview(s, audience); err != nil || got.ServiceAccount != "web.front" || got.Node != "" {
-		t.Errorf("found %+v, %v", got, err)
+		t.Errorf("expected the account web.front and no node, found %+v, %v", got, err)
 	}
 }
 

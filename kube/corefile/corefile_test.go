@@ -98,7 +98,7 @@ func TestEditRefusesZoneThatIsAlreadyServed(t *testing.T) {
 			t.Errorf("%s: expected a refusal, found %v\n%s", name, err, added)
 		}
 		if Taken(text, "clusterset.local") == nil {
-			t.Errorf("%s: nobody has it", name)
+			t.Errorf("%s: expected Taken to report the zone", name)
 		}
 	}
 	if err := Taken(kubeadm, "clusterset.local"); err != nil {
@@ -112,19 +112,19 @@ func TestEditRefusesMalformedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{
-		"a block that does not end":     strings.TrimSuffix(kubeadm, "}\n"),
-		"a brace too many":              kubeadm + "}\n",
-		"no braces":                     "example.org\nerrors\n",
-		"a quote that does not end":     "example.org {\n log \"x\n}\n",
-		"nothing before the brace":      "{\n errors\n}\n",
-		"words after the brace":         "example.org { errors\n}\n",
-		"words after the last brace":    "example.org {\n errors\n} more\n",
-		"an import of nothing":          "import\n",
-		"bytes that are no text":        "example.org {\n \x00\n}\n",
-		"the end of ours is gone":       strings.Replace(ours, end+"\n", "", 1),
-		"the beginning of ours is gone": strings.Replace(ours, begin+"\n", "", 1),
-		"ours twice":                    ours + ours,
-		"the ends swapped":              end + "\n" + begin + "\n",
+		"a block that does not end":  strings.TrimSuffix(kubeadm, "}\n"),
+		"a brace too many":           kubeadm + "}\n",
+		"no braces":                  "example.org\nerrors\n",
+		"a quote that does not end":  "example.org {\n log \"x\n}\n",
+		"nothing before the brace":   "{\n errors\n}\n",
+		"words after the brace":      "example.org { errors\n}\n",
+		"words after the last brace": "example.org {\n errors\n} more\n",
+		"an import of nothing":       "import\n",
+		"bytes that are no text":     "example.org {\n \x00\n}\n",
+		"no end marker":              strings.Replace(ours, end+"\n", "", 1),
+		"no begin marker":            strings.Replace(ours, begin+"\n", "", 1),
+		"two marked blocks":          ours + ours,
+		"swapped markers":            end + "\n" + begin + "\n",
 	} {
 		if added, err := Add(text, stub("10.96.0.24")); err == nil {
 			t.Errorf("%s: expected a refusal, found\n%s", name, added)
@@ -147,7 +147,7 @@ func TestParse(t *testing.T) {
 		t.Fatal(err)
 	}
 	if f.IncludesServers() != "custom/*.server" || !f.Reloads() || len(f.Blocks) != 1 || !reflect.DeepEqual(f.Blocks[0].Keys, []string{".:53"}) {
-		t.Errorf("found %+v", f)
+		t.Errorf("expected the import, the reload plugin and one block for .:53, found %+v", f)
 	}
 	want := Directive{
 		Name: "template",
@@ -226,14 +226,14 @@ func TestDiffShowsBlockWithContext(t *testing.T) {
 + # END federator.dev
 `
 	if found := Diff(kubeadm+"example.org {\n    errors\n}\n", added); found != want {
-		t.Errorf("found\n%s", found)
+		t.Errorf("expected the added block after three lines of context, found\n%s", found)
 	}
 	if found := Diff(added, kubeadm+"example.org {\n    errors\n}\n"); !strings.Contains(found, "- clusterset.local:53 {\n") ||
 		strings.Contains(found, "+ ") {
-		t.Errorf("found\n%s", found)
+		t.Errorf("expected only removed lines, found\n%s", found)
 	}
 	if found := Diff(added, added); found != "" {
-		t.Errorf("found\n%s", found)
+		t.Errorf("expected no difference between equal texts, found\n%s", found)
 	}
 }
 

@@ -105,14 +105,14 @@ type remainder struct {
 // cut removes the marked block.
 func cut(text string) (remainder, error) {
 	var starts, ends []int
-	grew := false
+	newlineWasAdded := false
 	at := 0
 	for line := range strings.Lines(text) {
 		switch strings.TrimRight(line, "\r\n") {
 		case begin:
 			starts = append(starts, at)
 		case begin + addedNewline:
-			starts, grew = append(starts, at), true
+			starts, newlineWasAdded = append(starts, at), true
 		case end:
 			ends = append(ends, at+len(line))
 		}
@@ -125,7 +125,7 @@ func cut(text string) (remainder, error) {
 		return remainder{}, fmt.Errorf("expected one line %q and one %q after it, found %d and %d: the marker lines were edited; restore or remove them manually", begin, end, len(starts), len(ends))
 	}
 	from := starts[0]
-	if grew && from > 0 && ends[0] == len(text) { // remove the added newline, unless text now follows the block
+	if newlineWasAdded && from > 0 && ends[0] == len(text) { // remove the added newline, unless text now follows the block
 		from--
 	}
 	return remainder{text[:from] + text[ends[0]:], from}, nil

@@ -49,7 +49,7 @@ func Parse(text string) (File, error) {
 	var f File
 	for !p.done() {
 		if p.peek().text == "import" && !p.peek().quoted {
-			args := p.rest()
+			args := p.restOfLine()
 			if len(args) < 2 {
 				return File{}, fmt.Errorf("line %d: expected a file after import", args[0].line)
 			}
@@ -73,8 +73,7 @@ type parser struct {
 func (p *parser) done() bool  { return p.at >= len(p.tokens) }
 func (p *parser) peek() token { return p.tokens[p.at] }
 
-// rest consumes the words up to the end of the line.
-func (p *parser) rest() []token {
+func (p *parser) restOfLine() []token {
 	from := p.at
 	for !p.done() && p.peek().line == p.tokens[from].line {
 		p.at++
@@ -93,8 +92,9 @@ func (p *parser) block() (Block, error) {
 		if t.brace("{") {
 			break
 		}
-		last := p.at > 0 && !strings.HasSuffix(p.tokens[p.at-1].text, ",") && t.line != p.tokens[p.at-1].line
-		if t.brace("}") || len(b.Keys) > 0 && last {
+		// The keys continue on the next line only after a comma.
+		keysEnded := p.at > 0 && !strings.HasSuffix(p.tokens[p.at-1].text, ",") && t.line != p.tokens[p.at-1].line
+		if t.brace("}") || len(b.Keys) > 0 && keysEnded {
 			return b, fmt.Errorf("line %d: expected { after %q, found %q", t.line, b.Keys, t.text)
 		}
 		for key := range strings.SplitSeq(t.text, ",") {
@@ -137,18 +137,18 @@ func (p *parser) directive() (Directive, error) {
 	if p.peek().brace("{") {
 		return d, fmt.Errorf("line %d: expected a plugin, found {", d.Line)
 	}
-	words := p.rest()
+	words := p.restOfLine()
 	depth := 0
-	for first := true; ; first = false {
+	for firstLine := true; ; firstLine = false {
 		for i, t := range words {
 			switch {
-			case t.brace("{") && i == len(words)-1 && (i > 0 || !first):
+			case t.brace("{") && i == len(words)-1 && (i > 0 || !firstLine):
 				depth++
-			case t.brace("}") && i == 0 && !first && len(words) == 1:
+			case t.brace("}") && i == 0 && !firstLine && len(words) == 1:
 				depth--
 			case t.brace("{") || t.brace("}"):
 				return d, fmt.Errorf("line %d: expected { at the end of a line and } on one of its own", t.line)
-			case i > 0 || !first:
+			case i > 0 || !firstLine: // any word but the plugin's name
 				d.Args = append(d.Args, t.text)
 			}
 		}
@@ -158,11 +158,10 @@ func (p *parser) directive() (Directive, error) {
 		if p.done() {
 			return d, fmt.Errorf("line %d: the braces of %s are not closed", d.Line, d.Name)
 		}
-		words = p.rest()
+		words = p.restOfLine()
 	}
 }
 
-// has reports whether a plugin is in any block.
 func (f *File) has(plugin string) bool {
 	return slices.ContainsFunc(f.Blocks, func(b Block) bool {
 		return slices.ContainsFunc(b.Directives, func(d Directive) bool { return d.Name == plugin })

@@ -19,9 +19,9 @@ import (
 const RoutesAnnotation = "federator.dev/routes"
 
 // checkRoutesAnnotation reports a value that would otherwise be ignored silently.
-func checkRoutesAnnotation(export *mcs.ServiceExport, left *omissions) {
+func checkRoutesAnnotation(export *mcs.ServiceExport, omitted *omissions) {
 	if value, ok := export.Annotations[RoutesAnnotation]; ok && value != "true" && value != "false" {
-		left.keys = append(left.keys, fmt.Sprintf(`routes (annotation %s is %.20q, expected "true" or "false")`, RoutesAnnotation, value))
+		omitted.keys = append(omitted.keys, fmt.Sprintf(`routes (annotation %s is %.20q, expected "true" or "false")`, RoutesAnnotation, value))
 	}
 }
 

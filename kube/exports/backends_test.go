@@ -39,9 +39,9 @@ func TestBackendIsPublishedAsUnexportedWhileARouteNamesIt(t *testing.T) {
 	s.SetBackends(map[catalog.ServiceName]struct{}{a: {}, missing: {}})
 	expect("with a route", []sentSet{{Name: "a", Unexported: true, Health: catalog.Healthy}})
 	if !s.Publishable(a) || s.Publishable(missing) || len(s.Exports()) != 0 {
-		t.Errorf("got publishable %v and %v, and verdicts %v", s.Publishable(a), s.Publishable(missing), s.Exports())
+		t.Errorf("expected only a to be publishable, and no verdict; got publishable %v and %v, and verdicts %v", s.Publishable(a), s.Publishable(missing), s.Exports())
 	}
-	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1", withConditions(false, false, false))))
+	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("a-1", "a", podEndpoint("p1", "10.0.0.1", notReady)))
 	expect("after a health change", []sentSet{{Name: "a", Unexported: true, Health: catalog.Unhealthy}})
 	put(s.objects.exports, s.dirty.serviceHandler(), testExport("a"))
 	expect("with an export", []sentSet{{Name: "a", Health: catalog.Unhealthy}})
@@ -66,6 +66,6 @@ func TestMisspelledOptInIsReported(t *testing.T) {
 	export.Annotations = map[string]string{RoutesAnnotation: "yes"}
 	if _, v := derive(serviceObjects{export: export, service: testService("a")}); !v.Valid ||
 		!strings.Contains(v.Message, `is "yes", expected "true" or "false"`) {
-		t.Errorf("got %+v", v)
+		t.Errorf("expected a valid export whose message names the wrong value, got %+v", v)
 	}
 }

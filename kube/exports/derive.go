@@ -82,18 +82,18 @@ func derive(in serviceObjects) (*catalog.EndpointSet, Verdict) {
 		CreatedAt:       in.export.CreationTimestamp.UTC(),
 		AffinitySeconds: affinityOf(in.service),
 	}
-	var left omissions
-	set.Properties = propertiesOf(in.export, in.service, &left)
-	set.Identities = identitiesOf(in.export, &left)
-	checkRoutesAnnotation(in.export, &left)
+	var omitted omissions
+	set.Properties = propertiesOf(in.export, in.service, &omitted)
+	set.Identities = identitiesOf(in.export, &omitted)
+	checkRoutesAnnotation(in.export, &omitted)
 	for i := range set.Ports {
 		if len(set.Ports[i].AppProtocol) > maxProtocol {
 			set.Ports[i].AppProtocol = ""
-			left.protocols++
+			omitted.protocols++
 		}
 	}
-	set.Endpoints = mergeEndpoints(in, set, &left)
-	v.Valid, v.Reason, v.Message = true, string(mcs.ServiceExportReasonValid), left.message()
+	set.Endpoints = mergeEndpoints(in, set, &omitted)
+	v.Valid, v.Reason, v.Message = true, string(mcs.ServiceExportReasonValid), omitted.message()
 	return set, v
 }
 
@@ -158,7 +158,7 @@ func (l *omissions) message() string {
 	note(l.total, "it has %d endpoints, expected at most %d: those with the highest addresses are left out", l.total, maxEndpoints)
 	note(l.protocols, "%d appProtocol(s) of more than %d bytes are left out", l.protocols, maxProtocol)
 	note(l.partial, "%d endpoint(s) do not listen on every port of the Service", l.partial)
-	note(len(l.keys), "not exported: %s", brief.List(l.keys, namedKeys))
+	note(len(l.keys), "not exported: %s", brief.List(l.keys, maxListedKeys))
 	if l.local {
 		parts = append(parts, "internalTrafficPolicy Local is recorded in the ServiceImports but not enforced: the clusterset IP also routes to endpoints on other nodes")
 	}

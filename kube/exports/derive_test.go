@@ -42,6 +42,7 @@ func testService(name string, ports ...corev1.ServicePort) *corev1.Service {
 	}
 }
 
+// testSlice returns an IPv4 slice whose endpoints serve the port "http" on 8080.
 func testSlice(name, service string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 	return &discoveryv1.EndpointSlice{
 		ObjectMeta: metav1.ObjectMeta{
@@ -80,9 +81,15 @@ func withConditions(ready, serving, terminating bool) func(*discoveryv1.Endpoint
 	return func(e *discoveryv1.Endpoint) { e.Conditions = conditions(ready, serving, terminating) }
 }
 
+var (
+	notReady              = withConditions(false, false, false)
+	terminatingButServing = withConditions(false, true, true)
+	terminated            = withConditions(false, false, true)
+)
+
 func withoutConditions(e *discoveryv1.Endpoint) { e.Conditions = discoveryv1.EndpointConditions{} }
 
-func in(slice *discoveryv1.EndpointSlice, edits ...func(*discoveryv1.EndpointSlice)) *discoveryv1.EndpointSlice {
+func edited(slice *discoveryv1.EndpointSlice, edits ...func(*discoveryv1.EndpointSlice)) *discoveryv1.EndpointSlice {
 	for _, edit := range edits {
 		edit(slice)
 	}
@@ -133,14 +140,14 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 		},
 		"no override if the number is the service's": {
 			ports:  http,
-			slices: []*discoveryv1.EndpointSlice{in(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), withPorts("http", 80))},
+			slices: []*discoveryv1.EndpointSlice{edited(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), withPorts("http", 80))},
 			want:   []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy}},
 		},
 		"a named target port differs from slice to slice": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{
 				testSlice("s", "web", podEndpoint("p1", "10.0.0.1")),
-				in(testSlice("t", "web", podEndpoint("p2", "10.0.0.2")), withPorts("http", 9090))},
+				edited(testSlice("t", "web", podEndpoint("p2", "10.0.0.2")), withPorts("http", 9090))},
 			want: []endpointSummary{
 				{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
 				{ID: "p2", Address: "10.0.0.2", Health: catalog.Healthy, Ports: map[string]uint16{"http": 9090}},
@@ -148,13 +155,13 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 		},
 		"a port without a name": {
 			ports:  []corev1.ServicePort{{Port: 80}},
-			slices: []*discoveryv1.EndpointSlice{in(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), withPorts("", 8080))},
+			slices: []*discoveryv1.EndpointSlice{edited(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), withPorts("", 8080))},
 			want:   []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"": 8080}}},
 		},
 		"both families": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{
-				in(testSlice("s6", "web", podEndpoint("p1", "fd00::1")), v6), testSlice("s4", "web", podEndpoint("p1", "10.0.0.1"))},
+				edited(testSlice("s6", "web", podEndpoint("p1", "fd00::1")), v6), testSlice("s4", "web", podEndpoint("p1", "10.0.0.1"))},
 			want: []endpointSummary{
 				{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
 				{ID: "p1.6", Address: "fd00::1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
@@ -168,10 +175,13 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 		"health": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{testSlice("s", "web",
-				podEndpoint("ready", "10.0.0.1"), podEndpoint("unset", "10.0.0.2", withoutConditions), podEndpoint("unready",
-					"10.0.0.3", withConditions(false, false, false)),
-				podEndpoint("leaving", "10.0.0.4", withConditions(false, true, true)), podEndpoint("gone", "10.0.0.5",
-					withConditions(false, false, true)), podEndpoint("published", "10.0.0.6", withConditions(true, false, true)))},
+				podEndpoint("ready", "10.0.0.1"),
+				podEndpoint("unset", "10.0.0.2", withoutConditions),
+				podEndpoint("unready", "10.0.0.3", notReady),
+				podEndpoint("leaving", "10.0.0.4", terminatingButServing),
+				podEndpoint("gone", "10.0.0.5", terminated),
+				// With publishNotReadyAddresses, even a pod that has terminated is ready.
+				podEndpoint("published", "10.0.0.6", withConditions(true, false, true)))},
 			want: []endpointSummary{
 				{ID: "ready", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
 				{ID: "unset", Address: "10.0.0.2", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}},
@@ -196,21 +206,21 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 		"an endpoint in two slices for a moment": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{
-				testSlice("s", "web", podEndpoint("p1", "10.0.0.1", withConditions(false, false, false))),
+				testSlice("s", "web", podEndpoint("p1", "10.0.0.1", notReady)),
 				testSlice("t", "web", podEndpoint("p1", "10.0.0.1"))},
 			want: []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}}},
 		},
 		"an address that another pod has now": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{
-				testSlice("s", "web", podEndpoint("z-old", "10.0.0.1", withConditions(false, false, true))),
+				testSlice("s", "web", podEndpoint("z-old", "10.0.0.1", terminated)),
 				testSlice("t", "web", podEndpoint("a-new", "10.0.0.1"))},
 			want: []endpointSummary{{ID: "a-new", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 8080}}},
 		},
 		"a port that changes its number": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{
-				in(testSlice("a-new", "web", podEndpoint("p1", "10.0.0.1")), newer, withPorts("http", 9090)),
+				edited(testSlice("a-new", "web", podEndpoint("p1", "10.0.0.1")), newer, withPorts("http", 9090)),
 				testSlice("z-old", "web", podEndpoint("p1", "10.0.0.1"))},
 			want: []endpointSummary{{ID: "p1", Address: "10.0.0.1", Health: catalog.Healthy, Ports: map[string]uint16{"http": 9090}}},
 		},
@@ -218,7 +228,7 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 			ports: []corev1.ServicePort{{Name: "http", Port: 80}, {Name: "metrics", Port: 81}},
 			slices: []*discoveryv1.EndpointSlice{
 				testSlice("s", "web", podEndpoint("p1", "10.0.0.1")),
-				in(testSlice("t", "web", podEndpoint("p1", "10.0.0.1")), withPorts("metrics", 9090))},
+				edited(testSlice("t", "web", podEndpoint("p1", "10.0.0.1")), withPorts("metrics", 9090))},
 			want: []endpointSummary{{
 				ID:      "p1",
 				Address: "10.0.0.1",
@@ -244,10 +254,10 @@ func TestEndpointsAreDerivedFromSlices(t *testing.T) {
 		"imported slices are not exported again": {
 			ports: http,
 			slices: []*discoveryv1.EndpointSlice{
-				in(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), func(s *discoveryv1.EndpointSlice) {
+				edited(testSlice("s", "web", podEndpoint("p1", "10.0.0.1")), func(s *discoveryv1.EndpointSlice) {
 					s.Labels[discoveryv1.LabelManagedBy] = "federator.dev"
 				}),
-				in(testSlice("t", "web", podEndpoint("p2", "10.0.0.2")), func(s *discoveryv1.EndpointSlice) {
+				edited(testSlice("t", "web", podEndpoint("p2", "10.0.0.2")), func(s *discoveryv1.EndpointSlice) {
 					s.Labels[mcs.LabelSourceCluster] = "other"
 				})},
 			want: nil,
@@ -319,9 +329,9 @@ func TestPropertiesAreDerivedFromTheService(t *testing.T) {
 			edit: func(s *corev1.Service) { s.Spec.ClusterIP, s.Spec.Ports = corev1.ClusterIPNone, nil },
 			want: func(e *catalog.EndpointSet) { e.Headless, e.Ports = true, nil },
 		},
-		"affinity":                {edit: affine(to(int32(60))), want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 60 }},
-		"affinity without a time": {edit: affine(nil), want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 10800 }},
-		"affinity without bounds": {
+		"affinity":                 {edit: affine(to(int32(60))), want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 60 }},
+		"default affinity timeout": {edit: affine(nil), want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 10800 }},
+		"affinity is limited to a day": {
 			edit: affine(to(int32(1 << 30))),
 			want: func(e *catalog.EndpointSet) { e.AffinitySeconds = 86400 },
 		},
@@ -353,7 +363,7 @@ func TestHeadlessEndpointsKeepTheirHostnames(t *testing.T) {
 	in.service.Spec.ClusterIP = corev1.ClusterIPNone
 	set, _ := derive(in)
 	if set.Endpoints[0].Hostname != "web-0" || set.Endpoints[1].Hostname != "" {
-		t.Errorf("found %+v", set.Endpoints)
+		t.Errorf("expected the hostname web-0 on the first endpoint only, found %+v", set.Endpoints)
 	}
 }
 
@@ -390,7 +400,7 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 		"names": {
 			service: testService("web"),
 			slices: []*discoveryv1.EndpointSlice{
-				in(testSlice("s", "web", podEndpoint("p1", "db.example")), func(s *discoveryv1.EndpointSlice) {
+				edited(testSlice("s", "web", podEndpoint("p1", "db.example")), func(s *discoveryv1.EndpointSlice) {
 					s.AddressType = discoveryv1.AddressTypeFQDN
 				}), testSlice("t", "web", podEndpoint("p2", "10.0.0.1"))},
 			valid:       true,
@@ -408,7 +418,7 @@ func TestVerdictReportsErrorsAndOmissions(t *testing.T) {
 		},
 		"an absent port": {
 			service:     testService("web"),
-			slices:      []*discoveryv1.EndpointSlice{in(testSlice("s", "web", podEndpoint("a", "10.0.0.1")), withPorts("other", 1))},
+			slices:      []*discoveryv1.EndpointSlice{edited(testSlice("s", "web", podEndpoint("a", "10.0.0.1")), withPorts("other", 1))},
 			valid:       true,
 			reason:      "Valid",
 			wantMessage: "do not listen on every port",
@@ -480,9 +490,9 @@ func TestTopologyFromNodes(t *testing.T) {
 	want := []network{
 		{Prefix: "10.1.0.0/24", Zone: "a"},
 		{Prefix: "10.2.0.0/24", Zone: "b"},
-		{Prefix: "10.3.0.0/24", Zone: ""},
-		{Prefix: "10.9.0.0/24", Zone: "zone-a-1"},
-		{Prefix: "192.168.1.7/32", Zone: "b"},
+		{Prefix: "10.3.0.0/24", Zone: ""},         // n3 and n4 share it, and are in different zones
+		{Prefix: "10.9.0.0/24", Zone: "zone-a-1"}, // converted to a DNS label
+		{Prefix: "192.168.1.7/32", Zone: "b"},     // only internal addresses of a node count
 		{Prefix: "fd00:1::/64", Zone: "a"},
 		{Prefix: "fd00:2::7/128", Zone: "b"},
 	}
@@ -497,6 +507,7 @@ func TestTopologyFromNodes(t *testing.T) {
 func TestDeriveOmitsValuesThatOtherRegionsReject(t *testing.T) {
 	long := strings.Repeat("a", 254)
 	service := testService("web", corev1.ServicePort{Name: "http", Port: 80, Protocol: corev1.ProtocolTCP, AppProtocol: &long})
+	// A pod's UID is the endpoint's ID. One that is an address, missing, too long or unprintable gives way to the endpoint's address.
 	slice := testSlice("web-1", "web", podEndpoint("10.0.0.2", "10.0.0.1"), discoveryv1.Endpoint{Addresses: []string{"10.0.0.2"}},
 		podEndpoint(strings.Repeat("x", 600), "10.0.0.3"), podEndpoint("a\nb", "10.0.0.4"), podEndpoint("0fdb3ec1-7a", "10.0.0.5"))
 	set, v := derive(serviceObjects{

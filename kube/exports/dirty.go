@@ -40,7 +40,6 @@ func (d *dirty) node() {
 	wait.Wake(d.wake)
 }
 
-// take returns and clears the dirty set.
 func (d *dirty) take() (services map[catalog.ServiceName]struct{}, nodes bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -101,7 +100,6 @@ func unwrapDeleted(object any) any {
 	return object
 }
 
-// serviceOf returns the service that a slice's label names.
 func serviceOf(slice *discoveryv1.EndpointSlice) (catalog.ServiceName, bool) {
 	name := slice.Labels[discoveryv1.LabelServiceName]
 	return catalog.ServiceName{Namespace: slice.Namespace, Name: name}, name != ""

@@ -33,25 +33,25 @@ type portNumbers struct {
 
 // mergeEndpoints merges the slices of a service. An address that is in several slices becomes one endpoint, because an
 // endpoint that moves is briefly in two slices (KEP-752).
-func mergeEndpoints(in serviceObjects, set *catalog.EndpointSet, left *omissions) []catalog.Endpoint {
+func mergeEndpoints(in serviceObjects, set *catalog.EndpointSet, omitted *omissions) []catalog.Endpoint {
 	byAddress := map[netip.Addr]*sliceEndpoint{}
 	for _, slice := range oldestFirst(in.slices) {
 		if slice.AddressType == discoveryv1.AddressTypeFQDN {
-			left.names++
+			omitted.names++
 			continue
 		}
 		listens := portNumbersOf(slice.Ports, set.Ports)
 		for i := range slice.Endpoints {
 			f, ok := readEndpoint(&slice.Endpoints[i], slice.AddressType, set.Headless, in.zone)
 			if !ok {
-				left.addresses++
+				omitted.addresses++
 				continue
 			}
 			f.listens = listens
 			byAddress[f.endpoint.Address] = merge(byAddress[f.endpoint.Address], f, set.Ports)
 		}
 	}
-	endpoints := sortedEndpoints(byAddress, set, left)
+	endpoints := sortedEndpoints(byAddress, set, omitted)
 	for i := 0; in.sidecar != nil && i < len(endpoints); i++ {
 		endpoints[i].Sidecar = in.sidecar(&endpoints[i], byAddress[endpoints[i].Address])
 	}
@@ -185,10 +185,10 @@ func newPortNumbers(numbers map[string]uint16, ports []catalog.Port) *portNumber
 
 // sortedEndpoints sorts the endpoints by address and assigns their IDs. The ID is the pod's UID, with a
 // suffix for IPv6. It is the address if there is no pod, or if a pod is listed twice.
-func sortedEndpoints(byAddress map[netip.Addr]*sliceEndpoint, set *catalog.EndpointSet, left *omissions) []catalog.Endpoint {
+func sortedEndpoints(byAddress map[netip.Addr]*sliceEndpoint, set *catalog.EndpointSet, omitted *omissions) []catalog.Endpoint {
 	order := slices.SortedFunc(maps.Keys(byAddress), netip.Addr.Compare)
 	if len(order) > maxEndpoints {
-		left.total, order = len(order), order[:maxEndpoints]
+		omitted.total, order = len(order), order[:maxEndpoints]
 	}
 	taken := make(map[string]bool, len(order))
 	var out []catalog.Endpoint
@@ -201,7 +201,7 @@ func sortedEndpoints(byAddress map[netip.Addr]*sliceEndpoint, set *catalog.Endpo
 		}
 		taken[e.ID] = true
 		if !f.listens.onAll(set.Ports) {
-			left.partial++
+			omitted.partial++
 		}
 		out = append(out, e)
 	}

@@ -17,18 +17,18 @@ const IdentitiesAnnotation = kubenames.IdentitiesAnnotation
 
 // identitiesOf reads the annotation. An account of another namespace is left out: the export's
 // mTLS policy would decide who may call that namespace's servers.
-func identitiesOf(export *mcs.ServiceExport, left *omissions) (ids []string) {
+func identitiesOf(export *mcs.ServiceExport, omitted *omissions) (ids []string) {
 	for id := range strings.FieldsFuncSeq(export.Annotations[IdentitiesAnnotation], func(c rune) bool { return c == ',' || unicode.IsSpace(c) }) {
 		if !strings.Contains(id, "/") {
 			id = export.Namespace + "/" + id
 		}
-		long, _ := catalog.SPIFFEID("any", id)
+		spiffeID, _ := catalog.SPIFFEID("any", id) // spiffe://DOMAIN/ns/NAMESPACE/sa/NAME: part 4 is the namespace
 		switch {
-		case slices.Contains(ids, id):
-		case catalog.ValidateIdentities(id) != nil || strings.Split(long, "/")[4] != export.Namespace:
-			left.keys = append(left.keys, fmt.Sprintf("identity %.80q (expected a service account of this namespace)", id))
+		case slices.Contains(ids, id): // skip a duplicate
+		case catalog.ValidateIdentities(id) != nil || strings.Split(spiffeID, "/")[4] != export.Namespace:
+			omitted.keys = append(omitted.keys, fmt.Sprintf("identity %.80q (expected a service account of this namespace)", id))
 		case len(ids) == catalog.MaxIdentities:
-			left.keys = append(left.keys, fmt.Sprintf("identity %.80q (there are more than %d)", id, catalog.MaxIdentities))
+			omitted.keys = append(omitted.keys, fmt.Sprintf("identity %.80q (there are more than %d)", id, catalog.MaxIdentities))
 		default:
 			ids = append(ids, id)
 		}

@@ -6,6 +6,7 @@ import (
 )
 
 func TestExportNamesIdentitiesOfItsOwnNamespace(t *testing.T) {
+	// NS stands for the export's namespace. message is a part of the verdict, and is empty if nothing may be omitted.
 	for _, tt := range []struct{ annotation, want, message string }{
 		{"", "", ""},
 		{"web", "NS/web", ""},

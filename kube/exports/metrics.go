@@ -6,7 +6,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are the Prometheus metrics of the source.
 type metrics struct {
 	endpoints prometheus.Gauge
 }

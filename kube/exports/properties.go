@@ -12,13 +12,12 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// namedKeys is the number of omitted keys that a message lists.
-const namedKeys = 5
+const maxListedKeys = 5
 
 // propertiesOf returns the properties of an export and its Service, or nil if there are none.
 // Keys that other clusters would reject are omitted, and the export stays valid. The objects'
 // own labels and annotations are never exported (KEP-1645).
-func propertiesOf(export *mcs.ServiceExport, service *corev1.Service, left *omissions) *catalog.Properties {
+func propertiesOf(export *mcs.ServiceExport, service *corev1.Service, omitted *omissions) *catalog.Properties {
 	p := &catalog.Properties{NodeLocal: nodeLocal(service)}
 	// A headless Service without a selector defaults to all IP families, whatever its endpoints
 	// are.
@@ -32,8 +31,8 @@ func propertiesOf(export *mcs.ServiceExport, service *corev1.Service, left *omis
 	c := metadataFilter{bytesLeft: catalog.MaxPropertyBytes - p.Bytes()}
 	p.Labels = c.filter("label", export.Spec.ExportedLabels, catalog.ValidateExportedLabel)
 	p.Annotations = c.filter("annotation", export.Spec.ExportedAnnotations, catalog.ValidateExportedAnnotation)
-	left.keys = c.omitted
-	left.local = p.NodeLocal && service.Spec.ClusterIP != corev1.ClusterIPNone
+	omitted.keys = c.omitted
+	omitted.local = p.NodeLocal && service.Spec.ClusterIP != corev1.ClusterIPNone
 	if p.Empty() {
 		return nil
 	}

@@ -72,14 +72,14 @@ func TestKEP1645TrafficPoliciesAndIPFamiliesComeFromTheService(t *testing.T) {
 			want:        &catalog.Properties{IPv6: true},
 			wantMessage: "the Service is exported",
 		},
-		"headless": {
+		"headless without a selector has no families": {
 			edit: func(s *corev1.Service) {
 				s.Spec.ClusterIP, s.Spec.IPFamilies = corev1.ClusterIPNone, []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}
 			},
 			want:        nil,
 			wantMessage: "the Service is exported",
 		},
-		"headless, of pods": {
+		"headless with a selector": {
 			edit: func(s *corev1.Service) {
 				s.Spec.ClusterIP, s.Spec.Selector, s.Spec.IPFamilies = corev1.ClusterIPNone, map[string]string{"app": "web"}, []corev1.IPFamily{corev1.IPv4Protocol}
 			},
@@ -93,7 +93,7 @@ func TestKEP1645TrafficPoliciesAndIPFamiliesComeFromTheService(t *testing.T) {
 			want:        &catalog.Properties{IPv4: true, IPv6: true},
 			wantMessage: "the Service is exported",
 		},
-		"no word": {
+		"an invalid distribution is dropped": {
 			edit:        func(s *corev1.Service) { s.Spec.TrafficDistribution = to("\x1b[2J") },
 			want:        nil,
 			wantMessage: "the Service is exported",
@@ -120,7 +120,7 @@ func TestInvalidPropertiesAreOmittedAndReported(t *testing.T) {
 	one := func(key, value string) map[string]string { return map[string]string{key: value, "team": "checkout"} }
 	for name, c := range map[string]struct {
 		labels, annotations map[string]string
-		kept                [2]int
+		kept                [2]int // the numbers of exported labels and annotations
 		wantMessage         string
 	}{
 		"of Kubernetes": {
@@ -140,8 +140,8 @@ func TestInvalidPropertiesAreOmittedAndReported(t *testing.T) {
 			kept:        [2]int{1, 1},
 			wantMessage: `label "federator.dev/import" (its domain is reserved), annotation "federator.dev/planned-from"`,
 		},
-		"no key": {labels: one("a b", "c"), kept: [2]int{1, 0}, wantMessage: `label "a b" (invalid key`},
-		"no value": {
+		"invalid key": {labels: one("a b", "c"), kept: [2]int{1, 0}, wantMessage: `label "a b" (invalid key`},
+		"invalid value": {
 			labels:      one("key", "a b"),
 			kept:        [2]int{1, 0},
 			wantMessage: `label "key" (its value is not a valid label value`,

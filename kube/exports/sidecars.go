@@ -15,7 +15,6 @@ import (
 // must not claim the sidecar of another namespace's pod.
 const byAddress = "federator.dev/address"
 
-// sidecars finds the sidecars of endpoints.
 type sidecars struct {
 	of     func(*corev1.Pod) (has bool, excluded []uint16)
 	pods   cache.Indexer
@@ -46,7 +45,7 @@ func (s *Source) watchSidecars(o Options, endpointSlices cache.SharedIndexInform
 		return err
 	}
 	s.sidecars = &sidecars{of: o.Sidecars.Of, pods: pods.GetIndexer(), listed: pods.HasSynced}
-	s.others = append(s.others, registration.HasSyncedChecker())
+	s.optional = append(s.optional, registration.HasSyncedChecker())
 	return nil
 }
 
@@ -71,7 +70,8 @@ func indexAddresses(object any) (keys []string, _ error) {
 	return keys, nil
 }
 
-// marker returns a function that finds the sidecars of a service's endpoints. published may be nil.
+// marker returns a function that finds an endpoint's mark: its pod's service account if the pod has a sidecar that
+// captures all of the endpoint's ports, and otherwise "". published may be nil.
 //
 // An endpoint whose pod is not known keeps its published mark. Its callers would otherwise fall back to plaintext
 // while the pods cannot be listed, and between the deletion of a pod and that of its endpoint.

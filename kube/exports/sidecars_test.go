@@ -65,6 +65,8 @@ func TestEndpointsAreMarkedWithTheSidecarsOfTheirPods(t *testing.T) {
 		succeeded(p.cluster.Core.CoreV1().Services("shop").Create(t.Context(), testService("web"), metav1.CreateOptions{}))
 		succeeded(p.custom.MulticlusterV1beta1().ServiceExports("shop").Create(t.Context(), testExport("web"), metav1.CreateOptions{}))
 		start()
+		// In the slice's order: plain has no sidecar, excluding does not capture the endpoint's port 8080, and foreign is in another
+		// namespace. manual is found by its address. unknown has no pod and keeps its published mark. late has no pod yet.
 		expect([]string{"", "", "", "manual", "before", ""})
 		createPod("shop", "late", "10.0.0.6")
 		expect([]string{"", "", "", "manual", "before", "late"})

@@ -16,9 +16,9 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// coalesce is how long membership changes are batched. A rollout changes a service several
+// batchDelay is how long membership changes are batched. A rollout changes a service several
 // times per second. Health changes are not delayed.
-const coalesce = 50 * time.Millisecond
+const batchDelay = 50 * time.Millisecond
 
 const (
 	// optionalSyncTimeout is how long the first update waits for ServiceExports and nodes after Services
@@ -86,15 +86,14 @@ type Source struct {
 	backends backendSet
 	builtin  catalog.ServiceName
 	sidecars *sidecars // nil unless they are enabled
-	// needed are the handlers of Services and EndpointSlices, which must sync before the first update. others are optional.
-	needed, others []cache.DoneChecker
-	published      func(catalog.ServiceName) *catalog.EndpointSet
-	lacking        func(resource string) (since time.Time, err error)
+	// needed are the handlers of Services and EndpointSlices, which must sync before the first update. The rest are optional.
+	needed, optional []cache.DoneChecker
+	published        func(catalog.ServiceName) *catalog.EndpointSet
+	lacking          func(resource string) (since time.Time, err error)
 }
 
 var _ source.Source = (*Source)(nil)
 
-// objects gives access to the informers' caches.
 type objects struct {
 	exports, services, nodes cache.Store
 	slices                   cache.Indexer
@@ -146,7 +145,7 @@ func New(o Options) (*Source, error) {
 			return nil, err
 		}
 		if one.informer == nodes || one.informer == exports {
-			s.others = append(s.others, registration.HasSyncedChecker())
+			s.optional = append(s.optional, registration.HasSyncedChecker())
 		} else {
 			s.needed = append(s.needed, registration.HasSyncedChecker())
 		}
@@ -240,7 +239,7 @@ func (s *Source) waitForSync(ctx context.Context) bool {
 	}
 	soon, cancel := context.WithTimeout(ctx, optionalSyncTimeout)
 	defer cancel()
-	return allSynced(soon, s.others) || ctx.Err() == nil
+	return allSynced(soon, s.optional) || ctx.Err() == nil
 }
 
 func allSynced(ctx context.Context, handlers []cache.DoneChecker) bool {

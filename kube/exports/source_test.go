@@ -105,12 +105,12 @@ func TestSourceWaitsForInformerSync(t *testing.T) {
 	p, start := newSourceFixture(t)
 	away := errors.New("the API server knows no serviceexports")
 	p.link.set(t0, away)
-	p.until(t, "the error is said", func(u source.Update) bool { return u.Err == away && u.StaleSince.Equal(t0) })
+	p.until(t, "the error is reported", func(u source.Update) bool { return u.Err == away && u.StaleSince.Equal(t0) })
 	p.link.set(time.Time{}, nil)
 	start()
 	u := p.until(t, "there is nothing", func(u source.Update) bool { return u.Err == nil })
 	if len(u.Sets) != 0 || len(p.updates) != 0 {
-		t.Errorf("the first state of an empty cluster is %+v, and %d more", u, len(p.updates))
+		t.Errorf("expected one update without sets, found %+v, and %d more", u, len(p.updates))
 	}
 }
 
@@ -151,10 +151,10 @@ func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
 	must.OK(t, err)
 	receive(t, changed)
 	if v := p.Exports(); len(v) != 1 || v[0].Valid || v[0].Reason != "NoService" {
-		t.Fatalf("verdicts %+v", v)
+		t.Fatalf("expected one invalid verdict with the reason NoService, found %+v", v)
 	}
 	if v, ok := p.Verdict(catalog.ServiceName{Namespace: "shop", Name: "web"}); !ok || v.Reason != "NoService" {
-		t.Fatalf("verdict %+v", v)
+		t.Fatalf("expected the reason NoService, found %+v", v)
 	}
 	_, err = services.Create(ctx, testService("web"), metav1.CreateOptions{})
 	must.OK(t, err)
@@ -162,10 +162,10 @@ func TestSourceFollowsExportHealthChangeAndWithdrawal(t *testing.T) {
 	must.OK(t, err)
 	p.until(t, "the service has an endpoint", func(u source.Update) bool { return len(u.Sets) == 1 && len(u.Sets[0].Endpoints) == 1 })
 	if families, err := p.metrics.Gather(); err != nil || len(families) != 2 {
-		t.Errorf("metrics %v, %v", families, err)
+		t.Errorf("expected two metrics, found %v, %v", families, err)
 	}
 
-	_, err = endpoints.Update(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1", withConditions(false, true, true))),
+	_, err = endpoints.Update(ctx, testSlice("web-1", "web", podEndpoint("p1", "10.0.0.1", terminatingButServing)),
 		metav1.UpdateOptions{})
 	must.OK(t, err)
 	p.until(t, "the endpoint drains", func(u source.Update) bool {

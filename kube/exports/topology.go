@@ -39,7 +39,7 @@ func topologyOf(nodes []*corev1.Node) topology {
 		pods.claim(zone, podNetworks(n)...)
 		hosts.claim(zone, hostAddresses(n)...)
 	}
-	for _, all := range []networks{pods, hosts} {
+	for _, all := range []networks{pods, hosts} { // pod networks first, in case the limit is reached
 		for _, prefix := range slices.SortedFunc(maps.Keys(all), comparePrefixes) {
 			if len(p.prefixes) == maxPrefixes {
 				break // clients in the remaining networks get the replica's own locality

@@ -60,7 +60,7 @@ func (w *worker) recheck() {
 	case !w.objects.exportsListed():
 		w.mark(w.objects.services.List())
 		w.work()
-	case !w.listed:
+	case !w.listed: // the exports have just become readable
 		w.mark(w.objects.exports.List())
 		for _, set := range w.sent { // their exports may have been deleted meanwhile
 			w.dirty.service(set.Service)
@@ -70,7 +70,8 @@ func (w *worker) recheck() {
 		w.publish()
 		return
 	}
-	if _, why := w.unlisted(); why != w.unlistedReason || w.unplaced == w.objects.nodesListed() {
+	nodesChanged := w.sentWithoutNodes == w.objects.nodesListed()
+	if _, why := w.unlisted(); why != w.unlistedReason || nodesChanged {
 		w.scheduleBatch()
 	}
 }

@@ -72,7 +72,6 @@ func (v *verdicts) next() <-chan struct{} {
 	return v.changed
 }
 
-// counts is how many exports have each reason.
 func (v *verdicts) counts() map[string]int {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -23,12 +23,12 @@ type worker struct {
 	due        bool // batchTimer is running
 	// begun is true once the required informers have synced. stale is true if the last update
 	// was an error.
-	begun, stale   bool
-	lastError      string // the error that was last sent
-	topology       topology
-	listed         bool   // the ServiceExports were read; otherwise the published set is used
-	unplaced       bool   // the last update was sent without the nodes
-	unlistedReason string // why the last update was sent without the exports
+	begun, stale     bool
+	lastError        string // the error that was last sent
+	topology         topology
+	listed           bool   // the ServiceExports were read; otherwise the published set is used
+	sentWithoutNodes bool   // the last update was sent without the nodes
+	unlistedReason   string // why the last update was sent without the exports
 	// sent holds the sets that were last sent, sorted by service, and endpoints counts their
 	// endpoints. pending holds the membership changes that are not sent yet, with nil for a
 	// deleted service.
@@ -91,7 +91,7 @@ func (w *worker) work() {
 func (w *worker) updateTopology(services map[catalog.ServiceName]struct{}) {
 	old := w.topology
 	w.topology = topologyOf(w.objects.allNodes())
-	if !slices.Equal(old.prefixes, w.topology.prefixes) || w.unplaced {
+	if !slices.Equal(old.prefixes, w.topology.prefixes) || w.sentWithoutNodes {
 		w.scheduleBatch()
 	}
 	if maps.Equal(old.zones, w.topology.zones) {
@@ -105,7 +105,7 @@ func (w *worker) updateTopology(services map[catalog.ServiceName]struct{}) {
 }
 
 // rederive derives one service. It adds a membership change to the batch, and a health change
-// to flipped. If nothing changed, the sent set keeps its identity.
+// to healthChanges. If nothing changed, the same pointer is sent again.
 func (w *worker) rederive(name catalog.ServiceName, healthChanges map[catalog.ServiceName]*catalog.EndpointSet) {
 	next := w.derive(name)
 	var old *catalog.EndpointSet
@@ -143,7 +143,6 @@ func (w *worker) derive(name catalog.ServiceName) *catalog.EndpointSet {
 	return set
 }
 
-// objectsOf looks up the Service and the EndpointSlices of a service.
 func (w *worker) objectsOf(name catalog.ServiceName, export *mcs.ServiceExport) serviceObjects {
 	key := name.String()
 	in := serviceObjects{cluster: w.name, export: export, zone: w.topology.zone}
@@ -165,7 +164,7 @@ func (w *worker) objectsOf(name catalog.ServiceName, export *mcs.ServiceExport) 
 func (w *worker) scheduleBatch() {
 	if !w.due {
 		w.due = true
-		w.batchTimer.Reset(coalesce)
+		w.batchTimer.Reset(batchDelay)
 	}
 }
 
@@ -204,8 +203,8 @@ func (w *worker) send() {
 		return
 	}
 	w.metrics.endpoints.Set(float64(w.endpoints))
-	w.unplaced = !w.objects.nodesListed()
-	u := source.Update{Sets: w.sent, Prefixes: w.topology.prefixes, Unplaced: w.unplaced}
+	w.sentWithoutNodes = !w.objects.nodesListed()
+	u := source.Update{Sets: w.sent, Prefixes: w.topology.prefixes, Unplaced: w.sentWithoutNodes}
 	u.StaleSince, u.Unlisted = w.unlisted()
 	w.unlistedReason = u.Unlisted
 	w.out(u)

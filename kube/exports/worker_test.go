@@ -124,7 +124,7 @@ func TestWorkerSendsHealthAtOnceAndBatchesMembership(t *testing.T) {
 	if len(latest.Sets[0].Endpoints) != 1 || !w.due {
 		t.Fatalf("a new endpoint did not wait: %v", summarize(latest.Sets[0].Endpoints))
 	}
-	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("b-1", "b", podEndpoint("p1", "10.0.0.1", withConditions(false, false, false))))
+	put(s.objects.slices, s.dirty.sliceHandler(), testSlice("b-1", "b", podEndpoint("p1", "10.0.0.1", notReady)))
 	w.work()
 	if latest.Sets[1].Endpoints[0].Health != catalog.Unhealthy || len(latest.Sets[0].Endpoints) != 1 {
 		t.Fatalf("the health change of b was delayed, or the new endpoint of a was not: %v %v", summarize(latest.Sets[0].Endpoints), summarize(latest.Sets[1].Endpoints))
@@ -134,7 +134,7 @@ func TestWorkerSendsHealthAtOnceAndBatchesMembership(t *testing.T) {
 	}
 	w.publish()
 	if len(latest.Sets[0].Endpoints) != 2 || &latest.Sets[1].Endpoints[0] == &first.Sets[1].Endpoints[0] {
-		t.Errorf("found %v", summarize(latest.Sets[0].Endpoints))
+		t.Errorf("expected the batch to add the endpoint of a and to keep the change of b, found %v", summarize(latest.Sets[0].Endpoints))
 	}
 }
 
@@ -152,7 +152,7 @@ func TestWorkerSkipsRevertedChange(t *testing.T) {
 	w.work()
 	w.publish()
 	if &latest.Sets[0].Endpoints[0] != before {
-		t.Error("the set is another value")
+		t.Error("the set was replaced, although the change was reverted before the batch was sent")
 	}
 }
 
@@ -207,7 +207,7 @@ func TestWorkerIgnoresExportBeingDeleted(t *testing.T) {
 	w, latest := startedWorker(s)
 	defer w.batchTimer.Stop()
 	if len(latest.Sets) != 1 || len(s.Exports()) != 1 {
-		t.Fatalf("got %+v", latest)
+		t.Fatalf("expected one set and one verdict at first, got %+v", latest)
 	}
 	changed := s.Changed()
 	going := testExport("a")
@@ -221,7 +221,7 @@ func TestWorkerIgnoresExportBeingDeleted(t *testing.T) {
 		t.Error("the change of verdicts was not signaled")
 	}
 	if len(latest.Sets) != 0 || len(s.Exports()) != 0 {
-		t.Errorf("got %+v, %+v", latest, s.Exports())
+		t.Errorf("expected no set and no verdict, got %+v, %+v", latest, s.Exports())
 	}
 }
 
@@ -233,7 +233,7 @@ func TestTurnedReportsEachChangeOnce(t *testing.T) {
 	}
 	w, _ := startedWorker(s)
 	defer w.batchTimer.Stop()
-	turned := func(want ...string) {
+	expectChanged := func(want ...string) {
 		t.Helper()
 		var got []string
 		for name := range s.Turned() {
@@ -244,15 +244,15 @@ func TestTurnedReportsEachChangeOnce(t *testing.T) {
 			t.Errorf("the verdicts on %q turned, expected %q", got, want)
 		}
 	}
-	turned("a", "b")
-	turned()
+	expectChanged("a", "b")
+	expectChanged()
 	deleteObject(s.objects.services, s.dirty.serviceHandler(), testService("a"), false)
-	put(s.objects.services, s.dirty.serviceHandler(), testService("b"))
+	put(s.objects.services, s.dirty.serviceHandler(), testService("b")) // the same Service again
 	w.work()
-	turned("a")
+	expectChanged("a")
 	deleteObject(s.objects.exports, s.dirty.serviceHandler(), testExport("b"), false)
 	w.work()
-	turned("b")
+	expectChanged("b")
 }
 
 // genEvent makes a random change to the cluster's objects. It notifies the handlers either as a watch or as a later relist
@@ -338,7 +338,7 @@ func TestHandlersIgnoreIrrelevantEvents(t *testing.T) {
 	busy.Status.Phase = corev1.NodeRunning
 	d.nodeHandler().OnUpdate(node, busy)
 	if services, nodes := d.take(); len(services) != 0 || nodes {
-		t.Errorf("dirty: %v, nodes %v", services, nodes)
+		t.Errorf("expected nothing to be dirty, found %v, nodes %v", services, nodes)
 	}
 }
 

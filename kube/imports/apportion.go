@@ -1,8 +1,8 @@
 package imports
 
-// This file decides how many endpoints of each bin are listed, so that the share of endpoints
-// approximates the share of traffic. A bin is a locality, or the drilled or degraded part of
-// one.
+// kube-proxy spreads connections evenly over the endpoints in a Service's EndpointSlices, and has no weights. To send 70% of
+// the traffic to one locality and 30% to another, the slices list 7 and 3 endpoints. This file chooses those counts for
+// each bin: a locality, or the drilled or degraded part of one.
 //
 // The error is the fraction of all traffic that is misplaced: ½·Σ|achieved−wanted|. The result
 // has these properties:
@@ -52,16 +52,16 @@ func (b *bin) least() int {
 // error in parts per million of all traffic. Every bin has a size of at least 1.
 func apportion(bins []bin, limit int) uint64 {
 	limit = max(limit, sum(bins, (*bin).least))
-	kept, ok := hold(bins, limit)
-	idle := ok && idle(bins, limit, kept)
-	fresh := best(bins, limit, tolerance)
-	if ok && !idle && kept <= max(fresh, tolerance)+hysteresis {
+	currentError, ok := errorOfCurrent(bins, limit)
+	idle := ok && idle(bins, limit, currentError)
+	bestError := best(bins, limit, tolerance)
+	if ok && !idle && currentError <= max(bestError, tolerance)+hysteresis {
 		for i := range bins {
 			bins[i].count = bins[i].keep()
 		}
 		return deviation(bins, sum(bins, (*bin).counted), (*bin).counted)
 	}
-	return fresh
+	return bestError
 }
 
 // used is the current count, limited to the bin's size. keep is the same, but at least the
@@ -69,9 +69,9 @@ func apportion(bins []bin, limit int) uint64 {
 func (b *bin) used() int { return min(b.size, b.held) }
 func (b *bin) keep() int { return min(b.size, max(b.held, b.least())) }
 
-// hold returns the error of the current counts. It returns false if there are none, or if they
+// errorOfCurrent returns the error of the current counts. It returns false if there are none, or if they
 // exceed the limit.
-func hold(bins []bin, limit int) (uint64, bool) {
+func errorOfCurrent(bins []bin, limit int) (uint64, bool) {
 	used, keep := sum(bins, (*bin).used), sum(bins, (*bin).keep)
 	if used == 0 || keep > limit {
 		return 0, false
@@ -86,30 +86,31 @@ func sum(bins []bin, count func(*bin) int) (n int) {
 	return n
 }
 
-// idle reports whether the current counts, whose error is kept, leave newly added endpoints
+// idle reports whether the current counts, whose error is currentError, leave newly added endpoints
 // unused.
 //
 // It must not trigger on a change of the shares by hysteresis/2, which changes any error by at
 // most that much. When the current counts were chosen, every larger total had an error above
-// both tolerance and theirs. Such a total cannot have an error below firm now, unless endpoints
+// both tolerance and theirs. Such a total cannot have an error below threshold now, unless endpoints
 // were added. Likewise, twice the counts has the same error, and would have been chosen if it
 // had fit.
 //
 // idle overwrites the bins' counts.
-func idle(bins []bin, limit int, kept uint64) bool {
+func idle(bins []bin, limit int, currentError uint64) bool {
 	have := sum(bins, (*bin).used)
-	twice := 2*have <= limit
+	canDouble := 2*have <= limit
 	for i := range bins {
-		twice = twice && 2*bins[i].used() <= bins[i].size
+		canDouble = canDouble && 2*bins[i].used() <= bins[i].size
 	}
-	if twice {
+	if canDouble {
 		return true
 	}
-	firm := max(tolerance, kept-min(kept, hysteresis/2)) - hysteresis/2 - 1 // errors are rounded
-	if best(bins, limit, firm) > firm {
+	threshold := max(tolerance, currentError-min(currentError, hysteresis/2)) - hysteresis/2 - 1 // errors are rounded
+	if best(bins, limit, threshold) > threshold {
 		return false
 	}
 	more, exhausts := sum(bins, (*bin).counted), false
+	// More endpoints are worth a change if they complete a bin, or if over an eighth of them are unused now.
 	for i := range bins {
 		b := &bins[i]
 		exhausts = exhausts || b.keep() < b.size && b.count == b.size
@@ -182,11 +183,11 @@ func fill(bins []bin, total int) int {
 		reached += b.count
 	}
 	for reached < total {
-		next, worth := -1, 0
+		next, largestRemainder := -1, 0
 		for i := range bins {
 			b := &bins[i]
-			if lacks := total*int(b.share) - b.count*unit; b.count < b.size && (next < 0 || lacks > worth) {
-				next, worth = i, lacks
+			if lacks := total*int(b.share) - b.count*unit; b.count < b.size && (next < 0 || lacks > largestRemainder) {
+				next, largestRemainder = i, lacks
 			}
 		}
 		if next < 0 {

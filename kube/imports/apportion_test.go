@@ -11,6 +11,7 @@ import (
 func TestApportionConvertsSharesToEndpointCounts(t *testing.T) {
 	const pct = unit / 100
 	for name, tt := range map[string]struct {
+		// For each locality: its percentage of the traffic, its endpoints, and how many of them are listed already.
 		shares, sizes, held []int
 		limit               int
 		want                []int
@@ -18,12 +19,12 @@ func TestApportionConvertsSharesToEndpointCounts(t *testing.T) {
 	}{
 		"one locality lists all":                     {shares: []int{100}, sizes: []int{7}, want: []int{7}},
 		"up to the limit":                            {shares: []int{100}, sizes: []int{5000}, limit: 1000, want: []int{1000}},
-		"shares of the sizes list all":               {shares: []int{25, 75}, sizes: []int{3, 9}, want: []int{3, 9}},
+		"shares proportional to the sizes list all":  {shares: []int{25, 75}, sizes: []int{3, 9}, want: []int{3, 9}},
 		"half and half lists as many of both":        {shares: []int{50, 50}, sizes: []int{3, 100}, want: []int{3, 3}, err: 2},
 		"a spill of 30 %":                            {shares: []int{70, 30}, sizes: []int{7, 10}, want: []int{7, 3}},
 		"a canary of 10 % keeps an endpoint":         {shares: []int{90, 10}, sizes: []int{1, 1}, want: []int{1, 1}, err: 40},
 		"3 % of one endpoint each is left out":       {shares: []int{97, 3}, sizes: []int{1, 1}, want: []int{1, 0}, err: 3},
-		"3 % of many is not":                         {shares: []int{97, 3}, sizes: []int{97, 9}, want: []int{97, 5}, err: 2},
+		"3 % of many endpoints is listed":            {shares: []int{97, 3}, sizes: []int{97, 9}, want: []int{97, 5}, err: 2},
 		"shares that cannot be met are approximated": {shares: []int{40, 60}, sizes: []int{1, 2}, want: []int{1, 2}, err: 7},
 		"counts in force stay while they are near": {
 			shares: []int{52, 48},
@@ -150,7 +151,8 @@ func TestApportionIgnoresSmallShareChanges(t *testing.T) {
 		apportion(bins, maxEndpoints)
 		after, _ := counts(bins)
 		for i := range bins {
-			if before[i] != after[i] && !(before[i] == 0 && after[i] == 1 && bins[i].share >= minimum) {
+			gotFirstEndpoint := before[i] == 0 && after[i] == 1 && bins[i].share >= minimum
+			if before[i] != after[i] && !gotFirstEndpoint {
 				t.Fatalf("a change by %d moved endpoints: %v before, %v after, of %+v", moved, before, after, bins)
 			}
 		}

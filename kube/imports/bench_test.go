@@ -49,7 +49,7 @@ func BenchmarkPlanFailover(b *testing.B) {
 	for _, s := range stores {
 		s.settle(b)
 		name := s.in.Name
-		s.exported(b, backend("west-1@us-west/a uuu /b uuu"), backend("east-1@us-east/a hh /b hh"))
+		s.setExports(b, backend("west-1@us-west/a uuu /b uuu"), backend("east-1@us-east/a hh /b hh"))
 		s.in.Service.Name = name
 	}
 	b.ReportAllocs()

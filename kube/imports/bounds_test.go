@@ -13,13 +13,13 @@ import (
 )
 
 func TestWriterReportsAPIServerDownSinceStart(t *testing.T) {
-	// The second error handler rate-limits by the time of the last error, which may be decades ahead of the fake clock.
+	// Drop client-go's second error handler. It sleeps relative to the real time of the last error, decades after the fake clock.
 	handlers := utilruntime.ErrorHandlers
 	utilruntime.ErrorHandlers = handlers[:1]
 	defer func() { utilruntime.ErrorHandlers = handlers }()
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
-		s.set(func(s *server) { s.away = true })
+		s.set(func(s *server) { s.unreachable = true })
 		w.export(t, backend("west-1@us-west/a hh"))
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
@@ -27,7 +27,7 @@ func TestWriterReportsAPIServerDownSinceStart(t *testing.T) {
 		if since := r.StaleSince(); since.IsZero() || time.Since(since) < 25*time.Second {
 			t.Errorf("expected to be stale since some 28 s ago, found %v", since)
 		}
-		s.set(func(s *server) { s.away = false })
+		s.set(func(s *server) { s.unreachable = false })
 		advance(2 * time.Minute)
 		if got := s.ready(t); len(got) != 2 || !r.StaleSince().IsZero() {
 			t.Errorf("expected two endpoints and nothing stale, found %v and %v", got, r.StaleSince())

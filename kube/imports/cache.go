@@ -38,19 +38,19 @@ const pendingWriteTTL = 30 * time.Second
 // when an unconfirmed write expires, which is when the service must be planned again. And its
 // ByIndex scans all recent writes, of which there can be thousands, for every service.
 type objectCache struct {
-	imports    mcslisters.ServiceImportLister
-	exports    mcslisters.ServiceExportLister
-	services   corelisters.ServiceLister
-	namespaces corelisters.NamespaceLister
-	// These report whether the namespaces, the ServiceImports, and the Services and
-	// EndpointSlices have synced.
-	listed, imported, derived cache.InformerSynced
-	slices                    cache.Indexer
-	owned                     []cache.Indexer // the indexers of Services and EndpointSlices
+	imports          mcslisters.ServiceImportLister
+	exports          mcslisters.ServiceExportLister
+	services         corelisters.ServiceLister
+	namespaces       corelisters.NamespaceLister
+	namespacesSynced cache.InformerSynced
+	importsSynced    cache.InformerSynced
+	derivedSynced    cache.InformerSynced // Services and EndpointSlices
+	slices           cache.Indexer
+	owned            []cache.Indexer // the indexers of Services and EndpointSlices
 
-	mu      sync.Mutex
-	pending map[catalog.ServiceName][]pendingWrite
-	taken   map[catalog.ServiceName]taken
+	mu       sync.Mutex
+	pending  map[catalog.ServiceName][]pendingWrite
+	refusals map[catalog.ServiceName]refusals
 	// gone holds the objects whose deletion the informers reported during a write for their
 	// service.
 	gone map[catalog.ServiceName]map[types.UID]bool
@@ -65,15 +65,15 @@ type pendingWrite struct {
 	until      time.Time
 }
 
-// taken records the names, IPs and IP family that the API server refused for a service.
-type taken struct {
+// refusals records the names, IPs and IP family that the API server refused for a service.
+type refusals struct {
 	slices map[string]bool
 	ips    bool
 	family bool
 }
 
-// indexed returns the index key of the service that a managed object belongs to.
-func indexed(object any) ([]string, error) {
+// importIndexKeys returns the index key of the service that a managed object belongs to.
+func importIndexKeys(object any) ([]string, error) {
 	if name, ok := serviceOf(object); ok {
 		return []string{name.String()}, nil
 	}
@@ -99,17 +99,17 @@ func newObjectCache(c *kube.Cluster) (*objectCache, error) {
 	services := core.Services().Informer()
 	endpoints := c.CoreInformers.Discovery().V1().EndpointSlices().Informer()
 	for _, informer := range []cache.SharedIndexInformer{services, endpoints} {
-		if err := informer.AddIndexers(cache.Indexers{byImport: indexed}); err != nil {
+		if err := informer.AddIndexers(cache.Indexers{byImport: importIndexKeys}); err != nil {
 			return nil, err
 		}
 	}
 	return &objectCache{
-		imported: multi.ServiceImports().Informer().HasSynced,
-		derived:  func() bool { return services.HasSynced() && endpoints.HasSynced() },
-		imports:  multi.ServiceImports().Lister(), exports: multi.ServiceExports().Lister(),
-		services: core.Services().Lister(), namespaces: core.Namespaces().Lister(), listed: core.Namespaces().Informer().HasSynced,
+		importsSynced: multi.ServiceImports().Informer().HasSynced,
+		derivedSynced: func() bool { return services.HasSynced() && endpoints.HasSynced() },
+		imports:       multi.ServiceImports().Lister(), exports: multi.ServiceExports().Lister(),
+		services: core.Services().Lister(), namespaces: core.Namespaces().Lister(), namespacesSynced: core.Namespaces().Informer().HasSynced,
 		slices: endpoints.GetIndexer(), owned: []cache.Indexer{services.GetIndexer(), endpoints.GetIndexer()},
-		pending: map[catalog.ServiceName][]pendingWrite{}, taken: map[catalog.ServiceName]taken{},
+		pending: map[catalog.ServiceName][]pendingWrite{}, refusals: map[catalog.ServiceName]refusals{},
 		gone: map[catalog.ServiceName]map[types.UID]bool{},
 	}, nil
 }
@@ -162,13 +162,13 @@ func (v *objectCache) facts(name catalog.ServiceName, now time.Time) Facts {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.overlay(name, &f, now)
-	f.Unread = !v.derived()
-	if !v.imported() {
+	f.Unread = !v.derivedSynced()
+	if !v.importsSynced() {
 		f.ImportUnread = true
 		f.Import = importFromService(name, f.Service)
 	}
-	f.Namespace = f.Namespace || !v.listed() && (f.Import != nil || f.Service != nil || len(f.Slices) > 0)
-	f.Taken, f.IPsTaken, f.NoFamily = v.taken[name].slices, v.taken[name].ips, v.taken[name].family
+	f.Namespace = f.Namespace || !v.namespacesSynced() && (f.Import != nil || f.Service != nil || len(f.Slices) > 0)
+	f.Taken, f.IPsTaken, f.NoFamily = v.refusals[name].slices, v.refusals[name].ips, v.refusals[name].family
 	slices.SortFunc(f.Slices, func(a, b *discoveryv1.EndpointSlice) int { return strings.Compare(a.Name, b.Name) })
 	return f
 }
@@ -260,7 +260,7 @@ func (v *objectCache) wrote(name catalog.ServiceName, w *Write, object metav1.Ob
 		v.forget(name, object.GetUID())
 	}
 	if e.kind == kindService && w.Verb == Create {
-		delete(v.taken, name)
+		delete(v.refusals, name)
 	}
 }
 
@@ -286,7 +286,6 @@ func (v *objectCache) deleted(object any) {
 	}
 }
 
-// forget drops the pending write of one object.
 func (v *objectCache) forget(name catalog.ServiceName, uid types.UID) {
 	v.pending[name] = slices.DeleteFunc(v.pending[name], func(e pendingWrite) bool { return e.object != nil && e.object.GetUID() == uid })
 	if len(v.pending[name]) == 0 {
@@ -335,7 +334,7 @@ func (v *objectCache) dropPending() {
 func (v *objectCache) refused(name catalog.ServiceName, w *Write) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	t := v.taken[name]
+	t := v.refusals[name]
 	switch o := w.Object.(type) {
 	case *corev1.Service:
 		if len(o.Spec.ClusterIPs) > 0 {
@@ -350,7 +349,7 @@ func (v *objectCache) refused(name catalog.ServiceName, w *Write) {
 		}
 		t.slices = next
 	}
-	v.taken[name] = t
+	v.refusals[name] = t
 }
 
 // The kinds of the objects that are written, as they are named in metrics and Events.

@@ -82,7 +82,7 @@ func (in *Input) exportConditions() []metav1.Condition {
 	switch {
 	case v.Refused != "":
 		return append(out, condition(ready, false, ReasonExportRefused, v.Refused))
-	case !in.exports():
+	case !in.isExporter():
 		return append(out, condition(ready, false, string(mcsv1beta1.ServiceExportReasonPending), "the region has not stored the export yet"))
 	}
 	out = append(out, condition(ready, true, string(mcsv1beta1.ServiceExportReasonExported), "exported to the federation as cluster "+in.Cluster))
@@ -94,8 +94,7 @@ func (in *Input) exportConditions() []metav1.Condition {
 	return append(out, condition(string(mcsv1beta1.ServiceExportConditionConflict), true, strings.Join(reasons, ","), message))
 }
 
-// exports reports whether this cluster is among the exporters.
-func (in *Input) exports() bool {
+func (in *Input) isExporter() bool {
 	return in.Service != nil && slices.ContainsFunc(in.Service.Backends, func(b catalog.Backend) bool { return b.Set.Cluster == in.Cluster })
 }
 
@@ -103,21 +102,21 @@ func (in *Input) exports() bool {
 // that apply.
 func (in *Input) conflicts() (reasons []string, message string) {
 	first, n := in.oldest(), len(in.Service.Backends)
-	types, ports, affinities, timeouts, reached := 0, 0, 0, 0, 0
+	var types, ports, affinities, timeouts, ipFamilies int // the numbers of exports that disagree on each property
 	properties := map[catalog.ConflictReason]int{}
-	held, all := in.affinity(), in.exportedFamilies()
+	oldestAffinity, all := in.affinity(), in.exportedFamilies()
 	for i := range in.Service.Backends {
 		set := in.Service.Backends[i].Set
 		types += btoi(set.Headless != in.Service.Headless)
-		ports += btoi(!in.exactly(set.Ports))
+		ports += btoi(!in.hasExactPorts(set.Ports))
 		a := affinity(set.AffinitySeconds)
-		affinities += btoi(!in.Service.Headless && (a == 0) != (held == 0))
-		timeouts += btoi(!in.Service.Headless && a != 0 && held != 0 && a != held)
+		affinities += btoi(!in.Service.Headless && (a == 0) != (oldestAffinity == 0))
+		timeouts += btoi(!in.Service.Headless && a != 0 && oldestAffinity != 0 && a != oldestAffinity)
 		for _, reason := range catalog.Disagreements(set, first.Set) {
 			properties[reason]++
 		}
 		own := in.reachableFamilies(&in.Service.Backends[i])
-		reached += btoi(own != families{} && own != all)
+		ipFamilies += btoi(own != families{} && own != all)
 	}
 	var words []string
 	note := func(reason mcsv1beta1.ServiceExportConditionReason, disagree int, holds string) {
@@ -126,15 +125,15 @@ func (in *Input) conflicts() (reasons []string, message string) {
 			words = append(words, fmt.Sprintf("%s; %d of %d clusters disagree", holds, disagree, n))
 		}
 	}
-	kind, _ := held.kubernetes()
+	kind, _ := oldestAffinity.kubernetes()
 	note(mcsv1beta1.ServiceExportReasonPortConflict, ports, "ports differ: the import has the ports of all clusters, and each port routes to the clusters that expose it; for ports with the same name, or the same protocol and number, the oldest export decides")
 	note(mcsv1beta1.ServiceExportReasonTypeConflict, types, fmt.Sprintf("type: %s, from the oldest export, in cluster %s", typeOf(in.Service), first.Set.Cluster))
 	note(mcsv1beta1.ServiceExportReasonSessionAffinityConflict, affinities, fmt.Sprintf("session affinity: %s, from the oldest export, in cluster %s", kind, first.Set.Cluster))
-	note(mcsv1beta1.ServiceExportReasonSessionAffinityConfigConflict, timeouts, fmt.Sprintf("session affinity: %d s, from the oldest export, in cluster %s", held, first.Set.Cluster))
+	note(mcsv1beta1.ServiceExportReasonSessionAffinityConfigConflict, timeouts, fmt.Sprintf("session affinity: %d s, from the oldest export, in cluster %s", oldestAffinity, first.Set.Cluster))
 	for _, p := range in.properties() {
 		note(mcsv1beta1.ServiceExportConditionReason(p.reason), properties[p.reason], fmt.Sprintf("%s the oldest export, in cluster %s", p.holds, first.Set.Cluster))
 	}
-	note(mcsv1beta1.ServiceExportReasonIPFamilyConflict, reached, "IP families: a client reaches only the clusters that have endpoints in its IP family")
+	note(mcsv1beta1.ServiceExportReasonIPFamilyConflict, ipFamilies, "IP families: a client reaches only the clusters that have endpoints in its IP family")
 	return reasons, strings.Join(words, ". ")
 }
 
@@ -159,8 +158,8 @@ func (in *Input) properties() []property {
 	}
 }
 
-// exactly reports whether an exporter has exactly the service's ports.
-func (in *Input) exactly(ports []catalog.Port) bool {
+// hasExactPorts reports whether an exporter has exactly the service's ports.
+func (in *Input) hasExactPorts(ports []catalog.Port) bool {
 	return len(ports) == len(in.Service.Ports) && !slices.ContainsFunc(ports, func(p catalog.Port) bool {
 		return !slices.Contains(in.Service.Ports, p)
 	})
@@ -173,33 +172,32 @@ func typeOf(s *catalog.Service) mcsv1beta1.ServiceImportType {
 	return mcsv1beta1.ClusterSetIP
 }
 
-// importCondition returns the import's Ready condition. off is the misplaced traffic in parts
+// importCondition returns the import's Ready condition. misplaced is a share of the traffic in parts
 // per million, and is mentioned if it exceeds the tolerance.
-func (in *Input) importCondition(state importState, off uint64) metav1.Condition {
+func (in *Input) importCondition(state importState, misplaced uint64) metav1.Condition {
 	ready := string(mcsv1beta1.ServiceImportConditionReady)
 	switch state {
-	case stateTaken:
+	case stateNameTaken:
 		return condition(ready, false, ReasonNameTaken, fmt.Sprintf(
 			"Service %s exists but is not managed by this import (it has no label %s=%s); delete or rename it", DerivedName(in.Name), LabelImport, in.Name.Name))
 	case stateWaiting:
 		return condition(ready, false, string(mcsv1beta1.ServiceImportReasonPending), "the derived Service has no cluster IP yet")
-	case stateFamilies:
+	case stateNoUsableFamily:
 		return condition(ready, false, string(mcsv1beta1.ServiceImportReasonIPFamilyNotSupported),
 			"no exported endpoint is in an IP family that this cluster's Services support; loopback and link-local addresses are ignored")
 	}
 	message := "imported"
-	if p := percent(off, unit); p > percent(tolerance, unit) {
+	if p := percent(misplaced, unit); p > percent(tolerance, unit) {
 		message = fmt.Sprintf("imported; %d %% of the traffic goes elsewhere than wanted: weights can only be approximated by the number of endpoints; see the annotation %s", p, AnnotationShares)
 	}
 	return condition(ready, true, string(mcsv1beta1.ServiceImportReasonReady), message)
 }
 
-// importState is the progress of an import.
 type importState int
 
 const (
-	stateReady importState = iota
-	stateWaiting
-	stateTaken
-	stateFamilies
+	stateReady          importState = iota // the derived Service is usable
+	stateWaiting                           // the derived Service is missing, or has no cluster IP yet
+	stateNameTaken                         // an unmanaged Service has the derived Service's name
+	stateNoUsableFamily                    // no endpoint is in an IP family of this cluster
 )

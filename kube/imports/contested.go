@@ -14,9 +14,8 @@ import (
 )
 
 const (
-	// initialPasses is the number of consecutive plan-and-write passes that a service gets.
-	// extraPasses is the number granted after a pause or a new intent: enough to import a
-	// service from scratch, plus one.
+	// initialPasses is how often in a row a service may be planned and written (a pass). extraPasses is the number granted after
+	// a pause, or after a change of its inputs (a new intent): enough to import a service from scratch, plus one.
 	initialPasses = 8
 	extraPasses   = 5
 	// firstPause and lastPause bound the pause after the passes are used up, which doubles each
@@ -47,13 +46,13 @@ type writeThrottle struct {
 
 // writeHistory is the recent write history of one service.
 type writeHistory struct {
-	intent     intent
-	renewed    time.Time // when a change of shared inputs was last adopted
-	passesLeft int       // the number of passes left before a pause
-	part       int       // the number of writes in interrupted passes
-	used       time.Time // when the passes ran out, or zero
-	idle       time.Time // since when the plans have been empty, or zero
-	seen       time.Time // when the service was last planned
+	intent        intent
+	renewed       time.Time // when a change of shared inputs was last adopted
+	passesLeft    int       // the number of passes left before a pause
+	partialWrites int       // the number of writes in interrupted passes
+	exhaustedAt   time.Time // when the passes ran out, or zero
+	idleSince     time.Time // since when the plans have been empty, or zero
+	seen          time.Time // when the service was last planned
 	// pauses counts the full pauses that did not end the conflict, and paused is when the last
 	// one began. objects are those that were contested then, and written are those written
 	// since.
@@ -101,7 +100,7 @@ func (i *intent) sameShared(j *intent) bool {
 // try again.
 func (c *writeHistory) renew(next intent, now time.Time) (due time.Time) {
 	switch {
-	case !c.intent.sameService(&next):
+	case !c.intent.sameService(&next): // a change of the service itself is adopted at once
 	case c.intent.sameShared(&next):
 		return time.Time{}
 	case now.Sub(c.renewed) < rampPause:
@@ -117,7 +116,7 @@ func (c *writeHistory) renew(next intent, now time.Time) (due time.Time) {
 
 // grantPasses ensures that at least that many passes are left.
 func (c *writeHistory) grantPasses(passes int) {
-	c.passesLeft, c.used, c.written = max(c.passesLeft, passes), time.Time{}, nil
+	c.passesLeft, c.exhaustedAt, c.written = max(c.passesLeft, passes), time.Time{}, nil
 }
 
 // wrote records that a pass executed the first made writes of a plan.
@@ -132,9 +131,9 @@ func (k *writeThrottle) wrote(name catalog.ServiceName, p *Plan, made int, now t
 		c = &writeHistory{intent: p.intent, renewed: now, passesLeft: initialPasses, seen: now}
 		k.histories[name] = c
 	}
-	c.written = add(c.written, name, p.Writes[:made])
-	if c.part += made; c.part >= len(p.Writes) {
-		c.part = 0
+	c.written = appendObjectNames(c.written, name, p.Writes[:made])
+	if c.partialWrites += made; c.partialWrites >= len(p.Writes) {
+		c.partialWrites = 0
 		c.passesLeft = max(c.passesLeft-1, 0)
 	}
 }
@@ -150,14 +149,14 @@ func (k *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 	}
 	c.seen = now
 	switch {
-	case len(p.Writes) > 0 && c.idle.IsZero():
-	case c.idle.IsZero():
-		c.idle = now
-	case now.Sub(c.idle) >= quietPeriod:
+	case len(p.Writes) > 0 && c.idleSince.IsZero(): // the service still needs writes
+	case c.idleSince.IsZero():
+		c.idleSince = now
+	case now.Sub(c.idleSince) >= quietPeriod:
 		delete(k.histories, name)
 		return time.Time{}
 	case len(p.Writes) > 0:
-		c.idle = time.Time{}
+		c.idleSince = time.Time{}
 	}
 	if c.pauses > 0 && now.Sub(c.paused) >= contestTimeout {
 		c.pauses, c.objects = 0, nil
@@ -169,8 +168,8 @@ func (k *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 	}
 	if c.pauses >= reportAfterPauses {
 		p.Contested = c.objects
-		if !c.idle.IsZero() {
-			due = wait.Earliest(due, c.idle.Add(quietPeriod))
+		if !c.idleSince.IsZero() {
+			due = wait.Earliest(due, c.idleSince.Add(quietPeriod))
 		}
 	}
 	return due
@@ -180,13 +179,13 @@ func (k *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 // shared inputs will grant more, or zero.
 func (c *writeHistory) exhausted(name catalog.ServiceName, p *Plan, soon, now time.Time) (due time.Time) {
 	switch {
-	case !c.used.IsZero():
+	case !c.exhaustedAt.IsZero(): // the pause has already begun
 	case !soon.IsZero(): // the writes may result from that change, so they do not prove a conflict
 		p.Writes, p.Again = nil, false
 		return soon
 	default:
-		c.used = now
-		c.objects = union(add(nil, name, p.Writes), c.written)
+		c.exhaustedAt = now
+		c.objects = union(appendObjectNames(nil, name, p.Writes), c.written)
 		// A new intent may have cut the last pause short.
 		if c.pauses == 0 || now.Sub(c.paused) >= c.pause() {
 			c.pauses++
@@ -197,7 +196,7 @@ func (c *writeHistory) exhausted(name catalog.ServiceName, p *Plan, soon, now ti
 	if affectsTraffic(p.Writes) {
 		pause = min(pause, maxTrafficPause)
 	}
-	if due = c.used.Add(pause); !now.Before(due) {
+	if due = c.exhaustedAt.Add(pause); !now.Before(due) {
 		c.grantPasses(extraPasses)
 		return time.Time{}
 	}
@@ -222,8 +221,8 @@ func (k *writeThrottle) prune(now time.Time) {
 	maps.DeleteFunc(k.histories, func(_ catalog.ServiceName, c *writeHistory) bool { return now.Sub(c.seen) > 2*resync })
 }
 
-// add appends the kind and name of each written object to a list.
-func add(objects []string, name catalog.ServiceName, writes []Write) []string {
+// appendObjectNames appends the kind and name of each written object to a list.
+func appendObjectNames(objects []string, name catalog.ServiceName, writes []Write) []string {
 	for i := range writes {
 		w := &writes[i]
 		objects = union(objects, []string{kindOfObject(w.Object) + " " + name.Namespace + "/" + w.Object.GetName()})

@@ -27,8 +27,8 @@ var (
 // webhook is an admission webhook that changes what is written.
 func webhook(change func(runtime.Object)) func(*server) (stop func()) {
 	return func(s *server) func() {
-		s.set(func(s *server) { s.admits = change })
-		return func() { s.set(func(s *server) { s.admits = nil }) }
+		s.set(func(s *server) { s.mutatingWebhook = change })
+		return func() { s.set(func(s *server) { s.mutatingWebhook = nil }) }
 	}
 }
 
@@ -48,38 +48,40 @@ func controller(act func(*server)) func(*server) (stop func()) {
 	}
 }
 
-// sticky exports endpoints in these states, of a service with session affinity.
-func sticky(t testing.TB, w *world, states string) {
+// exportWithAffinity exports endpoints in these states, of a service with session affinity.
+func exportWithAffinity(t testing.TB, w *world, states string) {
 	t.Helper()
 	b := backend("west-1@us-west/a " + states)
 	b.Set.AffinitySeconds = 600
 	w.export(t, b)
 }
 
-func unstick(o runtime.Object) {
+func removeAffinity(o runtime.Object) {
 	if s, ok := o.(*corev1.Service); ok {
 		s.Spec.SessionAffinity, s.Spec.SessionAffinityConfig = corev1.ServiceAffinityNone, nil
 	}
 }
 
+// In each case something keeps undoing the writer's work, which would cause thousands of writes without a backoff. The limits
+// allow for extraPasses passes every maxTrafficPause, and for much longer pauses if only a status is contested.
 func TestContestedWritesBackOff(t *testing.T) {
 	derived, importObject := "Service shop/"+DerivedName(checkout), "ServiceImport shop/checkout"
 	for name, tt := range map[string]struct {
 		interfere func(*server) (stop func())
 		object    string // the object that is reported; for slices, any of them
-		most      int    // the maximum number of writes in three minutes
+		maxWrites int    // the maximum number of writes in three minutes
 		absent    bool   // the object does not exist, so it gets no Event
 	}{
-		"a webhook strips a field of the Service": {interfere: webhook(unstick), object: derived, most: 60, absent: false},
+		"a webhook strips a field of the Service": {interfere: webhook(removeAffinity), object: derived, maxWrites: 60, absent: false},
 		"a webhook changes the ServiceImport": {
 			interfere: webhook(func(o runtime.Object) {
 				if i, ok := o.(*mcsv1beta1.ServiceImport); ok {
 					i.Spec.Ports = nil
 				}
 			}),
-			object: importObject,
-			most:   150,
-			absent: false,
+			object:    importObject,
+			maxWrites: 150,
+			absent:    false,
 		},
 		"a webhook changes its status": {
 			interfere: webhook(func(o runtime.Object) {
@@ -87,9 +89,9 @@ func TestContestedWritesBackOff(t *testing.T) {
 					i.Status.Clusters = nil
 				}
 			}),
-			object: importObject,
-			most:   3 * extraPasses,
-			absent: false,
+			object:    importObject,
+			maxWrites: 3 * extraPasses,
+			absent:    false,
 		},
 		"a webhook strips a label by which slices are known": {
 			interfere: webhook(func(o runtime.Object) {
@@ -97,9 +99,9 @@ func TestContestedWritesBackOff(t *testing.T) {
 					delete(s.Labels, mcsv1beta1.LabelSourceCluster)
 				}
 			}),
-			object: "EndpointSlice shop/",
-			most:   150,
-			absent: false,
+			object:    "EndpointSlice shop/",
+			maxWrites: 150,
+			absent:    false,
 		},
 		"a webhook takes an endpoint out, always another one": {
 			interfere: webhook(func(o runtime.Object) {
@@ -107,25 +109,25 @@ func TestContestedWritesBackOff(t *testing.T) {
 					s.Endpoints = s.Endpoints[1:]
 				}
 			}),
-			object: "EndpointSlice shop/",
-			most:   150,
-			absent: false,
+			object:    "EndpointSlice shop/",
+			maxWrites: 150,
+			absent:    false,
 		},
 		"a controller deletes the Service": {
 			interfere: controller(func(s *server) {
 				_ = s.core.Tracker().Delete(servicesResource, "shop", DerivedName(checkout))
 			}),
-			object: derived,
-			most:   150,
-			absent: false,
+			object:    derived,
+			maxWrites: 150,
+			absent:    false,
 		},
 		"a controller deletes the ServiceImport": {
 			interfere: controller(func(s *server) {
 				_ = s.mcs.Tracker().Delete(importsResource, "shop", "checkout")
 			}),
-			object: importObject,
-			most:   150,
-			absent: true,
+			object:    importObject,
+			maxWrites: 150,
+			absent:    true,
 		},
 		"a controller writes the conditions of the export": {
 			interfere: controller(func(s *server) {
@@ -142,9 +144,9 @@ func TestContestedWritesBackOff(t *testing.T) {
 					}
 				})
 			}),
-			object: "ServiceExport shop/checkout",
-			most:   3 * extraPasses,
-			absent: false,
+			object:    "ServiceExport shop/checkout",
+			maxWrites: 3 * extraPasses,
+			absent:    false,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -152,14 +154,14 @@ func TestContestedWritesBackOff(t *testing.T) {
 				s, w := newServer(t), newWorld()
 				s.create(t, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}})
 				stop := tt.interfere(s)
-				sticky(t, w, "hh")
+				exportWithAffinity(t, w, "hh")
 				r := s.start(t, "replica-0", w.Catalog)
 				defer r.stop()
 				advance(2 * time.Minute)
-				s.forget()
+				s.clearWrites()
 				advance(3 * time.Minute)
-				if n := len(s.written()); n == 0 || n > tt.most {
-					t.Errorf("expected some writes in three minutes, and not more than %d, found %d", tt.most, n)
+				if n := len(s.written()); n == 0 || n > tt.maxWrites {
+					t.Errorf("expected some writes in three minutes, and not more than %d, found %d", tt.maxWrites, n)
 				}
 				if got := r.Status().Contested; !slices.ContainsFunc(got, func(o string) bool { return strings.HasPrefix(o, tt.object) }) {
 					t.Errorf("expected %q to be reported as contested, found %q", tt.object, got)
@@ -172,7 +174,7 @@ func TestContestedWritesBackOff(t *testing.T) {
 				}
 				stop()
 				advance(lastPause + 2*quietPeriod)
-				s.forget()
+				s.clearWrites()
 				r.LookAll()
 				advance(time.Minute)
 				if got := r.Status().Contested; len(s.written()) != 0 || len(got) != 0 || len(s.ready(t)) != 2 {
@@ -186,8 +188,8 @@ func TestContestedWritesBackOff(t *testing.T) {
 func TestContestedObjectDoesNotBlockEndpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
-		s.set(func(s *server) { s.admits = unstick })
-		sticky(t, w, "hh")
+		s.set(func(s *server) { s.mutatingWebhook = removeAffinity })
+		exportWithAffinity(t, w, "hh")
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
 		advance(10 * time.Minute)
@@ -195,7 +197,7 @@ func TestContestedObjectDoesNotBlockEndpoints(t *testing.T) {
 			t.Fatal("expected the Service to be contested")
 		}
 		for _, states := range []string{"hu", "hh", "uh", "hh"} {
-			sticky(t, w, states)
+			exportWithAffinity(t, w, states)
 			advance(20 * time.Millisecond)
 			if got, want := len(s.ready(t)), strings.Count(states, "h"); got != want {
 				t.Errorf("20 ms after the endpoints became %s: expected %d ready, found %d", states, want, got)
@@ -204,29 +206,30 @@ func TestContestedObjectDoesNotBlockEndpoints(t *testing.T) {
 	})
 }
 
+// Each case toggles an input four times as often as a service has passes. Such writes are legitimate, and must cause no pause.
 func TestCatalogChangesAreNotContested(t *testing.T) {
 	west, east := "west-1@us-west/a hh", "east-1@us-east/a hh"
-	for name, step := range map[string]func(t *testing.T, s *server, w *world, even bool){
-		"a region comes and goes": func(t *testing.T, _ *server, w *world, even bool) {
-			w.export(t, backend([]string{west, "west-1@us-west/a uu"}[btoi(even)]), backend(east))
+	for name, step := range map[string]func(t *testing.T, s *server, w *world, toggled bool){
+		"a region comes and goes": func(t *testing.T, _ *server, w *world, toggled bool) {
+			w.export(t, backend([]string{west, "west-1@us-west/a uu"}[btoi(toggled)]), backend(east))
 		},
-		"an exporter comes and goes": func(t *testing.T, _ *server, w *world, even bool) {
-			w.export(t, []catalog.Backend{backend(west), backend(east)}[:2-btoi(even)]...)
+		"an exporter comes and goes": func(t *testing.T, _ *server, w *world, toggled bool) {
+			w.export(t, []catalog.Backend{backend(west), backend(east)}[:2-btoi(toggled)]...)
 		},
-		"the service comes and goes": func(t *testing.T, _ *server, w *world, even bool) {
-			w.export(t, []catalog.Backend{backend(west), backend(east)}[:2*(1-btoi(even))]...)
+		"the service comes and goes": func(t *testing.T, _ *server, w *world, toggled bool) {
+			w.export(t, []catalog.Backend{backend(west), backend(east)}[:2*(1-btoi(toggled))]...)
 		},
-		"it becomes headless and back": func(t *testing.T, _ *server, w *world, even bool) {
+		"it becomes headless and back": func(t *testing.T, _ *server, w *world, toggled bool) {
 			b := backend(west)
-			b.Set.Headless = even
+			b.Set.Headless = toggled
 			w.export(t, b)
 		},
-		"exported labels change": func(t *testing.T, _ *server, w *world, even bool) {
-			w.export(t, withProperties(backend(west), catalog.Properties{Labels: map[string]string{"team": []string{"a", "b"}[btoi(even)]}}))
+		"exported labels change": func(t *testing.T, _ *server, w *world, toggled bool) {
+			w.export(t, withProperties(backend(west), catalog.Properties{Labels: map[string]string{"team": []string{"a", "b"}[btoi(toggled)]}}))
 		},
-		"a user recreates the export": func(t *testing.T, s *server, _ *world, even bool) {
+		"a user recreates the export": func(t *testing.T, s *server, _ *world, toggled bool) {
 			export := &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
-			if !even {
+			if !toggled {
 				if _, err := s.mcs.MulticlusterV1beta1().ServiceExports("shop").Create(t.Context(), export, metav1.CreateOptions{}); err != nil {
 					t.Fatal(err)
 				}
@@ -242,7 +245,7 @@ func TestCatalogChangesAreNotContested(t *testing.T) {
 				r := s.start(t, "replica-0", w.Catalog)
 				defer r.stop()
 				advance(5 * time.Second)
-				s.forget()
+				s.clearWrites()
 				for i := range 4 * initialPasses {
 					step(t, s, w, i%2 == 1)
 					advance(gonePause + time.Second)
@@ -318,18 +321,20 @@ func TestThrottlePausesGrowDuringConflict(t *testing.T) {
 	for verb, longest := range map[Verb]time.Duration{UpdateStatus: lastPause, Update: maxTrafficPause} {
 		for _, apart := range []time.Duration{time.Millisecond, 20 * time.Second, quietPeriod} {
 			o := newThrottleFixture(t, verb)
-			want, first := firstPause, initialPasses
+			wantPause := firstPause
+			wantPasses := initialPasses
 			for n := range 12 {
 				passes, pause := o.passUntilHeld(apart)
-				if passes != first || pause != min(want, longest) {
-					t.Errorf("%s every %v, bout %d: %d passes and a pause of %v, expected %d and %v",
-						verb, apart, n, passes, pause, first, min(want, longest))
+				if passes != wantPasses || pause != min(wantPause, longest) {
+					t.Errorf("%s every %v, round %d: %d passes and a pause of %v, expected %d and %v",
+						verb, apart, n, passes, pause, wantPasses, min(wantPause, longest))
 				}
 				if _, _, contested := o.pass(); (len(contested) == 1) != (n+1 >= reportAfterPauses) {
-					t.Errorf("bout %d: contested is %v", n, contested)
+					t.Errorf("round %d: expected a report only after reportAfterPauses pauses, found %v", n, contested)
 				}
 				o.now = o.now.Add(pause)
-				want, first = min(2*want, lastPause), extraPasses
+				wantPause = min(2*wantPause, lastPause)
+				wantPasses = extraPasses
 			}
 		}
 	}
@@ -342,7 +347,7 @@ func TestThrottleForgetsResolvedConflict(t *testing.T) {
 		o.now = o.now.Add(pause)
 	}
 	if due, contested := o.quiet(); len(contested) != 1 || !due.Equal(o.now.Add(quietPeriod)) {
-		t.Errorf("nothing to write: contested %v, looked at again at %v", contested, due)
+		t.Errorf("nothing to write: expected it to stay contested for quietPeriod, found %v until %v", contested, due)
 	}
 	o.now = o.now.Add(quietPeriod / 2)
 	if _, _, contested := o.pass(); len(contested) != 1 {
@@ -351,10 +356,10 @@ func TestThrottleForgetsResolvedConflict(t *testing.T) {
 	o.quiet()
 	o.now = o.now.Add(quietPeriod)
 	if due, contested := o.quiet(); len(contested) != 0 || !due.IsZero() || len(o.histories) != 0 {
-		t.Errorf("calm: contested %v, looked at again at %v, %d services remembered", contested, due, len(o.histories))
+		t.Errorf("after quietPeriod: expected no history, found contested %v, due %v, %d services remembered", contested, due, len(o.histories))
 	}
 	if passes, pause := o.passUntilHeld(0); passes != initialPasses || pause != firstPause {
-		t.Errorf("after calm: %d passes and a pause of %v", passes, pause)
+		t.Errorf("a new conflict: expected initialPasses and firstPause, found %d passes and a pause of %v", passes, pause)
 	}
 	o.prune(o.now.Add(2 * resync))
 	if len(o.histories) != 1 {
@@ -394,11 +399,13 @@ func TestThrottleAdmitsNewIntentAtOnce(t *testing.T) {
 			o.now = o.now.Add(rampPause)
 		}
 		if passes, pause := o.passUntilHeld(0); passes != extraPasses || pause < quietPeriod {
-			t.Errorf("%s: %d passes and a pause of %v", name, passes, pause)
+			t.Errorf("%s: expected extraPasses and then the long pause again, found %d passes and a pause of %v", name, passes, pause)
 		}
 	}
 }
 
+// Each step of a drill changes the conditions that all services share. That grants extraPasses once per rampPause, so even
+// the shortest run (400 steps in 20 s) gets ten grants. A step may wait for the next grant, but never counts as a conflict.
 func TestStepsOfADrillAreNotContested(t *testing.T) {
 	for _, apart := range []time.Duration{50 * time.Millisecond, 250 * time.Millisecond, time.Second, 3 * time.Second} {
 		o, written := newThrottleFixture(t, Update), 0
@@ -417,6 +424,8 @@ func TestStepsOfADrillAreNotContested(t *testing.T) {
 	}
 }
 
+// A contested service uses up its passes after each of 100 changes. The pause must double with the elapsed time (1, 2, 4 s),
+// and not with each change.
 func TestThrottlePausesDoNotGrowWithNewIntents(t *testing.T) {
 	o := newThrottleFixture(t, UpdateStatus)
 	for range 100 { // in five seconds
@@ -427,13 +436,14 @@ func TestThrottlePausesDoNotGrowWithNewIntents(t *testing.T) {
 	if _, pause, _ := o.pass(); pause > 4*time.Second {
 		t.Errorf("after five seconds of contested health changes: a pause of %v", pause)
 	}
+	// One write per change is no conflict, so the backoff resets after contestTimeout.
 	for range 20 {
 		o.intent.service = &catalog.Service{}
 		o.pass()
 		o.now = o.now.Add(quietPeriod - 1)
 	}
 	if c := o.histories[checkout]; c.pauses != 0 {
-		t.Errorf("after twenty minutes of flips only: still contested, %+v", c)
+		t.Errorf("after twenty minutes of health changes only: still contested, %+v", c)
 	}
 }
 
@@ -441,11 +451,11 @@ func TestThrottleCountsInterruptedPasses(t *testing.T) {
 	k := writeThrottle{histories: map[catalog.ServiceName]*writeHistory{}}
 	p := Plan{Writes: slices.Repeat([]Write{{Object: &corev1.Service{}}}, 4)}
 	for range initialPasses {
-		for _, made := range []int{1, 0, 1, 2} {
+		for _, made := range []int{1, 0, 1, 2} { // together one pass of the plan's four writes
 			k.wrote(checkout, &p, made, start)
 		}
 	}
 	if left := k.histories[checkout].passesLeft; left != 0 {
-		t.Errorf("%d passes are left", left)
+		t.Errorf("expected all passes to be used up, found %d left", left)
 	}
 }

@@ -27,8 +27,8 @@
 // all endpoints that may serve this cluster, with their hostnames. If there are too many, the
 // nearest are listed, as KEP-1645 allows.
 //
-// An endpoint in another network is listed as a lane of a local gateway (lanes.go). The import's
-// condition Reachable says which clusters cannot be used that way (reachable.go).
+// An endpoint in another network is listed as a port of a local gateway that forwards to it (a lane; see lanes.go). The
+// import's condition Reachable says which clusters cannot be used that way (reachable.go).
 //
 // # Concurrent writers
 //

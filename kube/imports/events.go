@@ -40,7 +40,7 @@ type events struct {
 	// uid returns the UID of a service's object of a kind, or "". kubectl describe shows only
 	// Events with the object's UID.
 	uid         func(kind string, name catalog.ServiceName) types.UID
-	limit, pace *rate.Limiter
+	limit, pace *rate.Limiter // limit drops excess Events, and pace spreads out the writes of the rest
 
 	mu       sync.Mutex
 	recorder record.EventRecorder
@@ -143,7 +143,6 @@ func (e *events) reference(kind string, name catalog.ServiceName) *corev1.Object
 	}
 }
 
-// notice records a Notice as an Event.
 func (e *events) notice(n Notice) {
 	on := &corev1.ObjectReference{APIVersion: "coordination.k8s.io/v1", Kind: kindLease, Namespace: e.namespace, Name: LeaseName, UID: e.uid(kindLease, n.Service)}
 	if n.Service != (catalog.ServiceName{}) {

@@ -11,7 +11,7 @@ import (
 
 // Another controller can delete an object between its write and the Event about that write.
 func TestDeletedObjectGetsNoEvent(t *testing.T) {
-	for uid, want := range map[types.UID]int{"uid-1": 1, "": 0} {
+	for uid, want := range map[types.UID]int{"uid-1": 1, "": 0} { // a deleted object has no UID
 		recorder := record.NewFakeRecorder(1)
 		e := newEvents("federator-system", "replica-0", func(string, catalog.ServiceName) types.UID { return uid })
 		e.recorder = recorder

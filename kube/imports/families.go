@@ -11,16 +11,16 @@ import (
 )
 
 // families is a set of IP families. It is empty if they are unknown.
-type families struct{ ipv4, six bool }
+type families struct{ ipv4, ipv6 bool }
 
-func (f families) with(g families) families { return families{f.ipv4 || g.ipv4, f.six || g.six} }
+func (f families) with(g families) families { return families{f.ipv4 || g.ipv4, f.ipv6 || g.ipv6} }
 
 // one returns the family if the set has exactly one.
 func (f families) one() (family corev1.IPFamily, ok bool) {
 	switch f {
 	case families{ipv4: true}:
 		return corev1.IPv4Protocol, true
-	case families{six: true}:
+	case families{ipv6: true}:
 		return corev1.IPv6Protocol, true
 	}
 	return "", false
@@ -34,7 +34,7 @@ func familiesOf(set *catalog.EndpointSet) (f families) {
 	}
 	for i := range set.Endpoints {
 		ipv4 := set.Endpoints[i].Address.Is4()
-		if f = f.with(families{ipv4, !ipv4}); f.ipv4 && f.six {
+		if f = f.with(families{ipv4, !ipv4}); f.ipv4 && f.ipv6 {
 			break
 		}
 	}
@@ -56,7 +56,6 @@ func (in *Input) reachableFamilies(b *catalog.Backend) (f families) {
 	return f
 }
 
-// exportedFamilies returns the union of all exporters' families.
 func (in *Input) exportedFamilies() (f families) {
 	for i := range in.Service.Backends {
 		f = f.with(in.reachableFamilies(&in.Service.Backends[i]))
@@ -81,7 +80,7 @@ func (in *Input) advertisedIPs(s *corev1.Service) (of []corev1.IPFamily, ips []s
 }
 
 func (f families) has(family corev1.IPFamily) bool {
-	return f.ipv4 && family == corev1.IPv4Protocol || f.six && family == corev1.IPv6Protocol
+	return f.ipv4 && family == corev1.IPv4Protocol || f.ipv6 && family == corev1.IPv6Protocol
 }
 
 func familyName(ipv4 bool) corev1.IPFamily {
@@ -111,7 +110,7 @@ func (in *Input) widen(s *corev1.Service) {
 	}
 	f := in.exportedFamilies()
 	has := func(family corev1.IPFamily) bool { return slices.Contains(s.Spec.IPFamilies, family) }
-	if f.ipv4 && !has(corev1.IPv4Protocol) || f.six && !has(corev1.IPv6Protocol) {
+	if f.ipv4 && !has(corev1.IPv4Protocol) || f.ipv6 && !has(corev1.IPv6Protocol) {
 		s.Spec.IPFamilyPolicy = new(corev1.IPFamilyPolicyPreferDualStack)
 	}
 }

@@ -15,27 +15,27 @@ import (
 )
 
 func TestKEP1645ImportHasIPsOfExportedFamiliesOnly(t *testing.T) {
-	ipv4, six, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
-	none := func(p catalog.Properties) catalog.Backend { return withProperties(backend("east-1@us-east/a "), p) }
-	some := func() catalog.Backend { return backend("east-1@us-east/a h") }
+	ipv4, ipv6, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
+	withoutEndpoints := func(p catalog.Properties) catalog.Backend { return withProperties(backend("east-1@us-east/a "), p) }
+	withEndpoint := func() catalog.Backend { return backend("east-1@us-east/a h") }
 	for name, tt := range map[string]struct {
 		exported []catalog.Backend
 		want     []corev1.IPFamily
 	}{
-		"IPv4, scaled to none": {exported: []catalog.Backend{none(ipv4)}, want: []corev1.IPFamily{"IPv4"}},
-		"IPv6, scaled to none": {exported: []catalog.Backend{none(six)}, want: []corev1.IPFamily{"IPv6"}},
-		"both":                 {exported: []catalog.Backend{none(both)}, want: []corev1.IPFamily{"IPv4", "IPv6"}},
+		"IPv4, scaled to none": {exported: []catalog.Backend{withoutEndpoints(ipv4)}, want: []corev1.IPFamily{"IPv4"}},
+		"IPv6, scaled to none": {exported: []catalog.Backend{withoutEndpoints(ipv6)}, want: []corev1.IPFamily{"IPv6"}},
+		"both":                 {exported: []catalog.Backend{withoutEndpoints(both)}, want: []corev1.IPFamily{"IPv4", "IPv6"}},
 		"one of each": {
-			exported: []catalog.Backend{none(six), withProperties(backend("west-1@us-west/a h"), ipv4)},
+			exported: []catalog.Backend{withoutEndpoints(ipv6), withProperties(backend("west-1@us-west/a h"), ipv4)},
 			want:     []corev1.IPFamily{"IPv4", "IPv6"},
 		},
-		"unset, with IPv4 endpoints": {exported: []catalog.Backend{some()}, want: []corev1.IPFamily{"IPv4"}},
+		"unset, with IPv4 endpoints": {exported: []catalog.Backend{withEndpoint()}, want: []corev1.IPFamily{"IPv4"}},
 		"unset, with IPv6 endpoints": {
-			exported: []catalog.Backend{withIPv6Addresses(some())},
+			exported: []catalog.Backend{withIPv6Addresses(withEndpoint())},
 			want:     []corev1.IPFamily{"IPv6"},
 		},
 		"IPv4, with endpoints of IPv6 made by hand": {
-			exported: []catalog.Backend{withProperties(withIPv6Addresses(some()), ipv4)},
+			exported: []catalog.Backend{withProperties(withIPv6Addresses(withEndpoint()), ipv4)},
 			want:     []corev1.IPFamily{"IPv4", "IPv6"},
 		},
 		"nothing known": {exported: []catalog.Backend{backend("east-1@us-east/a ")}, want: []corev1.IPFamily{"IPv4", "IPv6"}},
@@ -54,18 +54,18 @@ func TestImportIPsFollowExportedFamilies(t *testing.T) {
 	s.dualStack = true
 	s.settle(t)
 	was := s.in.Facts.Import.Spec.IPs
-	s.exported(t, backend("east-1@us-east/a h"), withIPv6Addresses(backend("west-2@us-west/a h")))
+	s.setExports(t, backend("east-1@us-east/a h"), withIPv6Addresses(backend("west-2@us-west/a h")))
 	s.settle(t)
 	wide := s.in.Facts.Import.Spec.IPs
 	if len(was) != 1 || len(wide) != 2 || wide[0] != was[0] {
 		t.Errorf("expected one more IP than %v, found %v", was, wide)
 	}
-	s.exported(t, backend("east-1@us-east/a h"))
+	s.setExports(t, backend("east-1@us-east/a h"))
 	s.settle(t)
 	if now := s.in.Facts.Import.Spec; !slices.Equal(now.IPs, was) || !slices.Equal(now.IPFamilies, []corev1.IPFamily{"IPv4"}) {
 		t.Errorf("no longer exported over IPv6: expected %v, found %v of %v", was, now.IPs, now.IPFamilies)
 	}
-	s.exported(t, backend("east-1@us-east/a h"), withIPv6Addresses(backend("west-2@us-west/a h")))
+	s.setExports(t, backend("east-1@us-east/a h"), withIPv6Addresses(backend("west-2@us-west/a h")))
 	s.settle(t)
 	if now := s.in.Facts.Import.Spec.IPs; !slices.Equal(now, wide) {
 		t.Errorf("expected %v for the life of the import, found %v", wide, now)
@@ -74,7 +74,7 @@ func TestImportIPsFollowExportedFamilies(t *testing.T) {
 
 // The derived Service starts as dual-stack.
 func TestImportDropsRemovedFamilies(t *testing.T) {
-	ipv4, six, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
+	ipv4, ipv6, both := catalog.Properties{IPv4: true}, catalog.Properties{IPv6: true}, catalog.Properties{IPv4: true, IPv6: true}
 	v4, v6 := []corev1.IPFamily{"IPv4"}, []corev1.IPFamily{"IPv6"}
 	for name, tt := range map[string]struct {
 		next catalog.Backend
@@ -82,8 +82,8 @@ func TestImportDropsRemovedFamilies(t *testing.T) {
 		ips  int
 	}{
 		"single stack, IPv4":       {withProperties(backend("east-1@us-east/a h"), ipv4), v4, 1},
-		"single stack, IPv6":       {withProperties(withIPv6Addresses(backend("east-1@us-east/a h")), six), v6, 1},
-		"IPv6, scaled to none":     {withProperties(backend("east-1@us-east/a "), six), v6, 1},
+		"single stack, IPv6":       {withProperties(withIPv6Addresses(backend("east-1@us-east/a h")), ipv6), v6, 1},
+		"IPv6, scaled to none":     {withProperties(backend("east-1@us-east/a "), ipv6), v6, 1},
 		"headless":                 {headless(withProperties(backend("east-1@us-east/a h"), ipv4)), v4, 0},
 		"headless, scaled to none": {headless(withProperties(backend("east-1@us-east/a "), ipv4)), v4, 0},
 		"headless, of endpoints":   {headless(backend("east-1@us-east/a h")), v4, 0},
@@ -95,7 +95,7 @@ func TestImportDropsRemovedFamilies(t *testing.T) {
 		if found := s.in.Facts.Import.Spec.IPs; len(found) != 2 {
 			t.Fatalf("expected two IPs at first, found %v", found)
 		}
-		s.exported(t, tt.next)
+		s.setExports(t, tt.next)
 		s.settle(t)
 		found := s.in.Facts.Import.Spec
 		if !slices.Equal(found.IPFamilies, tt.want) || len(found.IPs) != tt.ips {
@@ -119,10 +119,10 @@ func TestUnsupportedFamilyIsNotRequestedAgain(t *testing.T) {
 		if i == nil || !slices.Equal(i.Spec.IPFamilies, []corev1.IPFamily{"IPv4"}) {
 			t.Fatalf("expected what the cluster has, found %+v", i)
 		}
-		if c := find(t, i.Status.Conditions, "Ready"); c.Status != metav1.ConditionFalse || c.Reason != "IPFamilyNotSupported" {
+		if c := findCondition(t, i.Status.Conditions, "Ready"); c.Status != metav1.ConditionFalse || c.Reason != "IPFamilyNotSupported" {
 			t.Errorf("expected Ready=False, IPFamilyNotSupported, found %+v", c)
 		}
-		s.forget()
+		s.clearWrites()
 		advance(time.Minute)
 		if found := s.written(); len(found) > 0 {
 			t.Errorf("expected no further writes, found %v", found)

@@ -120,7 +120,7 @@ func newStore(t testing.TB, backends ...catalog.Backend) *store {
 		Knowledge: knowledgeAt(1),
 		Facts:     Facts{Namespace: true},
 	}
-	s.exported(t, backends...)
+	s.setExports(t, backends...)
 	return s
 }
 
@@ -133,7 +133,7 @@ func knowledgeAt(seq uint64) *Knowledge {
 	return k
 }
 
-func (s *store) exported(t testing.TB, backends ...catalog.Backend) {
+func (s *store) setExports(t testing.TB, backends ...catalog.Backend) {
 	t.Helper()
 	s.in.Service = nil
 	if len(backends) > 0 {
@@ -291,8 +291,8 @@ func (s *store) perCluster() map[string]int {
 	return out
 }
 
-// find returns a condition, which must be there.
-func find(t testing.TB, conditions []metav1.Condition, kind string) metav1.Condition {
+// findCondition returns a condition, which must be there.
+func findCondition(t testing.TB, conditions []metav1.Condition, kind string) metav1.Condition {
 	t.Helper()
 	at := slices.IndexFunc(conditions, func(c metav1.Condition) bool { return c.Type == kind })
 	if at < 0 {

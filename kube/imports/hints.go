@@ -51,6 +51,7 @@ func balancedZones(zones map[string]int, members []member) bool {
 		nodes += n
 	}
 	for zone, n := range zones {
+		// A zone sends n/nodes of the traffic, and has counts/ready of the endpoints. The ratio must not exceed overload.
 		if counts[zone]*nodes*overload < n*ready*100 || counts[zone] == 0 {
 			return false
 		}

@@ -55,7 +55,7 @@ func TestPlanIsIdempotent(t *testing.T) {
 		for step := range rapid.IntRange(1, 5).Draw(rt, "steps") {
 			s.in.Knowledge = knowledgeAt(uint64(step + 1))
 			backends := drawBackends(rt)
-			s.exported(t, backends...)
+			s.setExports(t, backends...)
 			s.settle(t) // fails if there is always more to write
 			checkSlices(rt, s)
 			// A later writer with newer versions of the same data has nothing to write.
@@ -99,6 +99,7 @@ func checkSlices(t *rapid.T, s *store) {
 		for _, n := range sizes {
 			sum += n
 		}
+		// Slices are merged until they are about three quarters full; see group.compact.
 		if most := 2 + sum*4/3/maxPerSlice; len(sizes) > most {
 			t.Fatalf("group %s: %d endpoints are scattered over %d slices, expected at most %d", key, sum, len(sizes), most)
 		}

@@ -186,7 +186,6 @@ func (r *realFixture) checkDescribe(t *testing.T, w *controlplane.World) {
 	}
 }
 
-// checkInvalidValues exports values that are invalid in an EndpointSlice.
 func (r *realFixture) checkInvalidValues(t *testing.T, west, east catalog.Backend) {
 	r.world.export(t, unlistable(backend("west-1@us-west/a hhhh")), east)
 	r.lists("the one endpoint that other hosts can reach", "west-1")
@@ -202,7 +201,6 @@ func (r *realFixture) checkFailover(t *testing.T, west, east catalog.Backend) {
 	r.lists("the endpoints of west-1", "west-1", "west-1")
 }
 
-// checkWriterTakeover checks that another writer takes over.
 func (r *realFixture) checkWriterTakeover(t *testing.T, west, east catalog.Backend) {
 	r.awaitIdle() // wait until the recovered region has ramped up
 	r.lists("the endpoints of west-1", "west-1", "west-1")
@@ -298,7 +296,6 @@ func (r *realFixture) checkRestore(t *testing.T, west, east catalog.Backend) {
 	}
 }
 
-// checkWithdrawal withdraws the last export.
 func (r *realFixture) checkWithdrawal(t *testing.T) {
 	ctx, core, custom := context.Background(), r.cluster.Clients.Core, r.cluster.Clients.MCS.MulticlusterV1beta1()
 	r.world.export(t)

@@ -28,7 +28,7 @@ func TestKEP1645ImportRequiresExportAndNamespace(t *testing.T) {
 	if s.in.Facts.Import == nil || s.in.Facts.Service == nil || len(s.in.Facts.Slices) != 1 {
 		t.Fatalf("expected an import, a derived Service and one slice, found %+v", s.in.Facts)
 	}
-	s.exported(t)
+	s.setExports(t)
 	s.in.Knowledge = knowledgeAt(2)
 	s.settle(t)
 	if s.in.Facts.Import != nil || s.in.Facts.Service != nil || len(s.in.Facts.Slices) != 0 {
@@ -58,7 +58,7 @@ func TestKEP1645ImportListsExportersAndAddresses(t *testing.T) {
 	if i.Status.EndpointSliceObjects != mcsv1beta1.EndpointSliceObjectsPresent {
 		t.Errorf("expected slices to be Present, found %q", i.Status.EndpointSliceObjects)
 	}
-	if c := find(t, i.Status.Conditions, "Ready"); c.Status != metav1.ConditionTrue || c.Reason != "Ready" || c.ObservedGeneration != i.Generation {
+	if c := findCondition(t, i.Status.Conditions, "Ready"); c.Status != metav1.ConditionTrue || c.Reason != "Ready" || c.ObservedGeneration != i.Generation {
 		t.Errorf("expected Ready=True of generation %d, found %+v", i.Generation, c)
 	}
 }
@@ -71,9 +71,10 @@ func TestKEP1645EachSliceNamesOneSourceCluster(t *testing.T) {
 	}
 	for _, slice := range s.in.Facts.Slices {
 		want := map[string]string{
-			"multicluster.kubernetes.io/service-name":   "checkout",
-			"kubernetes.io/service-name":                DerivedName(checkout),
-			"endpointslice.kubernetes.io/managed-by":    "federator.dev",
+			"multicluster.kubernetes.io/service-name": "checkout",
+			"kubernetes.io/service-name":              DerivedName(checkout),
+			"endpointslice.kubernetes.io/managed-by":  "federator.dev",
+			// The slice with two endpoints is that of west-1, and the one with three that of west-2.
 			"multicluster.kubernetes.io/source-cluster": map[int]string{2: "west-1", 3: "west-2"}[len(slice.Endpoints)],
 		}
 		for label, v := range want {
@@ -98,7 +99,7 @@ func TestKEP1645ClustersetIPLastsAsLongAsTheImport(t *testing.T) {
 	s.in.Facts.Service, s.in.Facts.IPsTaken = nil, true
 	s.settle(t)
 	if got := s.in.Facts.Import.Spec.IPs; !slices.Equal(got, []string{"172.20.0.2"}) {
-		t.Errorf("if it cannot have it: expected another, found %v", got)
+		t.Errorf("the old IP is taken: expected the next one, found %v", got)
 	}
 }
 
@@ -114,11 +115,13 @@ func TestKEP1645PortsAreUnitedAndTrafficGoesOnlyToExportersThatExposeThem(t *tes
 			got[slice.Labels[mcsv1beta1.LabelSourceCluster]+" "+*p.Name] = *p.Port
 		}
 	}
+	// The pods serve http on the target port 8080. Only west-2 exposes metrics.
 	if want := map[string]int32{"west-1 http": 8080, "west-2 http": 8080, "west-2 metrics": 9090}; !maps.Equal(got, want) {
 		t.Errorf("expected the ports %v, found %v", want, got)
 	}
 }
 
+// The importing cluster is west-1. The oldest export defines a port, and another cluster exposes it if it has the same number.
 func TestKEP1645PortIsServedByTheNearestClusterThatExposesIt(t *testing.T) {
 	moved := catalog.Port{Name: "http", Protocol: catalog.TCP, Number: 8000}
 	renamed := catalog.Port{Name: "web", Protocol: catalog.TCP, Number: 80}
@@ -151,7 +154,7 @@ func TestKEP1645PortIsServedByTheNearestClusterThatExposesIt(t *testing.T) {
 			other: older(backend("east-1@us-east/a h")),
 			want:  map[string][]string{"http": {"west-1"}},
 		},
-		"the nearest is not well": {
+		"an unhealthy cluster keeps only the port that no other exposes": {
 			mine:  withPorts(backend("west-1@us-west/a u"), http, metrics),
 			other: backend("east-1@us-east/a h"),
 			want:  map[string][]string{"http": {"east-1"}, "metrics": {"west-1"}},
@@ -177,7 +180,6 @@ func TestKEP1645PortIsServedByTheNearestClusterThatExposesIt(t *testing.T) {
 	}
 }
 
-// addIPv6Endpoint adds an IPv6 endpoint.
 func addIPv6Endpoint(b catalog.Backend) catalog.Backend {
 	e := b.Set.Endpoints[0]
 	e.ID, e.Address = e.ID+"-six", ipv6Address(1)
@@ -187,8 +189,8 @@ func addIPv6Endpoint(b catalog.Backend) catalog.Backend {
 
 func TestKEP1645ConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T) {
 	renamed := catalog.Port{Name: "web", Protocol: catalog.TCP, Number: 80}
-	spoken := http
-	spoken.AppProtocol = "kubernetes.io/h2c"
+	h2c := http
+	h2c.AppProtocol = "kubernetes.io/h2c"
 	moved := catalog.Port{Name: "http", Protocol: catalog.TCP, Number: 8000}
 	sticky, longer := map[string]uint32{"west-1": 60}, map[string]uint32{"west-1": 60, "east-1": 10800}
 	for name, tt := range map[string]struct {
@@ -213,7 +215,7 @@ func TestKEP1645ConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T)
 		},
 		"app protocol": {
 			mine:        older(backend("west-1@us-west/a h")),
-			other:       withPorts(backend("east-1@us-east/a h"), spoken),
+			other:       withPorts(backend("east-1@us-east/a h"), h2c),
 			status:      "True",
 			reason:      "PortConflict",
 			wantMessage: "1 of 2",
@@ -318,7 +320,7 @@ func TestKEP1645ConflictIsDecidedByTheOldestExportAndReportedOnAll(t *testing.T)
 		s.in.Verdict = &Verdict{Valid: true}
 		s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout", Generation: 3}}
 		s.settle(t)
-		c := find(t, s.in.Facts.Export.Status.Conditions, "Conflict")
+		c := findCondition(t, s.in.Facts.Export.Status.Conditions, "Conflict")
 		if c.Status != tt.status || c.Reason != tt.reason || !strings.Contains(c.Message, tt.wantMessage) || c.ObservedGeneration != 3 {
 			t.Errorf("%s: expected %s, %s, %q, found %+v", name, tt.status, tt.reason, tt.wantMessage, c)
 		}
@@ -349,41 +351,41 @@ func TestKEP1645OldestExportDecidesTypeAndSessionAffinity(t *testing.T) {
 
 func TestKEP1645ServiceThatCannotBeExportedMakesTheExportInvalid(t *testing.T) {
 	for name, tt := range map[string]struct {
-		verdict        Verdict
-		valid, ready   metav1.ConditionStatus
-		reason, ready2 string
+		verdict             Verdict
+		valid, ready        metav1.ConditionStatus
+		reason, readyReason string
 	}{
 		"ExternalName": {
-			verdict: Verdict{Reason: "InvalidServiceType", Message: "ExternalName"},
-			valid:   "False",
-			ready:   "False",
-			reason:  "InvalidServiceType",
-			ready2:  "Failed",
+			verdict:     Verdict{Reason: "InvalidServiceType", Message: "ExternalName"},
+			valid:       "False",
+			ready:       "False",
+			reason:      "InvalidServiceType",
+			readyReason: "Failed",
 		},
 		"no Service": {
-			verdict: Verdict{Reason: "NoService", Message: "none"},
-			valid:   "False",
-			ready:   "False",
-			reason:  "NoService",
-			ready2:  "Failed",
+			verdict:     Verdict{Reason: "NoService", Message: "none"},
+			valid:       "False",
+			ready:       "False",
+			reason:      "NoService",
+			readyReason: "Failed",
 		},
 		"by a rule": {
-			verdict: Verdict{Valid: true, Refused: "rule shops: only west-1"},
-			valid:   "True",
-			ready:   "False",
-			reason:  "Valid",
-			ready2:  "ExportRefused",
+			verdict:     Verdict{Valid: true, Refused: "rule shops: only west-1"},
+			valid:       "True",
+			ready:       "False",
+			reason:      "Valid",
+			readyReason: "ExportRefused",
 		},
-		"not yet": {verdict: Verdict{Valid: true}, valid: "True", ready: "False", reason: "Valid", ready2: "Pending"},
+		"not yet": {verdict: Verdict{Valid: true}, valid: "True", ready: "False", reason: "Valid", readyReason: "Pending"},
 	} {
 		s := newStore(t)
 		s.in.Verdict = &tt.verdict
 		s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "checkout"}}
 		s.settle(t)
 		conditions := s.in.Facts.Export.Status.Conditions
-		valid, ready := find(t, conditions, "Valid"), find(t, conditions, "Ready")
-		if valid.Status != tt.valid || valid.Reason != tt.reason || ready.Status != tt.ready || ready.Reason != tt.ready2 {
-			t.Errorf("%s: expected Valid=%s %s and Ready=%s %s, found %+v", name, tt.valid, tt.reason, tt.ready, tt.ready2, conditions)
+		valid, ready := findCondition(t, conditions, "Valid"), findCondition(t, conditions, "Ready")
+		if valid.Status != tt.valid || valid.Reason != tt.reason || ready.Status != tt.ready || ready.Reason != tt.readyReason {
+			t.Errorf("%s: expected Valid=%s %s and Ready=%s %s, found %+v", name, tt.valid, tt.reason, tt.ready, tt.readyReason, conditions)
 		}
 		if slices.ContainsFunc(conditions, func(c metav1.Condition) bool { return c.Type == "Conflict" }) {
 			t.Errorf("%s: expected no Conflict where nothing is exported, found %+v", name, conditions)
@@ -399,13 +401,13 @@ func TestKEP1645TransitionTimeFollowsStatus(t *testing.T) {
 	s.in.Now = metav1.NewTime(start.Add(time.Hour))
 	s.in.Facts.Export.Generation = 2
 	s.settle(t)
-	ready := find(t, s.in.Facts.Export.Status.Conditions, "Ready")
+	ready := findCondition(t, s.in.Facts.Export.Status.Conditions, "Ready")
 	if !ready.LastTransitionTime.Time.Equal(start) || ready.ObservedGeneration != 2 || ready.Reason != "Exported" {
 		t.Errorf("a new generation of the same status: expected the time of the transition, found %+v", ready)
 	}
 	s.in.Verdict.Refused = "no rule allows it"
 	s.settle(t)
-	ready = find(t, s.in.Facts.Export.Status.Conditions, "Ready")
+	ready = findCondition(t, s.in.Facts.Export.Status.Conditions, "Ready")
 	if !ready.LastTransitionTime.Time.Equal(start.Add(time.Hour)) {
 		t.Errorf("another status: expected its time, found %+v", ready)
 	}
@@ -437,9 +439,9 @@ func TestHeadlessImportHasNoReadyEndpointIfNoneIsReadyAtItsSource(t *testing.T) 
 		backend catalog.Backend
 		ready   int
 	}{
-		"its source says so":                     {headless(backend("west-1@us-west/a uux")), 0},
-		"a check has yet to find one well":       {checked, 2},
-		"one is, in a priority that is in panic": {headless(backend("west-1@us-west/a huux")), 1},
+		"all are unready at the source":                            {headless(backend("west-1@us-west/a uux")), 0},
+		"a health check has no result yet":                         {checked, 2},
+		"panic mode does not add unready endpoints to a ready one": {headless(backend("west-1@us-west/a huux")), 1},
 	} {
 		s := newStore(t, tt.backend)
 		s.settle(t)
@@ -451,12 +453,12 @@ func TestHeadlessImportHasNoReadyEndpointIfNoneIsReadyAtItsSource(t *testing.T) 
 
 func TestKEP1645SlicesAreOfOneAddressFamilyEach(t *testing.T) {
 	b := headless(backend("west-1@us-west/a hh"))
-	six := backend("west-6@us-west/a hh").Set.Endpoints
-	for i := range six {
-		six[i].ID += "-six"
-		six[i].Address = ipv6Address(i)
+	ipv6 := backend("west-6@us-west/a hh").Set.Endpoints
+	for i := range ipv6 {
+		ipv6[i].ID += "-six"
+		ipv6[i].Address = ipv6Address(i)
 	}
-	b.Set.Endpoints = append(b.Set.Endpoints, six...)
+	b.Set.Endpoints = append(b.Set.Endpoints, ipv6...)
 	b.Health = append(b.Health, catalog.Healthy, catalog.Healthy)
 	s := newStore(t, b)
 	s.settle(t)

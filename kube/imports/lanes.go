@@ -11,9 +11,10 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// This file lists the endpoints of other networks by their entrances: the address of a local
-// gateway, and the port of a lane. All endpoints of an EndpointSlice have the same ports, so each
-// slot needs a slice of its own.
+// This file lists endpoints of other networks, which pods cannot reach directly. Their cluster gives each a small number,
+// its slot; large services share slots. A lane is a pair of ports on every local gateway that forwards to one slot and
+// service port. A slice lists an entrance in place of the endpoint: a gateway's address with the lane's port. All
+// endpoints of an EndpointSlice have the same ports, so each slot needs a slice of its own.
 //
 // Slices always use the first port of a lane. The second one exists to make xDS clients reconnect,
 // but kube-proxy never moves a connection, so changing ports would only cost writes.
@@ -62,7 +63,7 @@ func (in *Input) splitByProtocol(classes []portClass) []portClass {
 // no lane is open. index is that of the service's port.
 func (in *Input) laneOf(e *locality.Endpoint, class portClass, index int) uint16 {
 	if entrances := in.entrancesOf(e, class, index); len(entrances) > 0 {
-		return entrances[0].Port() &^ 1
+		return entrances[0].Port() &^ 1 // the first port of the pair is the even one
 	}
 	return 0
 }
@@ -78,7 +79,7 @@ func (in *Input) entrancesOf(e *locality.Endpoint, class portClass, index int) [
 
 // entrance is how one remote endpoint is listed.
 type entrance struct {
-	// at has the lane of the first port that has one. The other ports use the same gateway.
+	// at is the gateway's address, with the lane of the first service port that has an open one. All ports use that gateway.
 	at netip.AddrPort
 	// gateways are all that reach the endpoint.
 	gateways []netip.Addr

@@ -23,13 +23,13 @@ type networked struct {
 
 func newNetworked(t testing.TB, backends ...catalog.Backend) *networked {
 	n := &networked{store: newStore(t), lanes: map[catalog.LaneTarget]uint16{}}
-	n.gateways("192.0.2.1", "192.0.2.2")
-	n.exported(t, backends...)
+	n.setGateways("192.0.2.1", "192.0.2.2")
+	n.setExports(t, backends...)
 	return n
 }
 
-// gateways sets the local gateways, which are ready and reach both remote regions.
-func (n *networked) gateways(addresses ...string) {
+// setGateways replaces the local gateways. Those given are ready, and reach both remote regions.
+func (n *networked) setGateways(addresses ...string) {
 	t := catalog.Topology{
 		Region: "us-west", Networks: map[string]string{"us-west": "west", "us-east": "east", "eu-central": "eu"},
 		Pools: map[string]*catalog.GatewayPool{}, Health: map[string]catalog.GatewayHealth{},
@@ -63,8 +63,8 @@ func (n *networked) cut(region string) {
 	})
 }
 
-func (n *networked) exported(t testing.TB, backends ...catalog.Backend) {
-	n.store.exported(t, backends...)
+func (n *networked) setExports(t testing.TB, backends ...catalog.Backend) {
+	n.store.setExports(t, backends...)
 	n.openLanes(n.in.Service)
 }
 
@@ -148,6 +148,7 @@ func (n *networked) weigh(weights map[string]uint32) {
 
 func remotePods(n int) catalog.Backend { return backend("east-1@us-east/a " + strings.Repeat("h", n)) }
 
+// Three pods in another network are listed as three gateway ports (lanes) for each port of the service.
 func TestRemoteEndpointsAreListedAsLanes(t *testing.T) {
 	n := newNetworked(t, withPorts(remotePods(3), http, metrics))
 	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3})
@@ -157,7 +158,7 @@ func TestRemoteEndpointsAreListedAsLanes(t *testing.T) {
 			t.Errorf("expected the label of the network, and no zone, host name or hint, found %v", s)
 		}
 	}
-	if c := find(t, n.in.Facts.Import.Status.Conditions, conditionReachable); c.Status != metav1.ConditionTrue {
+	if c := findCondition(t, n.in.Facts.Import.Status.Conditions, conditionReachable); c.Status != metav1.ConditionTrue {
 		t.Errorf("expected the import to be reachable, found %v", c)
 	}
 }
@@ -169,9 +170,11 @@ func TestWeightsHoldAcrossNetworksWithTheSameAddresses(t *testing.T) {
 	}
 	n := newNetworked(t, local, remote)
 	n.weigh(map[string]uint32{"us-west": 75, "us-east": 25})
+	// 9 local and 3 remote targets give 75 % and 25 %.
 	n.expect(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3, {Local: true}: 9})
 }
 
+// A cluster has only 32 slots, so many remote pods share gateway ports. The slices must still divide the traffic evenly.
 func TestSharedSlotsKeepTheirWeight(t *testing.T) {
 	for _, c := range []struct {
 		pods int
@@ -189,7 +192,7 @@ func TestSharedSlotsKeepTheirWeight(t *testing.T) {
 func TestSplitListsTheLanesOfEachVersion(t *testing.T) {
 	n := newNetworked(t, remotePods(9))
 	n.settle(t)
-	n.split("", 25, "east-1@us-east/a hhhhh")
+	n.split("", 25, "east-1@us-east/a hhhhh") // 25 % to v2, which is 3 targets beside the 9 stable ones
 	for _, version := range n.in.Service.Versions {
 		n.openLanes(version)
 	}
@@ -199,6 +202,7 @@ func TestSplitListsTheLanesOfEachVersion(t *testing.T) {
 	})
 }
 
+// us-west is evacuated. TCP moves to the other network, but UDP stays, because gateways do not carry it.
 func TestUDPFailsOverOnlyWithinTheNetwork(t *testing.T) {
 	n := newNetworked(t, withPorts(backend("west-1@us-west/a hh"), http, udp), withPorts(remotePods(3), http, udp))
 	n.in.Conditions.Evacuations = map[string]catalog.Evacuation{"us-west": {Region: "us-west"}}
@@ -209,8 +213,8 @@ func TestUDPFailsOverOnlyWithinTheNetwork(t *testing.T) {
 func TestPortWithoutALaneDoesNotHoldBackTheOthers(t *testing.T) {
 	n := newNetworked(t, withPorts(remotePods(2), metrics))
 	lanes := n.in.Service.Backends[0].Lanes
-	n.exported(t, withPorts(remotePods(2), http, metrics))
-	n.in.Service.Backends[0].Lanes = lanes
+	n.setExports(t, withPorts(remotePods(2), http, metrics))
+	n.in.Service.Backends[0].Lanes = lanes // the gateways have not opened ports for http yet
 	n.expect(t, "metrics", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 9090}: 2})
 	n.expect(t, "http", targetCounts{})
 }
@@ -248,21 +252,21 @@ func TestUrgencyOfChangesToGatewaysAndPaths(t *testing.T) {
 		},
 		{
 			name:    "a gateway is added",
-			change:  func(n *networked) { n.gateways("192.0.2.1", "192.0.2.2", "192.0.2.3") },
+			change:  func(n *networked) { n.setGateways("192.0.2.1", "192.0.2.2", "192.0.2.3") },
 			urgency: Rest,
 			writes:  true,
 			want:    targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 16},
 		},
 		{
 			name:    "a gateway is lost",
-			change:  func(n *networked) { n.gateways("192.0.2.1") },
+			change:  func(n *networked) { n.setGateways("192.0.2.1") },
 			urgency: Flipped,
 			writes:  true,
 			want:    targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 16},
 		},
 		{
 			name:    "all gateways are replaced",
-			change:  func(n *networked) { n.gateways("192.0.2.3") },
+			change:  func(n *networked) { n.setGateways("192.0.2.3") },
 			urgency: Dead,
 			writes:  true,
 			want:    targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 16},
@@ -316,7 +320,7 @@ func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 		{
 			name:    "no local gateway",
 			remote:  remotePods(2),
-			change:  func(n *networked) { n.gateways() },
+			change:  func(n *networked) { n.setGateways( /* none */ ) },
 			reason:  "NoGateway",
 			message: "network west has no ready gateway",
 			want:    targetCounts{},
@@ -354,14 +358,14 @@ func TestImportSaysWhichClustersAreUnusable(t *testing.T) {
 			n.expect(t, "http", c.want)
 			n.expect(t, "dns", targetCounts{})
 			conditions := n.in.Facts.Import.Status.Conditions
-			if got := find(t, conditions, conditionReachable); got.Status != metav1.ConditionFalse || got.Reason != c.reason ||
+			if got := findCondition(t, conditions, conditionReachable); got.Status != metav1.ConditionFalse || got.Reason != c.reason ||
 				!strings.Contains(got.Message, c.message) {
 				t.Errorf("expected the reason %s and %q, found %v", c.reason, c.message, got)
 			}
-			if ready := find(t, conditions, "Ready"); ready.Status != metav1.ConditionTrue {
+			if ready := findCondition(t, conditions, "Ready"); ready.Status != metav1.ConditionTrue {
 				t.Errorf("expected the import itself to be ready, found %v", ready)
 			}
-			n.exported(t, backend(healthyPods(1)))
+			n.setExports(t, backend(healthyPods(1)))
 			n.settle(t)
 			if got := meta.FindStatusCondition(n.in.Facts.Import.Status.Conditions, conditionReachable); got != nil {
 				t.Errorf("expected no such condition without a remote cluster, found %v", got)
@@ -379,8 +383,8 @@ func TestPlansWithLanesSettleAndListOnlyWorkingGateways(t *testing.T) {
 		n := newNetworked(t, remotePods(1))
 		n.weigh(map[string]uint32{"us-west": rapid.Uint32Range(1, 9).Draw(rt, "weight"), "us-east": 5})
 		for range 2 {
-			n.gateways([]string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}[rapid.IntRange(0, 2).Draw(rt, "lost"):]...)
-			n.exported(t, backend("west-1@us-west/a "+pods.Draw(rt, "local")),
+			n.setGateways([]string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}[rapid.IntRange(0, 2).Draw(rt, "lost"):]...)
+			n.setExports(t, backend("west-1@us-west/a "+pods.Draw(rt, "local")),
 				backend("east-1@us-east/a "+pods.Draw(rt, "a")+" /b "+pods.Draw(rt, "b")))
 			n.settle(t)
 			got := n.reached("http")

@@ -18,9 +18,9 @@ import (
 // apiStatus tracks whether the API server responds. It works on every replica, not only the
 // writer, because all poll the Lease every two seconds.
 type apiStatus struct {
-	mu    sync.Mutex
-	lost  time.Time
-	again chan struct{}
+	mu        sync.Mutex
+	downSince time.Time
+	recovery  chan struct{}
 	// holder is the last seen holder of the Lease. refusal is why the API server denies access
 	// to the Lease.
 	holder  string
@@ -48,10 +48,10 @@ func (c *apiStatus) observe(err error, begun time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch gone := isUnavailable(err); {
-	case gone && c.lost.IsZero():
-		c.lost = begun
-	case !gone && !c.lost.IsZero():
-		c.lost = time.Time{}
+	case gone && c.downSince.IsZero():
+		c.downSince = begun
+	case !gone && !c.downSince.IsZero():
+		c.downSince = time.Time{}
 		wait.Wake(c.channel())
 	}
 }
@@ -60,7 +60,7 @@ func (c *apiStatus) observe(err error, begun time.Time) {
 func (c *apiStatus) since() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.lost
+	return c.downSince
 }
 
 // lease returns the UID of the Lease, or "" if it is not known yet.
@@ -78,19 +78,19 @@ func (c *apiStatus) recovered() <-chan struct{} {
 }
 
 func (c *apiStatus) channel() chan struct{} {
-	if c.again == nil {
-		c.again = make(chan struct{}, 1)
+	if c.recovery == nil {
+		c.recovery = make(chan struct{}, 1)
 	}
-	return c.again
+	return c.recovery
 }
 
 // leaseTimeout limits one Lease request, so that a hanging request is noticed before the Lease
-// is lost. releases and releaseTimeout limit the attempts to release the Lease, so that
+// is lost. releaseAttempts and releaseTimeout limit the attempts to release the Lease, so that
 // shutdown does not wait for the API server.
 const (
-	leaseTimeout   = 4 * time.Second
-	releases       = 3
-	releaseTimeout = 3 * time.Second
+	leaseTimeout    = 4 * time.Second
+	releaseAttempts = 3
+	releaseTimeout  = 3 * time.Second
 )
 
 // leases is a Lease client that reports results to an apiStatus, and releases a Lease only if
@@ -126,8 +126,7 @@ func (l lease) ask(ctx context.Context, request func(context.Context) (*coordina
 	return have, err
 }
 
-// take makes a request that takes or renews the Lease.
-func (l lease) take(ctx context.Context, request func(context.Context) (*coordinationv1.Lease, error)) (*coordinationv1.Lease, error) {
+func (l lease) acquireOrRenew(ctx context.Context, request func(context.Context) (*coordinationv1.Lease, error)) (*coordinationv1.Lease, error) {
 	begun := time.Now()
 	have, err := l.ask(ctx, request)
 	if err == nil && l.of.renewed != nil {
@@ -146,7 +145,7 @@ func (l lease) Update(ctx context.Context, next *coordinationv1.Lease, o metav1.
 	if holder(next) == "" {
 		return l.release(ctx, next, o)
 	}
-	return l.take(ctx, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.LeaseInterface.Update(ctx, next, o) })
+	return l.acquireOrRenew(ctx, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.LeaseInterface.Update(ctx, next, o) })
 }
 
 // release releases the Lease if this replica still holds it. It works around two problems in
@@ -157,7 +156,7 @@ func (l lease) release(ctx context.Context, next *coordinationv1.Lease, o metav1
 	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
 	var err error
-	for range releases {
+	for range releaseAttempts {
 		var have *coordinationv1.Lease
 		if have, err = l.Get(ctx, next.Name, metav1.GetOptions{}); err != nil {
 			return nil, err
@@ -172,7 +171,7 @@ func (l lease) release(ctx context.Context, next *coordinationv1.Lease, o metav1
 			return have, err
 		}
 	}
-	return nil, fmt.Errorf("lease %s: not released after %d conflicts, the last of which was: %v; it will expire", next.Name, releases, err)
+	return nil, fmt.Errorf("lease %s: not released after %d conflicts, the last of which was: %v; it will expire", next.Name, releaseAttempts, err)
 }
 
 func holder(l *coordinationv1.Lease) string {
@@ -184,5 +183,5 @@ func holder(l *coordinationv1.Lease) string {
 
 // Create makes the Lease.
 func (l lease) Create(ctx context.Context, next *coordinationv1.Lease, o metav1.CreateOptions) (*coordinationv1.Lease, error) {
-	return l.take(ctx, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.LeaseInterface.Create(ctx, next, o) })
+	return l.acquireOrRenew(ctx, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.LeaseInterface.Create(ctx, next, o) })
 }

@@ -60,7 +60,7 @@ func TestLeaseHolderStopsTenSecondsAfterLastRenewal(t *testing.T) {
 		s.set(func(s *server) {
 			s.refusing = func(_, resource, _ string) error {
 				if resource == "leases" {
-					return errAway
+					return errUnreachable
 				}
 				return nil
 			}
@@ -70,7 +70,7 @@ func TestLeaseHolderStopsTenSecondsAfterLastRenewal(t *testing.T) {
 			t.Errorf("9 s after it was renewed: expected the writer to go on")
 		}
 		advance(time.Second + 10*time.Millisecond)
-		s.forget()
+		s.clearWrites()
 		w.export(t, backend("west-1@us-west/a h"))
 		advance(leaseDuration)
 		if got := s.written(); r.Leading() || len(got) != 0 {
@@ -96,12 +96,12 @@ func TestLeaseRequestTimeoutCountsAsOutageButCancellationDoesNot(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Second, cancel)
 		if _, err := l.Get(ctx, LeaseName, metav1.GetOptions{}); err == nil || !c.since().IsZero() {
-			t.Errorf("called off: expected nothing missed, found %v since %v", err, c.since())
+			t.Errorf("canceled: expected no outage, found %v since %v", err, c.since())
 		}
 		begun := time.Now()
 		if _, err := l.Get(context.Background(), LeaseName, metav1.GetOptions{}); err == nil || !c.since().Equal(begun) ||
 			time.Since(begun) > leaseTimeout {
-			t.Errorf("hanging: expected the API server missed since %v within %v, found %v since %v at %v",
+			t.Errorf("hanging: expected an outage since %v within %v, found %v since %v at %v",
 				begun, leaseTimeout, err, c.since(), time.Now())
 		}
 	})
@@ -153,7 +153,7 @@ func TestLeaseIsReleasedWhenReplicaMayNoLongerWrite(t *testing.T) {
 			t.Error("the replica still writes after losing the permission")
 		}
 		advance(leaseDuration + retryPeriod)
-		s.forget()
+		s.clearWrites()
 		w.export(t, backend("west-1@us-west/a h"))
 		advance(time.Second)
 		if status := first.Status(); !second.Leading() || len(s.written()) == 0 || status.Holder != "replica-1" {
@@ -187,19 +187,20 @@ func TestAPIServerIsMonitoredWithoutWritePermission(t *testing.T) {
 				t.Errorf("expected that it only reads the Lease, found %s", a.GetVerb())
 			}
 		}
-		s.set(func(s *server) { s.away = true })
+		s.set(func(s *server) { s.unreachable = true })
 		advance(2 * retryPeriod)
 		if r.StaleSince().IsZero() {
 			t.Error("the outage of the API server was not noticed")
 		}
-		s.set(func(s *server) { s.away = false })
+		s.set(func(s *server) { s.unreachable = false })
 		advance(2 * retryPeriod)
 		if since := r.StaleSince(); !since.IsZero() {
-			t.Errorf("the API server is back: expected that it is not missed, found that it is since %v", since)
+			t.Errorf("the API server is back: expected no outage, found one since %v", since)
 		}
 	})
 }
 
+// The first writer's catalog is one version ahead of its successor's. The successor must leave the import alone, and say so.
 func TestWriterReportsSinceWhenItIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, ahead, behind := newServer(t), newWorld(), newWorld()

@@ -35,11 +35,11 @@ func (p *planner) planSlices(state importState) importState {
 			s := c.choose(p.Input, class)
 			groups = append(groups, grouped(p.Input, ipv4, s.members, class)...)
 			p.choices = append(p.choices, s)
-			served = served || c.any()
+			served = served || c.hasEligible()
 		}
 	}
-	if !served && p.endpoints() {
-		state = stateFamilies
+	if !served && p.hasEndpoints() {
+		state = stateNoUsableFamily
 	}
 	layouts, rest := arrange(p.Input, groups, p.Facts.Slices)
 	slices.SortFunc(layouts, func(a, b *layout) int { return strings.Compare(a.name, b.name) })
@@ -82,8 +82,7 @@ func (c *chooser) choose(in *Input, class portClass) selection {
 	return s
 }
 
-// any reports whether the service has endpoints of the family at all.
-func (c *chooser) any() bool {
+func (c *chooser) hasEligible() bool {
 	for at := range c.localities {
 		for i := range at.Endpoints {
 			if c.eligible(&at.Endpoints[i]) {
@@ -94,8 +93,8 @@ func (c *chooser) any() bool {
 	return false
 }
 
-// endpoints reports whether the service has any endpoints. Those that [Input.obstacles] explains do not count.
-func (in *Input) endpoints() bool {
+// hasEndpoints reports whether the service has any endpoints. Those that [Input.obstacles] explains do not count.
+func (in *Input) hasEndpoints() bool {
 	return slices.ContainsFunc(in.Service.Backends, func(b catalog.Backend) bool {
 		return len(b.Set.Endpoints) > 0 && (!in.topology().Remote(b.Region) || len(in.obstacles(&b)) == 0)
 	})
@@ -121,7 +120,6 @@ func (p *planner) families() []bool {
 	return out
 }
 
-// planSlice brings one slice up to date.
 func (p *planner) planSlice(l *layout) {
 	var annotations map[string]string
 	if l.have != nil {
@@ -170,25 +168,27 @@ func (p *planner) setUrgency(first int) {
 	for _, l := range p.layouts {
 		l.workingTargets(wanted)
 	}
-	before, after, live, fallen := 0, len(wanted), false, false
+	before, after := 0, len(wanted)    // numbers of ready targets
+	var someStillWork, someFailed bool // of the targets that were ready
 	for target, was := range p.listed.targets {
 		if was {
 			before++
-			live, fallen = live || wanted[target], fallen || !wanted[target]
+			someStillWork = someStillWork || wanted[target]
+			someFailed = someFailed || !wanted[target]
 		}
 	}
 	notes := &p.Writes[first].Notes
-	known := len(p.listed.targets) > 0 || len(p.Facts.Import.Spec.IPs) > 0
+	importExisted := len(p.listed.targets) > 0 || len(p.Facts.Import.Spec.IPs) > 0
 	switch {
-	case after > 0 && !live && known:
+	case after > 0 && !someStillWork && importExisted:
 		p.Urgency = Dead
-	case fallen || after > 0 && !live:
+	case someFailed || after > 0 && !someStillWork:
 		p.Urgency = min(p.Urgency, Flipped)
 	}
 	switch {
 	case before > 0 && after == 0:
 		*notes = append(*notes, Note{Warning: true, Reason: "NoEndpoints", Message: "no cluster has an endpoint that can serve this cluster"})
-	case before == 0 && after > 0 && known:
+	case before == 0 && after > 0 && importExisted:
 		*notes = append(*notes, Note{Reason: "Endpoints", Message: "endpoints are available again"})
 	}
 }

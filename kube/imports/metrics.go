@@ -11,7 +11,6 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
-// writerMetrics are the metrics of a writer.
 type writerMetrics struct {
 	writes *prometheus.CounterVec
 	queue  []prometheus.Collector
@@ -86,8 +85,8 @@ type planStats struct {
 
 type serviceStats struct {
 	imported bool
-	err      uint64
-	behind   string
+	err      uint64    // Plan.Err
+	behind   string    // Plan.Behind
 	since    time.Time // when this replica fell behind the service's objects; set by planStats.record
 	// foreign and contested list objects, joined by listSeparator.
 	foreign, contested string

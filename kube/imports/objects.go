@@ -19,7 +19,6 @@ func isManaged(object metav1.Object, service string) bool {
 	return object != nil && object.GetLabels()[LabelImport] == service
 }
 
-// withOrigin returns the annotations with the origin added.
 func withOrigin(annotations map[string]string, o Origin) map[string]string {
 	out := maps.Clone(annotations)
 	if out == nil {
@@ -40,7 +39,6 @@ func owner(i *mcsv1beta1.ServiceImport, controller bool) metav1.OwnerReference {
 	return ref
 }
 
-// owned reports whether the ServiceImport owns the object.
 func owned(object metav1.Object, i *mcsv1beta1.ServiceImport) bool {
 	return slices.ContainsFunc(object.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == i.UID })
 }
@@ -167,7 +165,6 @@ func sameService(a, b *corev1.Service) bool {
 	return equality.Semantic.DeepEqual(a.Spec, b.Spec) && equality.Semantic.DeepEqual(a.OwnerReferences, b.OwnerReferences)
 }
 
-// newSlice returns a new EndpointSlice for a layout.
 func (in *Input) newSlice(l *layout) *discoveryv1.EndpointSlice {
 	s := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{
 		Namespace: in.Name.Namespace, Name: l.name,

@@ -24,8 +24,8 @@ func laterFields() [][]string {
 	}
 }
 
-// define installs the ServiceImport CRD with or without laterFields, and waits until it is in effect.
-func (r *realFixture) define(t *testing.T, older bool) {
+// installCRD installs the ServiceImport CRD with or without laterFields, and waits until it is in effect.
+func (r *realFixture) installCRD(t *testing.T, older bool) {
 	t.Helper()
 	ctx := context.Background()
 	client, err := dynamic.NewForConfig(r.cluster.Config)
@@ -115,7 +115,7 @@ func (r *realFixture) checkOlderCRD(t *testing.T, west, east catalog.Backend) {
 	})
 	r.expectNoWrites(t, "replica-2")
 
-	r.define(t, true)
+	r.installCRD(t, true)
 	near.TrafficDistribution = "PreferSameNode"
 	near.Labels = map[string]string{"team": "pay"}
 	export(near, "hh")
@@ -125,7 +125,7 @@ func (r *realFixture) checkOlderCRD(t *testing.T, west, east catalog.Backend) {
 	})
 	r.expectNoWrites(t, "replica-3")
 
-	r.define(t, false)
+	r.installCRD(t, false)
 	near.Labels = map[string]string{"team": "checkout"}
 	export(near, "hh")
 	awaitImport("the fields to be there again", func(i *mcsv1beta1.ServiceImport) bool {
@@ -138,7 +138,7 @@ func (r *realFixture) checkOlderCRD(t *testing.T, west, east catalog.Backend) {
 		t.Errorf("expected a derived Service without exported properties, found %+v, %v", derived, err)
 	}
 	r.world.export(t, west, east)
-	awaitImport("nothing to be said", func(i *mcsv1beta1.ServiceImport) bool {
+	awaitImport("the default properties", func(i *mcsv1beta1.ServiceImport) bool {
 		return value(i.Spec.InternalTrafficPolicy) == "Cluster" && i.Spec.TrafficDistribution == nil && i.Labels["team"] == ""
 	})
 	r.awaitIdle()

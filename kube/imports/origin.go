@@ -150,12 +150,10 @@ func (k *Knowledge) lacks(cluster string, p Point) bool {
 		return false
 	}
 	now := k.point(p.Region, cluster)
-	switch c := p.Catalog.Compare(now.Catalog); {
-	case c != 0:
+	if c := p.Catalog.Compare(now.Catalog); c != 0 {
 		return c > 0
-	default:
-		return p.Health.Compare(now.Health) > 0
 	}
+	return p.Health.Compare(now.Health) > 0
 }
 
 // sameMembers reports whether both origins name the same clusters as exporting and

@@ -17,11 +17,11 @@ func TestStaleWriterLeavesObjectsAlone(t *testing.T) {
 	// Another writer has an older version of us-west, with fewer endpoints.
 	s.in.Knowledge = knowledgeAt(7)
 	s.in.Knowledge.Regions["us-west"] = catalog.Version{Epoch: 1, Seq: 6}
-	s.exported(t, backend("west-1@us-west/a h"), backend("east-1@us-east/a hh"))
+	s.setExports(t, backend("west-1@us-west/a h"), backend("east-1@us-east/a hh"))
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
 		t.Errorf("expected nothing written and west-1 named, found %s and %q", describeWrites(p.Writes), p.Behind)
 	}
-	s.exported(t)
+	s.setExports(t)
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
 		t.Errorf("no exports known: expected nothing deleted and west-1 named, found %s and %q", describeWrites(p.Writes), p.Behind)
 	}
@@ -36,13 +36,13 @@ func TestStaleWriterDoesNotRestoreRemovedCluster(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/a hh"))
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(2)
-	s.exported(t, backend("west-1@us-west/a hh"))
+	s.setExports(t, backend("west-1@us-west/a hh"))
 	s.settle(t)
 	if got := s.perCluster(); got["west-2"] != 0 {
 		t.Fatalf("expected the slices of west-2 gone, found %v", got)
 	}
-	s.in.Knowledge = knowledgeAt(1)
-	s.exported(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/a hh"))
+	s.in.Knowledge = knowledgeAt(1) // a writer from before west-2 withdrew its export
+	s.setExports(t, backend("west-1@us-west/a hh"), backend("west-2@us-west/a hh"))
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind == "" {
 		t.Errorf("expected a stale writer to wait, found %s", describeWrites(p.Writes))
 	}
@@ -55,7 +55,7 @@ func TestStaleWriterLeavesExportsAlone(t *testing.T) {
 	s.in.Knowledge = knowledgeAt(5)
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(4)
-	s.exported(t, backend("east-1@us-east/a hh")) // the writer has not received the local export yet
+	s.setExports(t, backend("east-1@us-east/a hh")) // the writer has not received the local export yet
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind == "" {
 		t.Errorf("expected the export to stay Exported, found %s", describeWrites(p.Writes))
 	}
@@ -66,8 +66,8 @@ func TestStaleWriterDoesNotRevertHealth(t *testing.T) {
 	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Term: 2, Seq: 9}
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(1)
-	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Term: 2, Seq: 8}
-	s.exported(t, backend("west-1@us-west/a hh"))
+	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Term: 2, Seq: 8} // from before the second endpoint failed
+	s.setExports(t, backend("west-1@us-west/a hh"))
 	if p := Make(s.in); len(p.Writes) != 0 || p.Behind != "west-1" {
 		t.Errorf("expected nothing written, found %s", describeWrites(p.Writes))
 	}
@@ -79,7 +79,7 @@ func TestOriginIgnoresRemovedRegionsAndOtherFederations(t *testing.T) {
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(9)
 	delete(s.in.Knowledge.Regions, "us-east")
-	s.exported(t, backend("west-1@us-west/a h"))
+	s.setExports(t, backend("west-1@us-west/a h"))
 	if p := Make(s.in); p.Behind != "east-1" {
 		t.Errorf("a region that is not known yet: expected to wait for it, found %s", describeWrites(p.Writes))
 	}
@@ -89,7 +89,7 @@ func TestOriginIgnoresRemovedRegionsAndOtherFederations(t *testing.T) {
 	}
 	s.in.Knowledge = knowledgeAt(1)
 	s.in.Knowledge.Federation = "another"
-	s.exported(t, backend("west-1@us-west/a hhh"))
+	s.setExports(t, backend("west-1@us-west/a hhh"))
 	if s.settle(t); s.perCluster()["west-1"] != 3 {
 		t.Errorf("another federation: expected its endpoints, found %v", s.perCluster())
 	}

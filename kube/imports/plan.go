@@ -155,7 +155,7 @@ func Make(in Input) Plan {
 	}
 	p := &planner{Input: &in, Plan: Plan{Urgency: Rest, intent: in.intent()}}
 	switch {
-	case !in.Facts.Namespace || in.Facts.Unread:
+	case !in.Facts.Namespace || in.Facts.Unread: // nothing can be imported
 	case in.Service == nil && in.Facts.ImportUnread:
 		p.clearSlices()
 	case in.Service == nil:
@@ -230,7 +230,6 @@ func (p *planner) remove(object metav1.Object, annotations map[string]string) {
 	p.write(Delete, object)
 }
 
-// planImport creates or updates the import.
 func (p *planner) planImport() {
 	i := p.Facts.Import
 	switch {
@@ -250,7 +249,7 @@ func (p *planner) planImport() {
 	p.Imported = true
 	p.Behind = p.Knowledge.behind(p.was)
 	state := p.planService()
-	if state == stateReady || state == stateFamilies {
+	if state == stateReady || state == stateNoUsableFamily {
 		state = p.planSlices(state)
 	}
 	if len(i.Spec.IPs) > 0 { // otherwise setting the IPs is urgent too
@@ -266,14 +265,13 @@ func (p *planner) exporters() string {
 	return "cluster " + p.Service.Backends[0].Set.Cluster
 }
 
-// planService creates or updates the derived Service.
 func (p *planner) planService() importState {
 	s := p.Facts.Service
 	switch {
 	case s != nil && !isManaged(s, p.Name.Name):
 		p.Foreign = append(p.Foreign, "Service "+p.Name.Namespace+"/"+s.Name)
 		p.clearSlices()
-		return stateTaken
+		return stateNameTaken
 	case s != nil && s.DeletionTimestamp != nil:
 		return stateWaiting
 	case p.Behind != "":
@@ -316,7 +314,7 @@ func (p *planner) planImportUpdate(state importState) {
 	}
 	next := i.DeepCopy()
 	p.setImportSpec(next)
-	if state == stateReady || state == stateFamilies {
+	if state == stateReady || state == stateNoUsableFamily {
 		var shares []Share
 		for _, c := range p.choices {
 			p.Err = max(p.Err, c.err)

@@ -47,7 +47,7 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 				capacity := &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west": 800}}
 				c.Policies = map[string]catalog.Policy{"shop/checkout": {Capacity: capacity}}
 			},
-			want: map[string]int{"west-1": 6, "east-1": 2},
+			want: map[string]int{"west-1": 6, "east-1": 2}, // 600 of the 800 requests fit into us-west
 		},
 		"all endpoints serve in panic mode": {
 			backends: []string{"west-1@us-west/a uu", "east-1@us-east/a uu"}, want: map[string]int{"west-1": 2, "east-1": 2},
@@ -100,6 +100,7 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 }
 
 func TestSharesAreReported(t *testing.T) {
+	// Half of us-west is healthy. With the overprovisioning factor of 1.4 it keeps 70 %, so 7 and 3 endpoints are listed.
 	s := newStore(t, backend("west-1@us-west/a hhhhhhhuuuuuuu"), backend("east-1@us-east/a hhhhhhhhhh"))
 	s.settle(t)
 	want := `[{"locality":"us-west/a","wanted":70,"achieved":70},{"locality":"us-east/a","wanted":30,"achieved":30}]`
@@ -127,7 +128,7 @@ func TestSharesComeFromAFamilyWithEndpoints(t *testing.T) {
 func TestImportReportsShareError(t *testing.T) {
 	for _, tt := range []struct{ name, west, east, want string }{
 		{name: "all of one locality", west: "hhh", east: "h", want: "imported"},
-		{name: "half and half of as many", west: "hhhhhuuuuu", east: "hhhhh", want: "imported"}, // 70 % and 30 %, of 5 and 2 endpoints
+		{name: "an error within the tolerance", west: "hhhhhuuuuu", east: "hhhhh", want: "imported"}, // 70 % and 30 %, of 5 and 2 endpoints
 		{
 			name: "46 % and 54 % of one endpoint each",
 			west: "huu",
@@ -137,7 +138,7 @@ func TestImportReportsShareError(t *testing.T) {
 	} {
 		s := newStore(t, backend("west-1@us-west/a "+tt.west), backend("east-1@us-east/a "+tt.east))
 		p := s.settle(t)
-		found := find(t, s.in.Facts.Import.Status.Conditions, "Ready")
+		found := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready")
 		summary, why, _ := strings.Cut(found.Message, ":")
 		if found.Status != metav1.ConditionTrue || summary != tt.want || (why != "") != (summary != "imported") ||
 			why != "" && !strings.Contains(why, AnnotationShares) {
@@ -150,7 +151,7 @@ func TestUnhealthyEndpointStaysInItsSliceAndIsNotReady(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a hhhhh"))
 	s.settle(t)
 	before := s.in.Facts.Slices[0].Name
-	s.exported(t, backend("west-1@us-west/a hhhux"))
+	s.setExports(t, backend("west-1@us-west/a hhhux"))
 	p := Make(s.in)
 	if len(p.Writes) != 1 || p.Writes[0].Verb != Update || p.Urgency != Flipped {
 		t.Fatalf("expected one urgent update, found %s, urgency %d", describeWrites(p.Writes), p.Urgency)
@@ -181,7 +182,7 @@ func TestServiceWithoutALiveEndpointIsMostUrgent(t *testing.T) {
 		t.Errorf("a new import: expected urgency %d, found %d", Flipped, p.Urgency)
 	}
 	s.settle(t)
-	s.exported(t, backend("west-1@us-west/a uu"), backend("east-1@us-east/a hh"))
+	s.setExports(t, backend("west-1@us-west/a uu"), backend("east-1@us-east/a hh"))
 	p := Make(s.in)
 	if p.Urgency != Dead {
 		t.Errorf("all that are listed have died: expected urgency %d, found %d, %s", Dead, p.Urgency, describeWrites(p.Writes))
@@ -206,15 +207,15 @@ func TestZoneHintsAreGivenToAllEndpointsOrNone(t *testing.T) {
 		zones    map[string]int
 		want     bool
 	}{
-		"every zone can be left to itself": {[]string{"west-1@us-west/a hh /b hh"}, map[string]int{"a": 3, "b": 3}, true},
-		"one zone only":                    {[]string{"west-1@us-west/a hh"}, map[string]int{"a": 3}, false},
-		"no nodes known":                   {[]string{"west-1@us-west/a hh /b hh"}, nil, false},
-		"an endpoint without a zone":       {[]string{"west-1@us-west/a hh /b hh / h"}, map[string]int{"a": 3, "b": 3}, false},
-		"a zone without endpoints":         {[]string{"west-1@us-west/a hh"}, map[string]int{"a": 3, "b": 3}, false},
-		"a zone that spills over":          {[]string{"west-1@us-west/a huuu /b hhhh"}, map[string]int{"a": 1, "b": 4}, false},
-		"too few endpoints in a zone":      {[]string{"west-1@us-west/a h /b hhhhh"}, map[string]int{"a": 3, "b": 3}, false},
-		"another region":                   {[]string{"east-1@us-east/a hh /b hh"}, map[string]int{"a": 3, "b": 3}, false},
-		"a zone of another cluster":        {[]string{"west-1@us-west/a hh /b hh", "west-2@us-west/c hh"}, map[string]int{"a": 3, "b": 3}, false},
+		"every zone can serve its own clients": {[]string{"west-1@us-west/a hh /b hh"}, map[string]int{"a": 3, "b": 3}, true},
+		"one zone only":                        {[]string{"west-1@us-west/a hh"}, map[string]int{"a": 3}, false},
+		"no nodes known":                       {[]string{"west-1@us-west/a hh /b hh"}, nil, false},
+		"an endpoint without a zone":           {[]string{"west-1@us-west/a hh /b hh / h"}, map[string]int{"a": 3, "b": 3}, false},
+		"a zone without endpoints":             {[]string{"west-1@us-west/a hh"}, map[string]int{"a": 3, "b": 3}, false},
+		"a zone that spills over":              {[]string{"west-1@us-west/a huuu /b hhhh"}, map[string]int{"a": 1, "b": 4}, false},
+		"too few endpoints in a zone":          {[]string{"west-1@us-west/a h /b hhhhh"}, map[string]int{"a": 3, "b": 3}, false},
+		"another region":                       {[]string{"east-1@us-east/a hh /b hh"}, map[string]int{"a": 3, "b": 3}, false},
+		"a zone of another cluster":            {[]string{"west-1@us-west/a hh /b hh", "west-2@us-west/c hh"}, map[string]int{"a": 3, "b": 3}, false},
 	} {
 		var backends []catalog.Backend
 		for _, spec := range tt.backends {
@@ -271,7 +272,7 @@ func TestPlanLeavesUnmanagedObjectsAlone(t *testing.T) {
 		!slices.Equal(p.Foreign, []string{"Service shop/" + DerivedName(checkout)}) {
 		t.Errorf("a foreign derived Service: expected it unchanged and without our slices, found %d slices, %v", len(s.in.Facts.Slices), p.Foreign)
 	}
-	if c := find(t, s.in.Facts.Import.Status.Conditions, "Ready"); c.Status != metav1.ConditionFalse || c.Reason != ReasonNameTaken {
+	if c := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready"); c.Status != metav1.ConditionFalse || c.Reason != ReasonNameTaken {
 		t.Errorf("expected Ready=False, NameTaken, found %+v", c)
 	}
 
@@ -292,19 +293,21 @@ func TestEndpointChangeWritesOneSlice(t *testing.T) {
 		t.Fatalf("expected three slices for 250 endpoints, found %d", len(s.in.Facts.Slices))
 	}
 	more := backend("west-1@us-west/a " + strings.Repeat("h", 251))
-	s.exported(t, more)
+	s.setExports(t, more)
 	if p := Make(s.in); len(p.Writes) != 1 || p.Writes[0].Verb != Update {
 		t.Errorf("one more: expected one slice updated, found %s", describeWrites(p.Writes))
 	}
 	s.settle(t)
 	less := backend("west-1@us-west/a " + strings.Repeat("h", 251))
 	less.Set.Endpoints, less.Health = slices.Delete(less.Set.Endpoints, 17, 18), slices.Delete(less.Health, 17, 18)
-	s.exported(t, less)
+	s.setExports(t, less)
 	if p := Make(s.in); len(p.Writes) != 1 || p.Writes[0].Verb != Update {
 		t.Errorf("one less: expected one slice updated, found %s", describeWrites(p.Writes))
 	}
 }
 
+// For equal shares, only five of the fifty endpoints in us-east are listed beside the five in eu-central. Each importing
+// cluster must choose its own five, so that the load is spread.
 func TestTwoImportingClustersUseDifferentSubsets(t *testing.T) {
 	subset := func(cluster string) []string {
 		s := newStore(t, backend("east-1@us-east/a "+strings.Repeat("h", 50)), backend("eu-1@eu-central/a hhhhh"))
@@ -342,7 +345,7 @@ func TestAddressFamilyThatTheClusterLacksIsReported(t *testing.T) {
 	b.Set.Endpoints[0].Address = netip.MustParseAddr("fd00::1")
 	s := newStore(t, b)
 	s.settle(t)
-	if c := find(t, s.in.Facts.Import.Status.Conditions, "Ready"); c.Reason != "IPFamilyNotSupported" || c.Status != metav1.ConditionFalse {
+	if c := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready"); c.Reason != "IPFamilyNotSupported" || c.Status != metav1.ConditionFalse {
 		t.Errorf("expected Ready=False, IPFamilyNotSupported, found %+v", c)
 	}
 }
@@ -400,7 +403,7 @@ func TestEventsReportLossAndReturnOfEndpoints(t *testing.T) {
 		{endpoints: "h", want: []string{"Endpoints"}},
 		{endpoints: "hhh", want: nil},
 	} {
-		s.exported(t, backend("east-1@us-east/a "+c.endpoints))
+		s.setExports(t, backend("east-1@us-east/a "+c.endpoints))
 		if diff := cmp.Diff(c.want, eventReasons()); diff != "" {
 			t.Errorf("Events with the endpoints %q (-want +got):\n%s", c.endpoints, diff)
 		}

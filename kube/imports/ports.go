@@ -56,7 +56,7 @@ func exposedBy(set *catalog.EndpointSet, ports []catalog.Port) []exposed {
 type portClass struct {
 	ports   []int // indexes of the service's ports
 	service *catalog.Service
-	// split is the number of the class's only port if that port has a split, and otherwise 0.
+	// split is the number of the class's only port if that port has a weighted split between versions, and otherwise 0.
 	split uint16
 	// directOnly is true if gateways cannot carry the ports.
 	directOnly bool
@@ -80,11 +80,13 @@ func (in *Input) classesByExposure() []portClass {
 		}
 	}
 	var out []portClass
-	var by [][]int
+	var exposersOfClass [][]int // parallel to out
 	for i, of := range exposers {
-		at := slices.IndexFunc(by, func(have []int) bool { return slices.Equal(have, of) })
+		at := slices.IndexFunc(exposersOfClass, func(have []int) bool { return slices.Equal(have, of) })
 		if at < 0 {
-			at, by, out = len(by), append(by, of), append(out, portClass{service: only(s, of)})
+			at = len(out)
+			exposersOfClass = append(exposersOfClass, of)
+			out = append(out, portClass{service: withBackends(s, of)})
 		}
 		out[at].ports = append(out[at].ports, i)
 	}
@@ -106,8 +108,8 @@ func slicesWith(have []*discoveryv1.EndpointSlice, ports []catalog.Port, indexes
 	return out
 }
 
-// only returns a copy of the service with only these backends.
-func only(s *catalog.Service, backends []int) *catalog.Service {
+// withBackends returns a copy of the service with only these backends.
+func withBackends(s *catalog.Service, backends []int) *catalog.Service {
 	if len(backends) == len(s.Backends) {
 		return s
 	}

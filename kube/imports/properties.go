@@ -90,12 +90,12 @@ func replaceKeys(have map[string]string, former []string, pairs map[string]strin
 // older CRD dropped.
 func sameSpec(have, want *mcsv1beta1.ServiceImport) bool {
 	spec := want.Spec
-	asked := have.Annotations[AnnotationCarried] == want.Annotations[AnnotationCarried]
+	alreadySent := have.Annotations[AnnotationCarried] == want.Annotations[AnnotationCarried]
 	if policy := spec.InternalTrafficPolicy; have.Spec.InternalTrafficPolicy == nil && policy != nil &&
-		(asked || *policy == corev1.ServiceInternalTrafficPolicyCluster) {
+		(alreadySent || *policy == corev1.ServiceInternalTrafficPolicyCluster) {
 		spec.InternalTrafficPolicy = nil
 	}
-	if asked && have.Spec.TrafficDistribution == nil {
+	if alreadySent && have.Spec.TrafficDistribution == nil {
 		spec.TrafficDistribution = nil
 	}
 	return equality.Semantic.DeepEqual(have.Spec, spec)

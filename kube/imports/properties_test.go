@@ -47,7 +47,7 @@ func TestKEP1645ImportGetsMetadataOfOldestExport(t *testing.T) {
 
 	s.in.Facts.Import = s.in.Facts.Import.DeepCopy()
 	s.in.Facts.Import.Labels["somebody"], s.in.Facts.Import.Annotations["somebody"] = "else", "else"
-	s.exported(t, withProperties(backend("west-1@us-west/a h"), pay))
+	s.setExports(t, withProperties(backend("west-1@us-west/a h"), pay))
 	s.settle(t)
 	s.expectMetadata(t, "once the older is gone", map[string]string{"team": "pay", "somebody": "else"}, map[string]string{"somebody": "else"})
 
@@ -56,11 +56,11 @@ func TestKEP1645ImportGetsMetadataOfOldestExport(t *testing.T) {
 	s.settle(t)
 	s.expectMetadata(t, "after somebody took it away", map[string]string{"team": "pay", "somebody": "else"}, map[string]string{"somebody": "else"})
 
-	s.exported(t, backend("west-1@us-west/a h"))
+	s.setExports(t, backend("west-1@us-west/a h"))
 	s.settle(t)
 	s.expectMetadata(t, "once nothing is exported", map[string]string{"somebody": "else"}, map[string]string{"somebody": "else"})
 	if _, ok := s.in.Facts.Import.Annotations[AnnotationCarried]; ok {
-		t.Error("expected no record of nothing")
+		t.Error("expected no annotation about exported properties when there are none")
 	}
 }
 
@@ -99,9 +99,9 @@ func TestKEP1645OldestExportDecidesTheTrafficPoliciesOfTheImport(t *testing.T) {
 		}
 	}
 	expect("the oldest is of another cluster", "Local", "PreferSameZone")
-	s.exported(t, backend("west-1@us-west/a h"))
+	s.setExports(t, backend("west-1@us-west/a h"))
 	expect("it is gone", "Cluster", "")
-	s.exported(t, headless(withProperties(backend("west-1@us-west/a h"), near)))
+	s.setExports(t, headless(withProperties(backend("west-1@us-west/a h"), near)))
 	expect("headless: clients choose for themselves", "", "")
 }
 
@@ -123,7 +123,7 @@ func TestImportIsNotWrittenAgainForFieldsThatTheAPIServerDrops(t *testing.T) {
 	s.oldCRD = true
 	s.settle(t)
 	s.oldCRD = false // after a CRD upgrade, the next write keeps the fields
-	s.exported(t, older(withProperties(backend("west-1@us-west/a hh"), near)), backend("east-1@us-east/a h"))
+	s.setExports(t, older(withProperties(backend("west-1@us-west/a hh"), near)), backend("east-1@us-east/a h"))
 	s.settle(t)
 	i := s.in.Facts.Import
 	if value(i.Spec.InternalTrafficPolicy) != "Local" || value(i.Spec.TrafficDistribution) != "PreferClose" ||
@@ -137,15 +137,15 @@ func TestImportFromOlderReleaseIsUpdated(t *testing.T) {
 	s := newStore(t, backend("west-1@us-west/a h"))
 	s.settle(t)
 	i := s.in.Facts.Import.DeepCopy()
-	i.Spec.InternalTrafficPolicy = nil
+	i.Spec.InternalTrafficPolicy = nil // as an older release wrote it
 	s.in.Facts.Import = i
 	if p := Make(s.in); len(p.Writes) != 0 {
 		t.Errorf("no policy means Cluster: expected nothing to write, found %s", describeWrites(p.Writes))
 	}
-	s.exported(t, withProperties(backend("west-1@us-west/a h"), near))
+	s.setExports(t, withProperties(backend("west-1@us-west/a h"), near))
 	s.settle(t)
 	if i := s.in.Facts.Import; value(i.Spec.InternalTrafficPolicy) != "Local" || value(i.Spec.TrafficDistribution) != "PreferClose" {
-		t.Errorf("found %+v", i.Spec)
+		t.Errorf("expected Local and PreferClose, found %+v", i.Spec)
 	}
 	i = s.in.Facts.Import.DeepCopy()
 	i.Spec.TrafficDistribution = new("PreferSameNode")

@@ -32,27 +32,27 @@ const (
 type queue struct {
 	wake chan struct{}
 
-	mu    sync.Mutex
-	seq   uint64
-	items map[catalog.ServiceName]*item
-	ready itemHeap
-	later itemHeap
-	known [Rest + 1]int // the number of ready items of each urgency
-	other int           // the number of ready items that are not planned yet
+	mu             sync.Mutex
+	seq            uint64
+	items          map[catalog.ServiceName]*item
+	ready          itemHeap
+	later          itemHeap
+	plannedCount   [Rest + 1]int // the number of ready items of each urgency
+	unplannedCount int           // the number of ready items that are not planned yet
 }
 
 // item is one service in a queue. It is ready, delayed, or held by a worker.
 type item struct {
-	name     catalog.ServiceName
-	urgency  Urgency
-	seq      uint64
-	due      time.Time // zero unless the item is delayed
-	in       *itemHeap // the heap that holds the item; nil while a worker has it
-	at       int       // the item's index in that heap
-	changed  bool      // the service changed while a worker had the item
-	failures int
-	backoff  *backoff.ExponentialBackOff // set by the first failure of a series
-	held     bool                        // a change of the service does not end the backoff
+	name        catalog.ServiceName
+	urgency     Urgency
+	seq         uint64
+	due         time.Time // zero unless the item is delayed
+	in          *itemHeap // the heap that holds the item; nil while a worker has it
+	at          int       // the item's index in that heap
+	changed     bool      // the service changed while a worker had the item
+	failures    int
+	backoff     *backoff.ExponentialBackOff // set by the first failure of a series
+	keepBackoff bool                        // a change of the service does not end the backoff
 }
 
 // itemHeap is a heap of items, by due time, urgency and age.
@@ -98,10 +98,10 @@ func (q *queue) add(name catalog.ServiceName) {
 	case it == nil:
 		it = &item{name: name}
 		q.items[name] = it
-	case it.in == nil:
+	case it.in == nil: // a worker has it
 		it.changed = true
 		return
-	case it.in == &q.later && it.held:
+	case it.in == &q.later && it.keepBackoff:
 		return
 	case it.in == &q.ready && it.urgency == unplanned:
 		return
@@ -114,7 +114,7 @@ func (q *queue) retryAll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, it := range q.items {
-		it.failures, it.held = 0, false
+		it.failures, it.keepBackoff = 0, false
 		if it.in == &q.later {
 			q.move(it, unplanned, time.Time{})
 		}
@@ -142,9 +142,9 @@ func (q *queue) count(it *item, n int) {
 	switch {
 	case it.in != &q.ready:
 	case it.urgency == unplanned:
-		q.other += n
+		q.unplannedCount += n
 	default:
-		q.known[it.urgency] += n
+		q.plannedCount[it.urgency] += n
 	}
 }
 
@@ -153,11 +153,11 @@ func (q *queue) count(it *item, n int) {
 func (q *queue) hasMoreUrgent(u Urgency) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if u == Rest && q.other > 0 {
+	if u == Rest && q.unplannedCount > 0 {
 		return true
 	}
 	for more := range u {
-		if q.known[more] > 0 {
+		if q.plannedCount[more] > 0 {
 			return true
 		}
 	}
@@ -213,7 +213,7 @@ func (q *queue) finish(name catalog.ServiceName, due time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	it := q.items[name]
-	it.failures, it.held = 0, false
+	it.failures, it.keepBackoff = 0, false
 	switch {
 	case it.changed:
 		q.move(it, unplanned, time.Time{})
@@ -236,8 +236,8 @@ func (q *queue) requeue(name catalog.ServiceName, u Urgency) {
 }
 
 // retry returns a service after a failed write, with a backoff. A change ends the backoff
-// unless held is true. It returns the number of consecutive failures.
-func (q *queue) retry(name catalog.ServiceName, held bool) int {
+// unless keepBackoff is true. It returns the number of consecutive failures.
+func (q *queue) retry(name catalog.ServiceName, keepBackoff bool) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	it := q.items[name]
@@ -247,9 +247,9 @@ func (q *queue) retry(name catalog.ServiceName, held bool) int {
 	}
 	pause := it.backoff.NextBackOff()
 	it.failures++
-	it.held = held
+	it.keepBackoff = keepBackoff
 	due := time.Time{}
-	if held || !it.changed {
+	if keepBackoff || !it.changed {
 		due = time.Now().Add(pause)
 	}
 	q.move(it, unplanned, due)
@@ -260,5 +260,5 @@ func (q *queue) retry(name catalog.ServiceName, held bool) int {
 func (q *queue) depth() [Rest + 1]int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.known
+	return q.plannedCount
 }

@@ -11,6 +11,12 @@ import (
 	"github.com/federator/federator/federation/catalog"
 )
 
+// The values for the second argument of queue.retry.
+const (
+	afterOutage    = true
+	afterRejection = false
+)
+
 func named(n string) catalog.ServiceName {
 	return catalog.ServiceName{Namespace: "shop", Name: n}
 }
@@ -47,8 +53,8 @@ func TestQueueOrdersUnplannedFirstThenByUrgency(t *testing.T) {
 	if q.hasMoreUrgent(Dead) || !q.hasMoreUrgent(Flipped) || !q.hasMoreUrgent(Rest) {
 		t.Error("expected a dead service to outrank all others and nothing else to outrank it")
 	}
-	if q.other != 1 {
-		t.Errorf("expected one unplanned service, found %d", q.other)
+	if q.unplannedCount != 1 {
+		t.Errorf("expected one unplanned service, found %d", q.unplannedCount)
 	}
 	want := []queued{
 		{Name: "d", Urgency: unplanned},
@@ -94,7 +100,7 @@ func TestQueueEndsBackoffOfRejectedWriteOnChange(t *testing.T) {
 		q := newQueue()
 		q.add(named("a"))
 		name, _, _ := q.next(context.Background())
-		q.retry(name, false)
+		q.retry(name, afterRejection)
 		if _, _, pause, ok := q.take(); ok || pause < firstRetry/2 {
 			t.Errorf("unchanged: expected it to wait, found %v, %v", ok, pause)
 		}
@@ -105,7 +111,7 @@ func TestQueueEndsBackoffOfRejectedWriteOnChange(t *testing.T) {
 		q.add(name)
 		name, _, _ = q.next(context.Background())
 		q.add(name)
-		q.retry(name, false)
+		q.retry(name, afterRejection)
 		if diff := cmp.Diff([]queued{{Name: "a", Urgency: unplanned}}, takeAll(q)); diff != "" {
 			t.Errorf("changed before it was refused (-want +got):\n%s", diff)
 		}
@@ -122,11 +128,12 @@ func TestQueueKeepsOutageBackoffDespiteChanges(t *testing.T) {
 			if !ok {
 				t.Fatal("expected the service")
 			}
-			if times := q.retry(name, true); times != try+1 {
+			if times := q.retry(name, afterOutage); times != try+1 {
 				t.Errorf("expected failure %d, found %d", try+1, times)
 			}
 			q.add(name)
 			_, _, pause, ok := q.take()
+			// The jitter adds up to a quarter. The first eight pauses are far below lastRetry, so each exceeds the one before.
 			if ok || pause > lastRetry*5/4 || try < 8 && pause < last {
 				t.Errorf("failure %d: expected a longer pause than %v and at most %v, found %v", try+1, last, lastRetry*5/4, pause)
 			}
@@ -134,7 +141,7 @@ func TestQueueKeepsOutageBackoffDespiteChanges(t *testing.T) {
 			time.Sleep(pause)
 		}
 		name, _, _ := q.next(context.Background())
-		q.retry(name, true)
+		q.retry(name, afterOutage)
 		q.retryAll()
 		if diff := cmp.Diff([]queued{{Name: "a", Urgency: unplanned}}, takeAll(q)); diff != "" {
 			t.Errorf("once the API server is back (-want +got):\n%s", diff)

@@ -23,7 +23,7 @@ const (
 	reasonProtocol        = "UnsupportedProtocol"
 	reasonNoGateway       = "NoGateway"
 	reasonNoPath          = "NoPath"
-	reasonNoLane          = "NoLane"
+	reasonNoLane          = "NoLane" // no port of the local gateways forwards to the endpoint yet
 )
 
 // maxNamedClusters limits the clusters that a message names for one obstacle.

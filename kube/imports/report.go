@@ -21,9 +21,9 @@ func (p *planner) reportExport() {
 	}
 	want := p.exportConditions()
 	changed := setTransitionTimes(x.Status.Conditions, want, x.Generation, p.Now)
-	conflict := string(mcsv1beta1.ServiceExportConditionConflict)
-	if len(want) < 3 && slices.ContainsFunc(x.Status.Conditions, func(c metav1.Condition) bool { return c.Type == conflict }) {
-		changed = true // a service that this cluster does not export cannot be in conflict
+	isConflict := func(c metav1.Condition) bool { return c.Type == string(mcsv1beta1.ServiceExportConditionConflict) }
+	if !slices.ContainsFunc(want, isConflict) && slices.ContainsFunc(x.Status.Conditions, isConflict) {
+		changed = true // remove the condition: a service that this cluster does not export cannot be in conflict
 	}
 	if !changed {
 		return

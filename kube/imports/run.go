@@ -52,7 +52,7 @@ func (w *Writer) Run(ctx context.Context) error {
 		w.recordNotices(ctx)
 	}()
 	defer func() { <-done }()
-	for w.authorized(ctx) {
+	for w.awaitAuthorization(ctx) {
 		if err := w.whileAuthorized(ctx, w.campaign); err != nil {
 			return err
 		}
@@ -60,9 +60,8 @@ func (w *Writer) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// authorized waits until this replica may write. It returns false if the context has
-// ended.
-func (w *Writer) authorized(ctx context.Context) bool {
+// awaitAuthorization waits until this replica may write. It returns false if the context has ended.
+func (w *Writer) awaitAuthorization(ctx context.Context) bool {
 	if ctx.Err() != nil || w.cfg.May() {
 		return ctx.Err() == nil
 	}
@@ -74,10 +73,10 @@ func (w *Writer) authorized(ctx context.Context) bool {
 // whileAuthorized runs do, and cancels it when this replica may no longer write.
 func (w *Writer) whileAuthorized(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
-	var asked sync.WaitGroup
-	defer asked.Wait()
+	var polling sync.WaitGroup
+	defer polling.Wait()
 	defer cancel()
-	asked.Go(func() {
+	polling.Go(func() {
 		until(ctx, eligibilityInterval, func() bool { return !w.cfg.May() })
 		cancel()
 	})
@@ -86,13 +85,13 @@ func (w *Writer) whileAuthorized(ctx context.Context, do func(context.Context) e
 
 // until polls a condition until it holds. It returns false if the context ends first.
 func until(ctx context.Context, every time.Duration, holds func() bool) bool {
-	again := time.NewTicker(every)
-	defer again.Stop()
+	ticker := time.NewTicker(every)
+	defer ticker.Stop()
 	for !holds() {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-again.C:
+		case <-ticker.C:
 		}
 	}
 	return true
@@ -102,7 +101,7 @@ func until(ctx context.Context, every time.Duration, holds func() bool) bool {
 // inputs.
 func (w *Writer) waitForSync(ctx context.Context) bool {
 	defer w.pollLease(ctx)()
-	return until(ctx, 20*time.Millisecond, w.readable) && w.settled(ctx)
+	return until(ctx, 20*time.Millisecond, w.readable) && w.awaitOptionalInputs(ctx)
 }
 
 // readable reports whether every required informer has synced or has been failing for a while.
@@ -137,27 +136,27 @@ func (w *Writer) unreadable() error {
 // while the replica is not taking part in the election.
 func (w *Writer) pollLease(ctx context.Context) (stop func()) {
 	asking, enough := context.WithCancel(ctx)
-	var asked sync.WaitGroup
-	asked.Go(func() {
+	var polling sync.WaitGroup
+	polling.Go(func() {
 		lease := w.leases(nil).Leases(w.cfg.Namespace)
-		again := time.NewTicker(retryPeriod)
-		defer again.Stop()
+		ticker := time.NewTicker(retryPeriod)
+		defer ticker.Stop()
 		for {
 			select {
 			case <-asking.Done():
 				return
-			case <-again.C:
+			case <-ticker.C:
 			}
 			ctx, cancel := context.WithTimeout(asking, retryPeriod)
 			_, _ = lease.Get(ctx, LeaseName, metav1.GetOptions{}) // the client records the result in w.api
 			cancel()
 		}
 	})
-	return func() { enough(); asked.Wait() }
+	return func() { enough(); polling.Wait() }
 }
 
-// settled waits a limited time for the optional inputs. It returns false if the context ends.
-func (w *Writer) settled(ctx context.Context) bool {
+// awaitOptionalInputs waits a limited time for the optional inputs. It returns false if the context ends.
+func (w *Writer) awaitOptionalInputs(ctx context.Context) bool {
 	enough := time.Now().Add(startupWait)
 	unread := func(synced cache.InformerSynced) bool { return !synced() }
 	return until(ctx, 20*time.Millisecond, func() bool {
@@ -169,15 +168,15 @@ func (w *Writer) settled(ctx context.Context) bool {
 // Lease.
 func (w *Writer) campaign(ctx context.Context) error {
 	elected := make(chan context.Context, 1)
-	writing, lapse := context.WithCancel(ctx)
-	defer lapse()
-	lapses := time.AfterFunc(renewDeadline, lapse)
-	lapses.Stop() // the timer starts when the Lease is acquired
-	defer lapses.Stop()
+	writing, stopWriting := context.WithCancel(ctx)
+	defer stopWriting()
+	renewTimeout := time.AfterFunc(renewDeadline, stopWriting)
+	renewTimeout.Stop() // the timer starts when the Lease is acquired
+	defer renewTimeout.Stop()
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
 		Lock: &resourcelock.LeaseLock{
 			LeaseMeta:  metav1.ObjectMeta{Namespace: w.cfg.Namespace, Name: LeaseName},
-			Client:     w.leases(func(begun time.Time) { lapses.Reset(renewDeadline - time.Since(begun)) }),
+			Client:     w.leases(func(begun time.Time) { renewTimeout.Reset(renewDeadline - time.Since(begun)) }),
 			LockConfig: resourcelock.ResourceLockConfig{Identity: w.cfg.Replica},
 		},
 		LeaseDuration: leaseDuration, RenewDeadline: renewDeadline, RetryPeriod: retryPeriod, ReleaseOnCancel: true,

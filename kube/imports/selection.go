@@ -57,8 +57,7 @@ type Share struct {
 type selection struct {
 	members []member
 	shares  []Share
-	// err is the part of the traffic that goes elsewhere than wanted, in parts per
-	// million.
+	// err is the part of the traffic that goes elsewhere than wanted, in parts per million.
 	err uint64
 }
 
@@ -73,12 +72,12 @@ type chooser struct {
 	entrances map[*locality.Endpoint]*entrance
 }
 
-// part is one bin with its endpoints, ordered by descending rendezvous score.
+// part holds endpoints of one locality that share its traffic evenly, by descending rendezvous score. Each has a [bin].
 type part struct {
 	*locality.Locality
 	ready []scored
 	share uint64 // relative to those of the other parts
-	held  int
+	held  int    // how many of them are listed as ready now
 }
 
 type scored struct {
@@ -96,6 +95,7 @@ func (c *chooser) headless() selection {
 				order = append(order, scored{e, c.score(e)})
 			}
 		}
+		// Endpoints that serve (with any weight above 0) come first.
 		slices.SortFunc(order, func(a, b scored) int {
 			return cmp.Or(cmp.Compare(min(1, b.Weight), min(1, a.Weight)), compareScored(a, b))
 		})

@@ -43,21 +43,21 @@ type server struct {
 	core *fake.Clientset
 	mcs  *mcsfake.Clientset
 
-	mu       sync.Mutex
-	version  int
-	ip       int
-	writes   []string                         // "verb resource name", except for Leases and Events
-	applied  map[types.UID][]metav1.Condition // the conditions last applied to each ServiceExport
-	noGC     bool
-	away     bool
-	losing   bool   // updates succeed but are lost, as if the store were restored afterwards
-	hidden   string // the resource that may not be listed
-	since    time.Time
-	refusing func(verb, resource, name string) error
-	admits   func(runtime.Object) // changes what is written, as admission webhooks do
+	mu              sync.Mutex
+	version         int
+	ip              int
+	writes          []string                         // "verb resource name", except for Leases and Events
+	applied         map[types.UID][]metav1.Condition // the conditions last applied to each ServiceExport
+	noGC            bool
+	unreachable     bool
+	losesUpdates    bool   // updates succeed but are lost, as if the store were restored afterwards
+	hidden          string // the resource that may not be listed
+	since           time.Time
+	refusing        func(verb, resource, name string) error
+	mutatingWebhook func(runtime.Object) // changes what is written, as admission webhooks do
 }
 
-var errAway = errors.New("dial tcp 10.0.0.1:6443: connect: connection refused")
+var errUnreachable = errors.New("dial tcp 10.0.0.1:6443: connect: connection refused")
 
 func newServer(t testing.TB) *server {
 	t.Helper()
@@ -89,11 +89,11 @@ func (s *server) create(t testing.TB, object runtime.Object) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.forget()
+	s.clearWrites()
 }
 
-// forget clears the record of writes.
-func (s *server) forget() {
+// clearWrites clears the record of writes.
+func (s *server) clearWrites() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.writes = nil
@@ -132,8 +132,8 @@ func (s *server) react(tracker clienttesting.ObjectTracker) clienttesting.Reacti
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		resource := action.GetResource().Resource
-		if s.away {
-			return true, nil, errAway
+		if s.unreachable {
+			return true, nil, errUnreachable
 		}
 		if verb := action.GetVerb(); verb == "get" || verb == "list" || verb == "watch" {
 			if verb != "get" && resource == s.hidden {
@@ -169,8 +169,8 @@ func (s *server) react(tracker clienttesting.ObjectTracker) clienttesting.Reacti
 func (s *server) write(tracker clienttesting.ObjectTracker, action clienttesting.Action, object metav1.Object) (bool, runtime.Object, error) {
 	s.version++
 	version := strconv.Itoa(s.version)
-	if create, ok := action.(clienttesting.CreateAction); ok && s.admits != nil {
-		s.admits(create.GetObject())
+	if create, ok := action.(clienttesting.CreateAction); ok && s.mutatingWebhook != nil {
+		s.mutatingWebhook(create.GetObject())
 	}
 	gvr, ns := action.GetResource(), action.GetNamespace()
 	switch a := action.(type) {
@@ -185,7 +185,7 @@ func (s *server) write(tracker clienttesting.ObjectTracker, action clienttesting
 		}
 		keepStatus(have, a.GetObject(), a.GetSubresource() == "status")
 		object.SetResourceVersion(version)
-		if s.losing {
+		if s.losesUpdates {
 			return true, a.GetObject(), nil
 		}
 	case clienttesting.CreateActionImpl:

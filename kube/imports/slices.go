@@ -37,9 +37,8 @@ func familyOf(ipv4 bool) discoveryv1.AddressType {
 	return discoveryv1.AddressTypeIPv6
 }
 
-// grouped puts the members into groups, in the order in which they were selected.
-// Their slices have only the ports of the class; members of a
-// cluster that exposes none of them are left out.
+// grouped puts the members into groups, in the order in which they were selected. Their slices have only the ports
+// of the class. Members of a cluster that exposes none of those ports are left out.
 func grouped(in *Input, ipv4 bool, members []member, class portClass) []*group {
 	var out []*group
 	names := portNames(in.Service.Ports)
@@ -278,7 +277,6 @@ func (m *member) state() (serving, terminating bool) {
 	return m.ready || draining || m.Health == catalog.Healthy || m.Health == catalog.Degraded, draining
 }
 
-// endpoints returns the desired endpoints of the slice.
 func (l *layout) endpoints(headless bool) []discoveryv1.Endpoint {
 	out := make([]discoveryv1.Endpoint, len(l.addrs))
 	for i, addr := range l.addrs {
@@ -302,7 +300,6 @@ func (l *layout) endpoints(headless bool) []discoveryv1.Endpoint {
 	return out
 }
 
-// sliceLabels are the labels of the slices of a group.
 func sliceLabels(in *Input, g *group) map[string]string {
 	labels := map[string]string{
 		LabelImport:                   in.Name.Name,

@@ -18,16 +18,14 @@ import (
 const (
 	// resync is how often all services are reconciled even without a change.
 	resync = 10 * time.Minute
-	// rampPause is the least time between two steps of one service's ramp: each may
-	// move endpoints.
+	// rampPause is the least time between two steps of a ramp, the gradual return of traffic to a recovered locality.
 	rampPause = 2 * time.Second
 	// behindPause is how long to wait before checking whether this replica has caught up.
 	behindPause = 2 * time.Second
 	// gonePause is how long the garbage collector gets to delete a ServiceImport's objects
 	// before the writer deletes them.
 	gonePause = 10 * time.Second
-	// knowledgeAge is how long a Knowledge is cached. A stale one is safe, because it can only
-	// be too old.
+	// knowledgeAge is how long a Knowledge is cached. An old one is safe: at worst the writer thinks that it is behind.
 	knowledgeAge = 200 * time.Millisecond
 	// rounds bounds how often one service is planned and written in a row.
 	rounds = 6
@@ -183,7 +181,7 @@ func (w *Writer) continueAfterRefusal(ctx context.Context, t *term, name catalog
 	made := Plan{intent: p.intent}
 	for i := refused + 1; i < len(p.Writes); i++ {
 		write := &p.Writes[i]
-		if needs(write, &p.Writes[refused]) {
+		if dependsOnRefused(write, &p.Writes[refused]) {
 			continue
 		}
 		if t.queue.hasMoreUrgent(p.urgency(i)) || w.limit.Wait(ctx) != nil {
@@ -200,9 +198,9 @@ func (w *Writer) continueAfterRefusal(ctx context.Context, t *term, name catalog
 	t.throttle.wrote(name, &made, len(made.Writes), time.Now())
 }
 
-// needs reports whether a write depends on a rejected one. A slice is not deleted while its
+// dependsOnRefused reports whether a write depends on a rejected one. A slice is not deleted while its
 // replacement cannot be written, and an import gets its IP only after its endpoints.
-func needs(write, refused *Write) bool {
+func dependsOnRefused(write, refused *Write) bool {
 	switch kindOfObject(write.Object) {
 	case kindSlice:
 		return write.Verb == Delete && kindOfObject(refused.Object) == kindSlice
@@ -267,7 +265,7 @@ func (w *Writer) plan(t *term, name catalog.ServiceName) (Plan, time.Time) {
 	defer func() { <-t.planners }()
 	in, due := w.input(t, name, knowledgeAge)
 	p := Make(in)
-	if p.Behind != "" {
+	if p.Behind != "" { // perhaps only the cached Knowledge is behind, so try a fresh one
 		in, due = w.input(t, name, 0)
 		p = Make(in)
 	}
@@ -294,7 +292,7 @@ func (w *Writer) input(t *term, name catalog.ServiceName, age time.Duration) (In
 		in.Verdict = w.cfg.Verdict(name)
 	}
 	if in.Service == nil {
-		due = t.leftovers(&in, now)
+		due = t.hideLeftovers(&in, now)
 		return in, due
 	}
 	if !due.IsZero() && due.Before(now.Add(rampPause)) {
@@ -303,9 +301,9 @@ func (w *Writer) input(t *term, name catalog.ServiceName, age time.Duration) (In
 	return in, due
 }
 
-// leftovers hides a deleted import's objects from the plan while the garbage collector may
+// hideLeftovers hides a deleted import's objects from the plan while the garbage collector may
 // still delete them, and returns until when.
-func (t *term) leftovers(in *Input, now time.Time) time.Time {
+func (t *term) hideLeftovers(in *Input, now time.Time) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	left := len(in.Facts.Slices) > 0 || in.Facts.Service != nil && isManaged(in.Facts.Service, in.Name.Name)

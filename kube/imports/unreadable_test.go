@@ -44,7 +44,7 @@ func TestWriterToleratesUnreadableOptionalKinds(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if c := find(t, x.Status.Conditions, "Ready"); c.Status != metav1.ConditionTrue {
+				if c := findCondition(t, x.Status.Conditions, "Ready"); c.Status != metav1.ConditionTrue {
 					t.Errorf("once %s can be read again: expected a ready export, found %+v", hidden, c)
 				}
 			})
@@ -75,7 +75,7 @@ func TestClusterWithoutServiceImportsStillHasAWriter(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if c := find(t, x.Status.Conditions, "Ready"); c.Status != metav1.ConditionTrue {
+				if c := findCondition(t, x.Status.Conditions, "Ready"); c.Status != metav1.ConditionTrue {
 					t.Errorf("expected a ready export, found %+v", c)
 				}
 				if found := r.Status().Unknown; !strings.Contains(found, hidden) {
@@ -115,7 +115,7 @@ func TestRefusedWriteDoesNotKeepDeadEndpoints(t *testing.T) {
 						return nil
 					}
 				})
-				s.forget()
+				s.clearWrites()
 				w.export(t, withPorts(backend("west-1@us-west/a hhu"), http, metrics))
 				advance(time.Second)
 				if found := s.ready(t); !slices.Equal(found, []string{"west-1", "west-1"}) {

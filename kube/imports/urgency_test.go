@@ -45,6 +45,8 @@ func TestExportStatusFailureDoesNotBlockEndpoints(t *testing.T) {
 	})
 }
 
+// Ten services change at once, and the test handles only the first, on a replica that is not the writer. A service that gains
+// an endpoint ("hhh") waits until the other nine are planned. One whose local endpoints all failed ("uuu") is written at once.
 func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
@@ -73,14 +75,14 @@ func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 			writes bool
 		}{{"hhh", false}, {"uuu", true}} {
 			w.export(t, all(tt.states)...)
-			s.forget()
+			s.clearWrites()
 			term := newTerm(w.Catalog)
 			idle.lookAll(term)
 			name, urgency, _ := term.queue.next(t.Context())
 			idle.handle(t.Context(), term, name, urgency)
-			if got := s.written(); len(got) > 0 != tt.writes || term.queue.other != 9 {
+			if got := s.written(); len(got) > 0 != tt.writes || term.queue.unplannedCount != 9 {
 				t.Errorf("%s, and 9 of 10 services not looked at yet: expected writes %v, found %v, and %d not looked at",
-					tt.states, tt.writes, got, term.queue.other)
+					tt.states, tt.writes, got, term.queue.unplannedCount)
 			}
 		}
 	})
@@ -107,7 +109,7 @@ func TestWritesAreBoundedAndTheMostUrgentComeFirst(t *testing.T) {
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
 		advance(30 * time.Second)
-		s.forget()
+		s.clearWrites()
 		// Most services gain an endpoint. The last ten lose their local endpoints and must fail over.
 		dead := func(n int) bool { return n >= services-10 }
 		w.export(t, all(func(n int) string {

@@ -7,8 +7,8 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// This file makes EndpointSlices follow a split. kube-proxy gives every listed endpoint the same
-// share, so the shares of the versions are set by the numbers of their endpoints.
+// This file makes EndpointSlices follow a split, a route that divides a port's traffic by weight among versions (its backend
+// Services). kube-proxy gives every listed endpoint the same share, so the numbers of endpoints set the versions' shares.
 
 // portClasses groups the service's ports. Each port with a split has a class of its own, because
 // its backends can expose it under any number. Those classes come first.

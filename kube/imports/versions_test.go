@@ -13,8 +13,14 @@ import (
 	"github.com/federator/federator/internal/policy/traffic"
 )
 
-// split sends a percentage of the traffic of port 80 to a canary whose endpoints listen on port
-// 8081. cluster may be empty.
+// The pods' ports: http on the stable version and on the canary, and metrics.
+const (
+	stablePort  = 8080
+	canaryPort  = 8081
+	metricsPort = 9090
+)
+
+// split sends a percentage of the traffic of port 80 to a canary whose endpoints listen on canaryPort. cluster may be empty.
 func (s *store) split(cluster string, weight int, canary ...string) {
 	stable, v2 := traffic.Name(checkout), traffic.Name{Namespace: "shop", Name: "v2"}
 	version := &catalog.Service{Name: catalog.ServiceName(v2), Ports: []catalog.Port{http}}
@@ -56,6 +62,8 @@ func (s *store) perPort() map[int32]int {
 
 func healthyPods(n int) string { return "west-1@us-west/a " + strings.Repeat("h", n) }
 
+// stable and canary are numbers of pods, and weight is the canary's percentage. The smaller version must not exceed its share:
+// one pod beside three would get 25 %, so it is not listed for 10 %.
 func TestEndpointSlicesRoundTheSmallerShareDown(t *testing.T) {
 	for _, tt := range []struct{ stable, canary, weight, wantStable, wantCanary int }{
 		{stable: 9, canary: 5, weight: 10, wantStable: 9, wantCanary: 1},
@@ -72,8 +80,8 @@ func TestEndpointSlicesRoundTheSmallerShareDown(t *testing.T) {
 		s.settle(t)
 		s.split("", tt.weight, healthyPods(tt.canary))
 		s.settle(t)
-		if got := s.perPort(); got[8080] != tt.wantStable || got[8081] != tt.wantCanary {
-			t.Errorf("%+v: got %d stable endpoints and %d of the canary", tt, got[8080], got[8081])
+		if got := s.perPort(); got[stablePort] != tt.wantStable || got[canaryPort] != tt.wantCanary {
+			t.Errorf("%+v: got %d stable endpoints and %d of the canary", tt, got[stablePort], got[canaryPort])
 		}
 	}
 }
@@ -87,7 +95,7 @@ func TestSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
 		for _, weight := range rapid.SliceOfN(rapid.IntRange(0, 50), 2, 2).Draw(rt, "weights") {
 			s.split(cluster, weight, canary)
 			s.settle(t)
-			if got := s.perPort(); got[8080] == 0 || 100*got[8081] > weight*(got[8080]+got[8081]) {
+			if got := s.perPort(); got[stablePort] == 0 || 100*got[canaryPort] > weight*(got[stablePort]+got[canaryPort]) {
 				rt.Errorf("got %v by port for a weight of %d %%", got, weight)
 			}
 		}
@@ -96,17 +104,18 @@ func TestSmallerVersionNeverGetsMoreThanItsShare(t *testing.T) {
 
 func TestImportShowsTheSharesThatTheVersionsAchieve(t *testing.T) {
 	s := newStore(t, backend(healthyPods(3)))
-	s.split("", 30, "west-2@us-west/a hh")
+	s.split("", 30, "west-2@us-west/a hh") // the closest to 30 % is one canary pod beside three: 25 %
 	s.settle(t)
 	want := `[{"locality":"us-west/a","version":"shop/checkout","wanted":70,"achieved":75},{"locality":"us-west/a","version":"shop/v2","wanted":30,"achieved":25}]`
 	if got := s.in.Facts.Import.Annotations[AnnotationShares]; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got := find(t, s.in.Facts.Import.Status.Conditions, "Ready").Message; !strings.Contains(got, "5 % of the traffic goes elsewhere") {
+	if got := findCondition(t, s.in.Facts.Import.Status.Conditions, "Ready").Message; !strings.Contains(got, "5 % of the traffic goes elsewhere") {
 		t.Errorf("got the condition %q", got)
 	}
 }
 
+// All of http moves to a canary, and back. After every single write, both ports must still have endpoints.
 func TestSplitOfOnePortNeverInterruptsAnother(t *testing.T) {
 	s := newStore(t, withPorts(backend(healthyPods(2)), http, metrics))
 	s.settle(t)
@@ -115,13 +124,14 @@ func TestSplitOfOnePortNeverInterruptsAnother(t *testing.T) {
 		change()
 		for _, w := range Make(s.in).Writes {
 			s.apply(t, w)
-			if got := s.perPort(); got[9090] < 2 || got[8080]+got[8081] == 0 {
+			if got := s.perPort(); got[metricsPort] < 2 || got[stablePort]+got[canaryPort] == 0 {
 				t.Fatalf("got %v by port after %s", got, describeWrites([]Write{w}))
 			}
 		}
 		s.settle(t)
-		if got := s.perPort(); got[9090] != 2 || (got[8081] == 3) == (s.in.Service == plain) {
-			t.Errorf("got %v by port", got)
+		isSplit := s.in.Service != plain
+		if got := s.perPort(); got[metricsPort] != 2 || (got[canaryPort] == 3) != isSplit {
+			t.Errorf("got %v by port, want 2 for metrics, and the canary's 3 only during the split", got)
 		}
 	}
 }
@@ -139,6 +149,7 @@ func TestZoneHintsAreLeftOutWhileTrafficIsDivided(t *testing.T) {
 }
 
 func TestEndpointSlicesPreferTheOwnCluster(t *testing.T) {
+	// The keys are the health of the own cluster's endpoints: both healthy, or both unhealthy.
 	for own, want := range map[string]map[string]int{"hh": {"west-1": 2}, "uu": {"west-2": 3}} {
 		s := newStore(t, backend("west-1@us-west/a "+own), backend("west-2@us-west/a hhh"))
 		s.in.Service.Traffic = &traffic.Config{}

@@ -69,6 +69,6 @@ func TestVIPsOmitUnusableAddresses(t *testing.T) {
 	v.drop(cache.DeletedFinalStateUnknown{Key: "shop/checkout"})
 	<-v.Changed()
 	if taken := v.Take(); len(v.Lookup(checkout)) != 0 || len(taken) != 1 || taken[0] != checkout || len(v.Take()) != 0 {
-		t.Errorf("after the deletion: %v, changed %v", v.Lookup(checkout), taken)
+		t.Errorf("after the deletion: expected no IPs and one change, found %v, changed %v", v.Lookup(checkout), taken)
 	}
 }

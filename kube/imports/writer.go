@@ -86,7 +86,6 @@ type Writer struct {
 	known     time.Time // when knowledge was read
 }
 
-// needed is a required informer.
 type needed struct {
 	resource string
 	synced   cache.InformerSynced

@@ -37,13 +37,13 @@ func TestExportedServiceIsImportedAndFollowed(t *testing.T) {
 		defer r.stop()
 		advance(5 * time.Second)
 		i := s.serviceImport(t)
-		if i == nil || !slices.Equal(i.Spec.IPs, []string{"172.20.0.1"}) || find(t, i.Status.Conditions, "Ready").Status != metav1.ConditionTrue {
+		if i == nil || !slices.Equal(i.Spec.IPs, []string{"172.20.0.1"}) || findCondition(t, i.Status.Conditions, "Ready").Status != metav1.ConditionTrue {
 			t.Fatalf("expected a ready import at 172.20.0.1, found %+v", i)
 		}
 		if got := s.ready(t); !slices.Equal(got, []string{"west-1", "west-1"}) {
 			t.Errorf("expected two endpoints of west-1, found %v", got)
 		}
-		s.forget()
+		s.clearWrites()
 		w.export(t, backend("west-1@us-west/a uu"), backend("east-1@us-east/a hhh"))
 		advance(20 * time.Millisecond)
 		if got := s.ready(t); !slices.Equal(got, []string{"east-1", "east-1", "east-1"}) {
@@ -89,10 +89,10 @@ func TestNewWriterWritesNothingWhenNothingChanged(t *testing.T) {
 		one := s.start(t, "replica-0", w.Catalog)
 		advance(5 * time.Second)
 		one.stop()
-		if got := s.written(); len(got) < 5 {
+		if got := s.written(); len(got) < 5 { // import, Service, slice, the import's IP and its status
 			t.Fatalf("expected the first writer to have written, found %v", got)
 		}
-		s.forget()
+		s.clearWrites()
 		two := s.start(t, "replica-1", w.Catalog)
 		defer two.stop()
 		advance(time.Minute)
@@ -105,6 +105,7 @@ func TestNewWriterWritesNothingWhenNothingChanged(t *testing.T) {
 	})
 }
 
+// A new writer that planned before it knew the nodes' zones would remove the zone hints, and then add them again.
 func TestWriterWaitsForInputsAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := newServer(t), newWorld()
@@ -116,7 +117,7 @@ func TestWriterWaitsForInputsAtStart(t *testing.T) {
 		if got := s.slices(t); len(got) != 1 || got[0].Endpoints[0].Hints == nil {
 			t.Fatalf("expected a slice with hints, found %+v", got)
 		}
-		s.forget()
+		s.clearWrites()
 		begun := time.Now()
 		counted := func() map[string]int {
 			if time.Since(begun) < time.Second {
@@ -181,7 +182,7 @@ func TestWriterRequiresTheLease(t *testing.T) {
 			}
 		})
 		advance(20 * time.Second) // over the renewal deadline
-		s.forget()
+		s.clearWrites()
 		w.export(t, backend("west-1@us-west/a h"))
 		advance(time.Minute)
 		if got := s.written(); r.Leading() || len(got) != 0 {
@@ -197,7 +198,7 @@ func TestWriterResyncsAfterOutage(t *testing.T) {
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
 		advance(5 * time.Second)
-		s.set(func(s *server) { s.away = true })
+		s.set(func(s *server) { s.unreachable = true })
 		advance(30 * time.Second)
 		if since := r.StaleSince(); since.IsZero() || time.Since(since) < 25*time.Second {
 			t.Errorf("expected to be stale since 30 s ago, found %v", since)
@@ -207,7 +208,7 @@ func TestWriterResyncsAfterOutage(t *testing.T) {
 		if got := r.vips.Lookup(checkout); len(got) != 1 {
 			t.Errorf("expected the clusterset IP to stay known, found %v", got)
 		}
-		s.set(func(s *server) { s.away = false })
+		s.set(func(s *server) { s.unreachable = false })
 		advance(time.Minute)
 		if got := s.ready(t); len(got) != 4 || !r.StaleSince().IsZero() {
 			t.Errorf("expected four endpoints and nothing stale, found %v and %v", got, r.StaleSince())
@@ -222,10 +223,10 @@ func TestWriterRepeatsLostWrite(t *testing.T) {
 		r := s.start(t, "replica-0", w.Catalog)
 		defer r.stop()
 		advance(5 * time.Second)
-		s.set(func(s *server) { s.losing = true })
+		s.set(func(s *server) { s.losesUpdates = true })
 		w.export(t, backend("west-1@us-west/a hhhh"))
 		advance(time.Second)
-		s.set(func(s *server) { s.losing = false })
+		s.set(func(s *server) { s.losesUpdates = false })
 		if got := s.ready(t); len(got) != 2 {
 			t.Fatalf("the write was not lost, found %v", got)
 		}
@@ -272,7 +273,7 @@ func TestWriterDeletesLeftoversOfImport(t *testing.T) {
 			r := s.start(t, "replica-0", w.Catalog)
 			defer r.stop()
 			advance(5 * time.Second)
-			s.forget()
+			s.clearWrites()
 			w.export(t)
 			advance(gonePause / 2)
 			if got := s.written(); s.serviceImport(t) != nil || len(got) != 1 {
@@ -329,18 +330,18 @@ func TestExportsGetConditionsAndKeepThoseOfOthers(t *testing.T) {
 			return x.Status.Conditions
 		}
 		advance(5 * time.Second)
-		if c := find(t, status(), "Ready"); c.Reason != "Pending" {
+		if c := findCondition(t, status(), "Ready"); c.Reason != "Pending" {
 			t.Errorf("expected Pending, found %+v", c)
 		}
 		w.export(t, backend("west-1@us-west/a hh"))
 		advance(5 * time.Second)
-		if c := find(t, status(), "Ready"); c.Reason != "Exported" || find(t, status(), "Theirs").Status != "True" {
+		if c := findCondition(t, status(), "Ready"); c.Reason != "Exported" || findCondition(t, status(), "Theirs").Status != "True" {
 			t.Errorf("expected Exported beside what others wrote, found %+v", status())
 		}
 		refused = "rule shops allows east-1 only"
 		r.Look(checkout)
 		advance(5 * time.Second)
-		if c := find(t, status(), "Ready"); c.Reason != ReasonExportRefused {
+		if c := findCondition(t, status(), "Ready"); c.Reason != ReasonExportRefused {
 			t.Errorf("expected %s, found %+v", ReasonExportRefused, c)
 		}
 		want := []string{"ServiceExport ExportRefused", "ServiceExport Exported", "ServiceImport Imported"}

@@ -59,8 +59,13 @@ func newDrillFixture(t *testing.T, objects ...*v1alpha1.Drill) *drillFixture {
 	return s
 }
 
-// step plans once and executes the plan. With newWriter, the previous attempts are forgotten, as after a change of the Lease
-// holder.
+// The values for the argument of step.
+const (
+	sameWriter        = false
+	afterWriterChange = true
+)
+
+// step plans once and executes the plan. With newWriter, the previous attempts are forgotten, as by a new Lease holder.
 func (s *drillFixture) step(newWriter bool) DrillPlan {
 	s.Helper()
 	if newWriter {
@@ -121,12 +126,12 @@ func (s *drillFixture) expectStatus(want drillSummary) {
 
 func TestDrillStartsOnceAndReportsProgress(t *testing.T) {
 	s := newDrillFixture(t, testDrill("a"))
-	if plan := s.step(false); len(plan.Starts) != 0 {
+	if plan := s.step(sameWriter); len(plan.Starts) != 0 {
 		t.Error("expected its status to say that it is starting before it is started")
 	}
 	s.expectStatus(drillSummary{Phase: "Starting", Conditions: []conditionSummary{{Type: "Started", Status: "False", Reason: "Starting"}}})
-	s.step(true) // the drill has started, and the writer changes before it updates the status
-	s.step(true)
+	s.step(afterWriterChange) // the drill has started, and the writer changes before it updates the status
+	s.step(afterWriterChange)
 	s.expectStatus(drillSummary{Phase: "Voting", Conditions: []conditionSummary{
 		{Type: "Started", Status: "False", Reason: "Voting"},
 		{Type: "Complete", Status: "False", Reason: "Voting"},
@@ -137,33 +142,33 @@ func TestDrillStartsOnceAndReportsProgress(t *testing.T) {
 	v := s.view("kube-a-uid")
 	if v.Actor != "kubernetes:w1/shop/a" || v.Scope.Service.String() != "shop/checkout" ||
 		v.Shape.Hold != catalog.Duration(time.Minute) || v.Objective != catalog.Duration(5*time.Second) || v.Forced {
-		t.Errorf("found %+v", v.Drill)
+		t.Errorf("expected the actor, scope and times of the Drill object, found %+v", v.Drill)
 	}
 	v.State, v.Recorded, v.Phase, v.Begun = catalog.DrillRunning, catalog.DrillRunning, catalog.PhaseHold, t0.Add(3*time.Second)
-	s.step(false)
+	s.step(sameWriter)
 	s.expectStatus(drillSummary{Phase: "Hold", Conditions: []conditionSummary{
 		{Type: "Started", Status: "True", Reason: "Hold"},
 		{Type: "Complete", Status: "False", Reason: "Hold"},
 	}})
-	if plan := s.step(true); len(plan.Statuses) != 0 {
+	if plan := s.step(afterWriterChange); len(plan.Statuses) != 0 {
 		t.Error("expected nothing to be written while nothing changes")
 	}
 	v.State, v.Recorded, v.Phase, v.Outcome, v.Ended = catalog.DrillEnded, catalog.DrillEnded, catalog.PhaseOver, catalog.OutcomeSucceeded, t0.Add(2*time.Minute)
 	s.in.Now = t0.Add(2*time.Minute + time.Second)
-	s.step(false)
+	s.step(sameWriter)
 	s.expectStatus(drillSummary{Phase: "Over", Outcome: "succeeded", Conditions: []conditionSummary{
 		{Type: "Started", Status: "True", Reason: "Over"},
 		{Type: "Complete", Status: "False", Reason: "Collecting"},
 	}})
 	s.in.Now = v.Ended.Add(collectFor + time.Second)
-	s.step(false)
+	s.step(sameWriter)
 	s.expectStatus(drillSummary{Phase: "Over", Outcome: "succeeded", Conditions: []conditionSummary{
 		{Type: "Started", Status: "True", Reason: "Over"},
 		{Type: "Complete", Status: "True", Reason: "Over"},
 	}})
 	s.in.Known = nil
 	s.in.Now = s.in.Now.Add(24 * time.Hour)
-	if plan := s.step(true); len(plan.Statuses)+len(plan.Starts) != 0 {
+	if plan := s.step(afterWriterChange); len(plan.Statuses)+len(plan.Starts) != 0 {
 		t.Error("expected a drill that is complete to stay as it is when the federation forgets it")
 	}
 }
@@ -213,13 +218,13 @@ func TestDrillThatCannotStartIsNotRetried(t *testing.T) {
 			s := newDrillFixture(t, testDrill("a"))
 			c.change(s)
 			for range 4 {
-				s.step(false)
+				s.step(sameWriter)
 			}
 			s.expectStatus(c.want)
 			starts := s.started["kube-a-uid"]
 			s.refusal, s.rules, s.in.Now = nil, nil, t0.Add(time.Minute) // nothing prevents the start any more
 			for range 4 {
-				s.step(true)
+				s.step(afterWriterChange)
 			}
 			s.expectStatus(c.want)
 			if s.started["kube-a-uid"] != starts || len(s.in.Known) > 0 {
@@ -233,20 +238,20 @@ func TestDrillStartIsRetriedWhileFederationIsUnreachable(t *testing.T) {
 	s := newDrillFixture(t, testDrill("a"))
 	s.stuck = true
 	for range 3 {
-		s.step(false)
+		s.step(sameWriter)
 	}
 	s.expectStatus(drillSummary{Phase: "Starting", Conditions: []conditionSummary{{Type: "Started", Status: "False", Reason: "Starting"}}})
 	if got := s.in.Objects[0].Status.Detail; got != "no majority" {
 		t.Errorf("expected the reason in the status, found %q", got)
 	}
 	s.in.Now = t0.Add(startWithin + time.Second)
-	s.step(false)
+	s.step(sameWriter)
 	s.expectStatus(drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
 		{Type: "Started", Status: "False", Reason: "Missed"},
 		{Type: "Complete", Status: "True", Reason: "Over"},
 	}})
 	if got := s.in.Objects[0].Status.Detail; !strings.Contains(got, "within 10m0s of its creation: no majority") {
-		t.Errorf("found %q", got)
+		t.Errorf("expected the time limit and the last error, found %q", got)
 	}
 }
 
@@ -261,7 +266,7 @@ func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 			ends: true,
 		},
 		"the API server is not read in full": {gone: func(s *drillFixture) { s.in.Objects, s.in.Whole = nil, false }, ends: false},
-		"another of its name came":           {gone: func(s *drillFixture) { s.in.Objects[0].UID = "other" }, ends: true},
+		"it was recreated":                   {gone: func(s *drillFixture) { s.in.Objects[0].UID = "other" }, ends: true},
 		"it is another cluster's": {
 			gone: func(s *drillFixture) { s.in.Objects = nil; s.in.Known[0].Actor = "kubernetes:w10/shop/a" },
 			ends: false,
@@ -270,17 +275,17 @@ func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newDrillFixture(t, testDrill("a"))
-			for range 3 {
-				s.step(false)
+			for range 3 { // set Starting, start the drill, and report Voting
+				s.step(sameWriter)
 			}
 			v := s.view("kube-a-uid")
 			v.State, v.Recorded, v.Phase, v.Begun = catalog.DrillRunning, catalog.DrillRunning, catalog.PhaseHold, t0.Add(time.Second)
 			c.gone(s)
-			s.step(true)
+			s.step(afterWriterChange)
 			if ended := s.view("kube-a-uid").State == catalog.DrillEnded; ended != c.ends {
 				t.Errorf("expected ended=%v, found %+v", c.ends, s.view("kube-a-uid"))
 			}
-			if plan := s.step(false); len(plan.Stops) != 0 && c.ends {
+			if plan := s.step(sameWriter); len(plan.Stops) != 0 && c.ends {
 				t.Error("expected it to be ended once")
 			}
 		})
@@ -289,36 +294,36 @@ func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 
 func TestDrillOfAServiceThatTheClusterMayNoLongerExportEnds(t *testing.T) {
 	s := newDrillFixture(t, testDrill("a"))
-	for range 3 {
-		s.step(false)
+	for range 3 { // set Starting, start the drill, and report Voting
+		s.step(sameWriter)
 	}
 	v := s.view("kube-a-uid")
 	v.State, v.Recorded, v.Phase, v.Begun = catalog.DrillRunning, catalog.DrillRunning, catalog.PhaseHold, t0.Add(time.Second)
-	s.step(false)
+	s.step(sameWriter)
 	s.rules = []string{"payments"}
-	if plan := s.step(false); len(plan.Stops) != 1 ||
+	if plan := s.step(sameWriter); len(plan.Stops) != 1 ||
 		!strings.Contains(plan.Stops[0].Reason, "cluster w1 export shop/checkout any more; rules that match the service: payments") {
 		t.Errorf("expected it to be ended, found %+v", plan.Stops)
 	}
-	if plan := s.step(false); len(plan.Stops) != 0 {
+	if plan := s.step(sameWriter); len(plan.Stops) != 0 {
 		t.Error("expected it to be ended once")
 	}
 }
 
 func TestDrillMissingFromFederationIsNotRestarted(t *testing.T) {
 	s := newDrillFixture(t, testDrill("a"))
-	for range 3 {
-		s.step(false)
+	for range 3 { // set Starting, start the drill, and report Voting
+		s.step(sameWriter)
 	}
 	s.in.Known = nil
-	s.step(true)
+	s.step(afterWriterChange)
 	// A new writer may lag, so the drill does not count as gone yet.
 	s.expectStatus(drillSummary{Phase: "Voting", Conditions: []conditionSummary{
 		{Type: "Started", Status: "False", Reason: "Voting"},
 		{Type: "Complete", Status: "False", Reason: "Voting"},
 	}})
 	s.in.Now = s.in.Now.Add(goneAfter)
-	s.step(false)
+	s.step(sameWriter)
 	s.expectStatus(drillSummary{Phase: "Over", Outcome: "unknown", Conditions: []conditionSummary{
 		{Type: "Started", Status: "False", Reason: "Voting"},
 		{Type: "Complete", Status: "True", Reason: "Gone"},

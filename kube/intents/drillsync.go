@@ -15,13 +15,12 @@ import (
 )
 
 const (
-	// startEvery and startBurst limit the drills that one namespace starts, and startsEvery and
-	// startsBurst those of the cluster. Each drill needs a vote of every region, and the
-	// history of drills is limited.
-	startEvery  = 10 * time.Second
-	startBurst  = 5
-	startsEvery = 2 * time.Second
-	startsBurst = 20
+	// These limit how often one namespace, and the whole cluster, may start a drill. Each drill needs a vote of every
+	// region, and the history of drills is limited.
+	namespaceStartEvery = 10 * time.Second
+	namespaceStartBurst = 5
+	clusterStartEvery   = 2 * time.Second
+	clusterStartBurst   = 20
 )
 
 // drillAttempts holds the results of attempts to start drills, by the object's UID.
@@ -41,7 +40,7 @@ func (r *Registrar) stepDrills(ctx context.Context) {
 	in.Objects, in.Whole = read(r, v1alpha1.ResourceDrills, r.drills)
 	plan := in.Plan()
 	r.attempts.missing = plan.Missing
-	r.attempts.keep(in.Objects)
+	r.attempts.dropDeleted(in.Objects)
 	for _, stop := range plan.Stops {
 		r.stop(ctx, stop)
 	}
@@ -72,14 +71,14 @@ func (r *Registrar) refuses(service catalog.ServiceName) []string {
 	return nil
 }
 
-// keep drops the attempts for deleted objects.
-func (t *drillAttempts) keep(objects []*v1alpha1.Drill) {
-	there := map[types.UID]bool{}
+// dropDeleted drops the attempts for deleted objects.
+func (t *drillAttempts) dropDeleted(objects []*v1alpha1.Drill) {
+	exists := map[types.UID]bool{}
 	for _, o := range objects {
-		there[o.UID] = true
+		exists[o.UID] = true
 	}
-	maps.DeleteFunc(t.refused, func(uid types.UID, _ *Refusal) bool { return !there[uid] })
-	maps.DeleteFunc(t.stuck, func(uid types.UID, _ string) bool { return !there[uid] })
+	maps.DeleteFunc(t.refused, func(uid types.UID, _ *Refusal) bool { return !exists[uid] })
+	maps.DeleteFunc(t.stuck, func(uid types.UID, _ string) bool { return !exists[uid] })
 }
 
 // wait records why a drill cannot start yet.
@@ -96,7 +95,7 @@ func (r *Registrar) start(ctx context.Context, s DrillStart) {
 		return
 	}
 	if !r.starts.Allows(namespace, now) {
-		r.attempts.wait(s.UID, fmt.Sprintf("too many drills were started in namespace %s or in the cluster; a namespace can start one every %s, after a burst of %d", namespace, startEvery, startBurst))
+		r.attempts.wait(s.UID, fmt.Sprintf("too many drills were started in namespace %s or in the cluster; a namespace can start one every %s, after a burst of %d", namespace, namespaceStartEvery, namespaceStartBurst))
 		return
 	}
 	r.starts.Take(namespace, now)

@@ -22,7 +22,7 @@ func TestRoundRobinAlternatesNamespaces(t *testing.T) {
 		n         int
 	}{{"a", 5}, {"b", 1}, {"c", 2}} {
 		for i := range of.n {
-			p := resolution(fmt.Sprintf("p%d", i), "checkout", 0)
+			p := testPolicy(fmt.Sprintf("p%d", i), "checkout", 0)
 			p.Namespace = of.namespace
 			objects = append(objects, p)
 		}
@@ -50,7 +50,7 @@ func TestPolicyChangesAreRateLimitedPerNamespace(t *testing.T) {
 	o := newRegistrarFixture(t)
 	o.create("a")
 	ctx := t.Context()
-	for i := range changeBurst + 20 {
+	for i := range namespaceChangeBurst + 20 {
 		o.server.mu.Lock()
 		next := o.server.have["a"].DeepCopy()
 		next.Generation, next.Spec.OverprovisioningPercent = int64(i+2), int32(100+i)
@@ -59,8 +59,8 @@ func TestPolicyChangesAreRateLimitedPerNamespace(t *testing.T) {
 		o.syncInformer()
 		o.stepPolicies(ctx)
 	}
-	if o.federation.puts < changeBurst || o.federation.puts > changeBurst+5 {
-		t.Errorf("expected some %d changes to arrive, found %d", changeBurst, o.federation.puts)
+	if o.federation.puts < namespaceChangeBurst || o.federation.puts > namespaceChangeBurst+5 { // a slow run earns a few more
+		t.Errorf("expected some %d changes to arrive, found %d", namespaceChangeBurst, o.federation.puts)
 	}
 	if why := slices.Collect(func(yield func(string) bool) {
 		for _, w := range o.stuck {
@@ -89,7 +89,7 @@ func TestDrillsBeginInTheOrderOfTheirAge(t *testing.T) {
 	old, young := testDrill("z"), testDrill("a")
 	young.CreationTimestamp.Time = t0.Add(time.Second)
 	s := newDrillFixture(t, young, old)
-	s.step(false)
+	s.step(sameWriter)
 	var order []types.UID
 	for _, start := range s.in.Plan().Starts {
 		order = append(order, start.UID)

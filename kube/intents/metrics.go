@@ -7,7 +7,6 @@ import (
 	"github.com/federator/federator/internal/scrape"
 )
 
-// registrarMetrics are the metrics of a Registrar.
 type registrarMetrics struct {
 	statuses, records *prometheus.CounterVec
 }

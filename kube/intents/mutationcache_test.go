@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
+// The informer holds version 5 when a write returns the version in written. want is the version that the cache finally shows.
 func TestMutationCacheOverlaysInformerUntilSuperseded(t *testing.T) {
 	type drills = *mutationCache[*v1alpha1.Drill]
 	at := func(version string) *v1alpha1.Drill {

@@ -61,12 +61,13 @@ func drillNotice(old, next *v1alpha1.Drill) (Notice, bool) {
 
 // endNotice returns the Event for a drill that has ended or cannot start.
 func endNotice(s *v1alpha1.DrillStatus, started *metav1.Condition) Notice {
-	never := []string{v1alpha1.ReasonUnsafe, v1alpha1.ReasonTaken, v1alpha1.ReasonExportRules, v1alpha1.ReasonMissed, v1alpha1.ReasonInvalid}
-	if started != nil && slices.Contains(never, started.Reason) {
-		return Notice{true, started.Reason, brief.Clip("the drill cannot start: "+s.Detail, maxNotice, "...")}
+	startFailures := []string{v1alpha1.ReasonUnsafe, v1alpha1.ReasonTaken, v1alpha1.ReasonExportRules, v1alpha1.ReasonMissed, v1alpha1.ReasonInvalid}
+	if started != nil && slices.Contains(startFailures, started.Reason) {
+		return Notice{Warning: true, Reason: started.Reason, Message: brief.Clip("the drill cannot start: "+s.Detail, maxNotice, "...")}
 	}
 	outcome := catalog.DrillOutcome(s.Outcome)
-	n := Notice{outcome != catalog.OutcomeSucceeded && outcome != catalog.OutcomeStopped, DrillEnded, "the drill has ended: " + s.Outcome}
+	n := Notice{Reason: DrillEnded, Message: "the drill has ended: " + s.Outcome}
+	n.Warning = outcome != catalog.OutcomeSucceeded && outcome != catalog.OutcomeStopped
 	if outcome == catalog.OutcomeRefused {
 		n.Reason = DrillRefused
 	}

@@ -17,7 +17,7 @@ func TestPolicyEvents(t *testing.T) {
 		Origin: catalog.PolicyOrigin{Cluster: "e1", Namespace: "shop", Name: "theirs"},
 		Policy: catalog.ClusterPolicy{Service: "checkout", CreatedAt: t0},
 	}
-	p := resolution("mine", "checkout", 5, "west")
+	p := testPolicy("mine", "checkout", 5, "west")
 	w := newWorld(t, p)
 	// reconcile executes the pending plans, and returns their Events.
 	reconcile := func() (events []Notice) {
@@ -143,9 +143,9 @@ func TestDrillEvents(t *testing.T) {
 			var events []Notice
 			step := func() {
 				for range 4 {
-					plan := s.step(true)
-					if s.refusal != nil && len(plan.Starts) > 0 {
-						plan = s.step(false)
+					plan := s.step(afterWriterChange)
+					if s.refusal != nil && len(plan.Starts) > 0 { // only the writer that was refused can report it
+						plan = s.step(sameWriter)
 					}
 					if n, ok := plan.Notices["a-uid"]; ok {
 						events = append(events, n)

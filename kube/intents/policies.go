@@ -69,17 +69,17 @@ func (in *Policies) Plan() PolicyPlan {
 		standings[in.Standings[i].PolicyOrigin] = &in.Standings[i]
 	}
 	wanted := map[catalog.PolicyOrigin]bool{}
-	beyond := in.overLimit()
+	exceedsLimit := in.overLimit()
 	for _, p := range in.Objects {
 		if p.DeletionTimestamp != nil {
 			continue
 		}
 		origin := in.origin(p)
-		policy, conditions := in.validate(p, beyond[p])
-		if p.Spec.Unreadable != "" && !beyond[p] {
+		policy, conditions := in.validate(p, exceedsLimit[p])
+		if p.Spec.Unreadable != "" && !exceedsLimit[p] {
 			wanted[origin] = true // the stored version stays, because it may keep traffic out of some regions
 		}
-		if conditions == nil {
+		if conditions == nil { // the policy is valid
 			wanted[origin] = true
 			o := written[origin]
 			if !in.matches(o, &policy) {
@@ -112,8 +112,8 @@ func (in *Policies) Plan() PolicyPlan {
 
 // validate converts an object to the federation's policy, or returns the conditions that explain
 // why it is rejected.
-func (in *Policies) validate(p *v1alpha1.ResolutionPolicy, beyond bool) (catalog.ClusterPolicy, []metav1.Condition) {
-	if beyond {
+func (in *Policies) validate(p *v1alpha1.ResolutionPolicy, exceedsLimit bool) (catalog.ClusterPolicy, []metav1.Condition) {
+	if exceedsLimit {
 		return catalog.ClusterPolicy{}, []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonTooMany, fmt.Sprintf(
 			"only the oldest %d ResolutionPolicies of a namespace and %d of a cluster take effect; delete unused ones", MaxPoliciesPerNamespace, MaxPolicies))}
 	}
@@ -165,17 +165,17 @@ func (in *Policies) overLimit() map[*v1alpha1.ResolutionPolicy]bool {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
 	})
 	out := map[*v1alpha1.ResolutionPolicy]bool{}
-	all, of := 0, map[string]int{}
+	all, perNamespace := 0, map[string]int{}
 	for _, p := range byAge {
 		if p.DeletionTimestamp != nil {
 			continue
 		}
-		if all >= MaxPolicies || of[p.Namespace] >= MaxPoliciesPerNamespace {
+		if all >= MaxPolicies || perNamespace[p.Namespace] >= MaxPoliciesPerNamespace {
 			out[p] = true
 			continue
 		}
 		all++
-		of[p.Namespace]++
+		perNamespace[p.Namespace]++
 	}
 	return out
 }
@@ -207,7 +207,7 @@ func versionOf(o *catalog.Object) catalog.ObjectVersion {
 // conditions returns the conditions of a submitted policy. s is nil if the catalog does not
 // have it yet.
 func (in *Policies) conditions(origin catalog.PolicyOrigin, policy *catalog.ClusterPolicy, s *catalog.PolicyStanding) []metav1.Condition {
-	about := catalog.ServiceName{Namespace: origin.Namespace, Name: policy.Service}
+	service := catalog.ServiceName{Namespace: origin.Namespace, Name: policy.Service}
 	if s == nil || !same(&s.ClusterPolicy, policy) {
 		why := cmp.Or(in.Stuck[origin], "the region has not stored the policy yet")
 		return []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonPending, why)}
@@ -219,15 +219,15 @@ func (in *Policies) conditions(origin catalog.PolicyOrigin, policy *catalog.Clus
 	switch s.Standing {
 	case catalog.StandsInForce:
 		return []metav1.Condition{
-			newCondition(v1alpha1.PolicyReady, true, v1alpha1.ReasonInForce, fmt.Sprintf("the policy is in effect for %s in every region", about)),
+			newCondition(v1alpha1.PolicyReady, true, v1alpha1.ReasonInForce, fmt.Sprintf("the policy is in effect for %s in every region", service)),
 			newCondition(v1alpha1.PolicyConflict, false, v1alpha1.ReasonNoConflicts, "no other policy for the service takes precedence"), allowed,
 		}
 	case catalog.StandsBehindOlder:
-		return behind(v1alpha1.ReasonOlderPolicy, fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s is older and takes precedence for %s", s.Winner.Namespace, s.Winner.Name, s.Winner.Cluster, about))
+		return behind(v1alpha1.ReasonOlderPolicy, fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s is older and takes precedence for %s", s.Winner.Namespace, s.Winner.Name, s.Winner.Cluster, service))
 	case catalog.StandsBehindOperator:
-		return behind(v1alpha1.ReasonOperatorPolicy, fmt.Sprintf("an operator's policy for %s takes precedence: see federator get resolutionpolicy %s", about, about))
+		return behind(v1alpha1.ReasonOperatorPolicy, fmt.Sprintf("an operator's policy for %s takes precedence: see federator get resolutionpolicy %s", service, service))
 	case catalog.StandsRefused:
-		why := fmt.Sprintf("no export rule of the federation lets cluster %s export %s, so the cluster cannot set its policy; rules that match the service: %s", in.Cluster, about, strings.Join(s.Rules, ", "))
+		why := fmt.Sprintf("no export rule of the federation lets cluster %s export %s, so the cluster cannot set its policy; rules that match the service: %s", in.Cluster, service, strings.Join(s.Rules, ", "))
 		return []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonExportRules, why), newCondition(v1alpha1.PolicyRefused, true, v1alpha1.ReasonExportRules, why)}
 	}
 	return []metav1.Condition{newCondition(v1alpha1.PolicyReady, false, v1alpha1.ReasonClusterNotJoined, fmt.Sprintf("cluster %s is not registered in region %s", in.Cluster, in.Region))}

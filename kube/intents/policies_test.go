@@ -20,8 +20,8 @@ import (
 
 var t0 = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-// resolution returns a ResolutionPolicy in namespace shop that was created some minutes after t0.
-func resolution(name, service string, minutes int, order ...v1alpha1.Label) *v1alpha1.ResolutionPolicy {
+// testPolicy returns a ResolutionPolicy in namespace shop that was created some minutes after t0.
+func testPolicy(name, service string, minutes int, order ...v1alpha1.Label) *v1alpha1.ResolutionPolicy {
 	return &v1alpha1.ResolutionPolicy{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: "shop", Name: name, UID: types.UID(name), Generation: 1,
@@ -52,7 +52,7 @@ func newWorld(t *testing.T, objects ...*v1alpha1.ResolutionPolicy) *world {
 		Now:     metav1.NewTime(t0.Add(time.Hour)),
 	}
 	w.rules = catalog.PolicyLaw{
-		Owns:     func(region, cluster string) bool { return region[0] == cluster[0] },
+		Owns:     func(region, cluster string) bool { return region[0] == cluster[0] }, // west owns w1, and east owns e1
 		Refuses:  func(string, string, catalog.ServiceName) []string { return nil },
 		Operator: func(catalog.ServiceName) bool { return false },
 	}
@@ -132,7 +132,7 @@ func conditionsOf(o *v1alpha1.ResolutionPolicy) (out []conditionSummary) {
 }
 
 func TestPolicyIsWrittenToFederationAndReported(t *testing.T) {
-	p := resolution("nearest", "checkout", 1, "west", "east")
+	p := testPolicy("nearest", "checkout", 1, "west", "east")
 	w := newWorld(t, p)
 	plan := w.settle()
 	wantConditions := []conditionSummary{
@@ -147,7 +147,7 @@ func TestPolicyIsWrittenToFederationAndReported(t *testing.T) {
 		t.Errorf("expected one write of the status, found %d, and %v", w.statuses, plan.Standing)
 	}
 	if w.in.Standings[0].Policy.RegionOrder[1] != "east" {
-		t.Errorf("found %+v", w.in.Standings[0])
+		t.Errorf("expected east second in the stored order, found %+v", w.in.Standings[0])
 	}
 	next := w.in.Objects[0].DeepCopy()
 	next.Generation, next.Spec.RegionOrder = 2, v1alpha1.Labels{"east"}
@@ -166,7 +166,7 @@ func TestPolicyIsWrittenToFederationAndReported(t *testing.T) {
 	if len(w.in.Standings) != 0 {
 		t.Error("expected it to go with the object")
 	}
-	w.in.Objects = []*v1alpha1.ResolutionPolicy{resolution("nearest", "checkout", 9)}
+	w.in.Objects = []*v1alpha1.ResolutionPolicy{testPolicy("nearest", "checkout", 9)}
 	w.settle()
 	if len(w.in.Standings) != 1 || !w.in.Standings[0].CreatedAt.Equal(t0.Add(9*time.Minute)) {
 		t.Errorf("expected it to come back younger, found %v", w.in.Standings)
@@ -218,14 +218,14 @@ func TestPolicyConditions(t *testing.T) {
 			want:    []conditionSummary{{Type: "Ready", Status: "False", Reason: "ClusterNotJoined"}},
 			message: "cluster w1 is not registered in region west",
 		},
-		"a region that takes nothing": {
+		"a region that cannot accept writes": {
 			change: func(w *world) {
 				w.in.Stuck[catalog.PolicyOrigin{Cluster: "w1", Namespace: "shop", Name: "mine"}] = "a majority of its voters has to run"
 			},
 			want:    []conditionSummary{{Type: "Ready", Status: "False", Reason: "Pending"}},
 			message: "a majority of its voters has to run",
 		},
-		"more than regions take of an object": {
+		"a policy that is too large": {
 			change: func(w *world) {
 				for i := range 32 {
 					o := v1alpha1.RegionOrderFrom{From: v1alpha1.Label(fmt.Sprintf("r%d", i))}
@@ -246,14 +246,14 @@ func TestPolicyConditions(t *testing.T) {
 			want:    []conditionSummary{{Type: "Ready", Status: "False", Reason: "Invalid"}},
 			message: "of at most 253 bytes together",
 		},
-		"what no policy may say": {
+		"an invalid region name": {
 			change:  func(w *world) { w.in.Objects[0].Spec.RegionOrder = v1alpha1.Labels{"west", "West"} },
 			want:    []conditionSummary{{Type: "Ready", Status: "False", Reason: "Invalid"}},
 			message: `regionOrder[1]: region "West": expected a DNS label`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, resolution("mine", "checkout", 5, "west"))
+			w := newWorld(t, testPolicy("mine", "checkout", 5, "west"))
 			c.change(w)
 			if len(w.in.Stuck) > 0 { // writes to the federation fail
 				w.refresh()
@@ -273,7 +273,7 @@ func TestPolicyConditions(t *testing.T) {
 }
 
 func TestPolicyWrittenByAnotherRegionIsReplaced(t *testing.T) {
-	p := resolution("mine", "checkout", 5, "west")
+	p := testPolicy("mine", "checkout", 5, "west")
 	w := newWorld(t, p)
 	w.settle()
 	policy, err := translate(p)
@@ -292,20 +292,21 @@ func TestPolicyWrittenByAnotherRegionIsReplaced(t *testing.T) {
 
 func TestPolicyLimitKeepsTheOldest(t *testing.T) {
 	var objects []*v1alpha1.ResolutionPolicy
+	// Each policy is a minute older than the one before, so the first two exceed the limit.
 	for i := range MaxPoliciesPerNamespace + 2 {
-		objects = append(objects, resolution(fmt.Sprintf("p%03d", i), fmt.Sprintf("s%d", i), -i))
+		objects = append(objects, testPolicy(fmt.Sprintf("p%03d", i), fmt.Sprintf("s%d", i), -i))
 	}
 	w := newWorld(t, objects...)
 	plan := w.settle()
 	tooMany := []conditionSummary{{Type: "Ready", Status: "False", Reason: "TooMany"}}
 	if plan.Standing["TooMany"] != 2 || !slices.Equal(conditionsOf(w.in.Objects[0]), tooMany) ||
 		slices.Equal(conditionsOf(w.in.Objects[2]), tooMany) {
-		t.Errorf("found %v; the newest has the conditions %+v", plan.Standing, conditionsOf(w.in.Objects[0]))
+		t.Errorf("expected TooMany for the two newest only, found %v; the newest has the conditions %+v", plan.Standing, conditionsOf(w.in.Objects[0]))
 	}
 }
 
 func TestPolicyStatusKeepsForeignConditions(t *testing.T) {
-	p := resolution("mine", "checkout", 1)
+	p := testPolicy("mine", "checkout", 1)
 	p.Status.Conditions = []metav1.Condition{{Type: "Reviewed", Status: "True", Reason: "ByHand"}}
 	w := newWorld(t, p)
 	w.settle()
@@ -318,7 +319,7 @@ func TestPolicyStatusKeepsForeignConditions(t *testing.T) {
 }
 
 func TestTranslateCoversEveryField(t *testing.T) {
-	p := resolution("all", "checkout", 0, "west", "east")
+	p := testPolicy("all", "checkout", 0, "west", "east")
 	p.Spec.RegionOrderFrom = []v1alpha1.RegionOrderFrom{{From: "asia", Order: v1alpha1.Labels{"east"}}}
 	p.Spec.Weights = []v1alpha1.Weight{{Place: "west/a", Weight: 90}, {Place: "east", Weight: 0}}
 	p.Spec.OverprovisioningPercent, p.Spec.PanicThresholdPercent = 200, new(int32(0))
@@ -341,7 +342,7 @@ func TestTranslateCoversEveryField(t *testing.T) {
 }
 
 func TestGroupsCapacityAndFailbackAreTranslated(t *testing.T) {
-	p := resolution("all", "checkout", 0)
+	p := testPolicy("all", "checkout", 0)
 	p.Spec.RegionGroups = []v1alpha1.Labels{{"west", "east"}}
 	p.Spec.SpreadWithin = new(v1alpha1.Duration("30ms"))
 	p.Spec.Capacity = &v1alpha1.Capacity{
@@ -368,7 +369,7 @@ func TestPolicyPlanIsIndependentOfListOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var objects []*v1alpha1.ResolutionPolicy
 		for i := range rapid.IntRange(1, 8).Draw(rt, "objects") {
-			objects = append(objects, resolution(fmt.Sprintf("p%d", i), rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "service"), rapid.IntRange(0, 2).Draw(rt, "age")))
+			objects = append(objects, testPolicy(fmt.Sprintf("p%d", i), rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "service"), rapid.IntRange(0, 2).Draw(rt, "age")))
 		}
 		outcome := func(seed uint64) string {
 			w := newWorld(t)
@@ -393,7 +394,7 @@ func TestPolicyPlanIsIndependentOfListOrder(t *testing.T) {
 }
 
 func TestResolutionPolicyWithAnUnknownFieldKeepsItsStoredVersion(t *testing.T) {
-	w := newWorld(t, resolution("nearest", "checkout", 1, "west", "east"))
+	w := newWorld(t, testPolicy("nearest", "checkout", 1, "west", "east"))
 	w.settle()
 	if err := json.Unmarshal([]byte(`{"regionOrder": ["south"], "residency": "eu"}`), &w.in.Objects[0].Spec); err != nil {
 		t.Fatal(err)

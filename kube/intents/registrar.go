@@ -31,8 +31,7 @@ const (
 	// statusesPerSecond and statusBurst limit the writes to the API server; see [MostWritesPerSecond].
 	statusesPerSecond = 6
 	statusBurst       = 2
-	// writeTimeout bounds one write to the API server, recordTimeout one to the
-	// federation.
+	// writeTimeout bounds one write to the API server, recordTimeout one to the federation.
 	writeTimeout  = 10 * time.Second
 	recordTimeout = 10 * time.Second
 	// resyncInterval is how often all objects are reconciled without a change. It is also the retry
@@ -40,12 +39,11 @@ const (
 	resyncInterval = 2 * time.Second
 	// debounce is how long changes are batched.
 	debounce = 250 * time.Millisecond
-	// changeEvery and changeBurst limit the policy changes of one namespace, and changesEvery
-	// and MaxPolicies those of the cluster. Each change takes space in the region's limited
-	// audit trail, and is evaluated by every replica.
-	changeEvery  = 10 * time.Second
-	changeBurst  = MaxPoliciesPerNamespace
-	changesEvery = time.Second
+	// These limit the policy changes of one namespace, and of the cluster, whose burst is MaxPolicies. Each change takes
+	// space in the region's limited audit trail, and is evaluated by every replica.
+	namespaceChangeEvery = 10 * time.Second
+	namespaceChangeBurst = MaxPoliciesPerNamespace
+	clusterChangeEvery   = time.Second
 	// maxUnwritten limits how many failed status updates are remembered.
 	maxUnwritten = 1000
 )
@@ -123,7 +121,7 @@ type Registrar struct {
 func New(cfg Config) (*Registrar, error) {
 	r := &Registrar{
 		cfg: cfg, limit: rate.NewLimiter(statusesPerSecond, statusBurst), wake: make(chan struct{}, 1),
-		changes: writelimit.New(changesEvery, MaxPolicies, changeEvery, changeBurst), starts: writelimit.New(startsEvery, startsBurst, startEvery, startBurst),
+		changes: writelimit.New(clusterChangeEvery, MaxPolicies, namespaceChangeEvery, namespaceChangeBurst), starts: writelimit.New(clusterStartEvery, clusterStartBurst, namespaceStartEvery, namespaceStartBurst),
 		stuck: map[catalog.PolicyOrigin]string{}, lacking: map[string]string{}, unwritten: map[string]string{},
 	}
 	r.policies = newMutationCache[*v1alpha1.ResolutionPolicy](cfg.Kube.FederatorInformers.ResolutionPolicies())
@@ -168,7 +166,7 @@ func (r *Registrar) Run(ctx context.Context) error {
 				return nil
 			case <-watch.Changed():
 				ch := watch.Take()
-				waiting = !ch.All && !ch.Conditions
+				waiting = !ch.All && !ch.Conditions // a change of services alone needs no reconciliation
 			case <-r.wake:
 			case <-link: // the store may have been restored
 				r.policies.forget()
@@ -234,7 +232,7 @@ func (r *Registrar) put(ctx context.Context, put *PolicyPut, p *catalog.ClusterP
 		r.stuck[put.Origin] = "the region cannot accept writes; a majority of its voters must be running"
 		return false
 	case !r.changes.Allows(namespace, time.Now()):
-		r.stuck[put.Origin] = fmt.Sprintf("the policies in namespace %s or in the cluster change too often; a namespace can make one change every %s, after a burst of %d", namespace, changeEvery, changeBurst)
+		r.stuck[put.Origin] = fmt.Sprintf("the policies in namespace %s or in the cluster change too often; a namespace can make one change every %s, after a burst of %d", namespace, namespaceChangeEvery, namespaceChangeBurst)
 		return true
 	}
 	limited, cancel := context.WithTimeout(ctx, recordTimeout)

@@ -212,7 +212,7 @@ func (o *registrarFixture) syncInformer() {
 }
 
 func (o *registrarFixture) create(name string) {
-	p := resolution(name, "checkout", 1, "west")
+	p := testPolicy(name, "checkout", 1, "west")
 	p.ResourceVersion = "5"
 	o.server.mu.Lock()
 	o.server.have[name] = p
@@ -244,9 +244,9 @@ func TestRegistrarWritesEachChangeOnce(t *testing.T) {
 	o := newRegistrarFixture(t)
 	o.create("a")
 	ctx := t.Context()
-	o.stepPolicies(ctx)
+	o.stepPolicies(ctx) // writes the policy to the federation
 	o.expectWrites(1)
-	o.stepPolicies(ctx)
+	o.stepPolicies(ctx) // finds it there, and writes the status
 	o.expectWrites(1, inForce)
 	o.stepPolicies(ctx) // the informer does not show the write yet
 	o.expectWrites(1, inForce)
@@ -275,6 +275,7 @@ func (o *registrarFixture) counts() map[string]float64 {
 	return out
 }
 
+// The policy vanishes from the informer. That counts as a deletion only if the list is trustworthy, or the CRD has long been gone.
 func TestRegistrarKeepsPoliciesWhileItCannotReadTheCluster(t *testing.T) {
 	o := newRegistrarFixture(t)
 	o.create("a")
@@ -308,6 +309,7 @@ func TestRegistrarKeepsPoliciesWhileItCannotReadTheCluster(t *testing.T) {
 	}
 }
 
+// Every pass retries the write to the federation, but the status Pending is written only once.
 func TestRegistrarReportsAndRetriesFailedWrite(t *testing.T) {
 	o := newRegistrarFixture(t)
 	o.create("a")

@@ -45,11 +45,11 @@ func (c *Cluster) exec(ctx context.Context, pod string, argv []string, stdio Std
 }
 
 // preferStderr returns the program's standard error as the error if it is not empty, and otherwise err.
-func preferStderr(err error, complaint string) error {
-	if complaint == "" {
+func preferStderr(err error, stderr string) error {
+	if stderr == "" {
 		return err
 	}
-	return errors.New(complaint)
+	return errors.New(stderr)
 }
 
 // maxPrinted limits how many bytes of a program's output are kept.

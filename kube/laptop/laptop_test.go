@@ -67,6 +67,7 @@ func clusterOf(exec func(context.Context, string, []string, Stdio) error, pods .
 	return &Cluster{Context: "us-west", Namespace: DefaultNamespace, Core: core, Exec: exec}
 }
 
+// The best pod is the running and ready one with the lowest ordinal, compared as a number: federator-2.
 func TestAgentTunnelsToBestPod(t *testing.T) {
 	path, asked := socket(t), ""
 	c := clusterOf(func(ctx context.Context, pod string, argv []string, stdio Stdio) error {
@@ -87,7 +88,7 @@ func TestAgentTunnelsToBestPod(t *testing.T) {
 	}
 	status, err := pb.NewOperatorClient(agent).Status(t.Context(), &pb.StatusRequest{})
 	if err != nil || status.GetTrustDomain() != "acme.example" {
-		t.Errorf("found %v, %v", status, err)
+		t.Errorf("expected the agent's trust domain, found %v, %v", status, err)
 	}
 	if err := agent.Close(); err != nil {
 		t.Error(err)
@@ -128,7 +129,7 @@ func TestAgentFallsBackToNextReadyPod(t *testing.T) {
 			t.Fatal(err)
 		}
 		if status, err := pb.NewOperatorClient(agent).Status(ctx, &pb.StatusRequest{}); err != nil || status.GetTrustDomain() != "acme.example" {
-			t.Errorf("found %v, %v", status, err)
+			t.Errorf("expected the answer of federator-1, found %v, %v", status, err)
 		}
 		if err := agent.Close(); err != nil {
 			t.Error(err)
@@ -188,7 +189,7 @@ func TestTunnelReportsWhyItFailed(t *testing.T) {
 	}
 	if _, err := clusterOf(nil).Agent(t.Context()); err == nil ||
 		!strings.Contains(err.Error(), "no pod of federator runs in namespace federator-system") {
-		t.Errorf("found %v", err)
+		t.Errorf("expected an error about the missing pods, found %v", err)
 	}
 }
 
@@ -200,7 +201,7 @@ func TestOpenRequiresExistingContext(t *testing.T) {
 	}
 	c, err := Open(Access{Kubeconfig: path, Context: "us-west"})
 	if err != nil || c.Namespace != DefaultNamespace || c.Server != "https://127.0.0.1:1" {
-		t.Errorf("found %+v, %v", c, err)
+		t.Errorf("expected the default namespace and the context's server, found %+v, %v", c, err)
 	}
 	for want, access := range map[string]Access{
 		`has no context ""; it has eu-central, us-west`: {Kubeconfig: path}, `no context "mars"`: {Kubeconfig: path, Context: "mars"},

@@ -47,14 +47,20 @@ func Ordinal(name string) int {
 	return n
 }
 
+const (
+	rankReady = iota
+	rankRunning
+	rankNotRunning
+)
+
 func rank(p *corev1.Pod) int {
 	switch {
 	case p.DeletionTimestamp != nil || p.Status.Phase != corev1.PodRunning:
-		return 2
+		return rankNotRunning
 	case Ready(p):
-		return 0
+		return rankReady
 	}
-	return 1
+	return rankRunning
 }
 
 // Ready reports whether a pod is ready.
@@ -67,11 +73,11 @@ func Ready(p *corev1.Pod) bool {
 // Agent is a connection to a replica.
 type Agent struct {
 	*grpc.ClientConn
-	first net.Conn
+	firstTunnel net.Conn
 }
 
 // Close ends the connection and its tunnel.
-func (a *Agent) Close() error { return errors.Join(a.ClientConn.Close(), a.first.Close()) }
+func (a *Agent) Close() error { return errors.Join(a.ClientConn.Close(), a.firstTunnel.Close()) }
 
 // Agent connects to a replica of the cluster. If a ready pod does not respond, it tries the
 // next one, because a pod stays ready for a while after its node has failed. ctx limits only
@@ -81,16 +87,16 @@ func (c *Cluster) Agent(ctx context.Context) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(pods) == 0 || rank(&pods[0]) > 1 {
+	if len(pods) == 0 || rank(&pods[0]) == rankNotRunning {
 		return nil, fmt.Errorf("context %s: no pod of federator runs in namespace %s; see federator check --context %s", c.Context, c.Namespace, c.Context)
 	}
-	ready := 1
-	for ready < len(pods) && rank(&pods[ready]) == 0 {
-		ready++
+	candidates := 1 // the first pod is tried even if it is not ready
+	for candidates < len(pods) && rank(&pods[candidates]) == rankReady {
+		candidates++
 	}
 	var errs []error
-	for n, p := range pods[:ready] {
-		agent, err := c.agentOf(ctx, p.Name, ready-n)
+	for n, p := range pods[:candidates] {
+		agent, err := c.agentOf(ctx, p.Name, candidates-n)
 		if err == nil {
 			return agent, nil
 		}
@@ -108,7 +114,7 @@ func (c *Cluster) agentOf(ctx context.Context, name string, parts int) (*Agent, 
 		opening, cancel = context.WithTimeout(ctx, time.Until(end)/time.Duration(parts))
 		defer cancel()
 	}
-	first, err := c.Dial(opening, name)
+	firstTunnel, err := c.Dial(opening, name)
 	if err != nil {
 		return nil, err
 	}
@@ -117,13 +123,13 @@ func (c *Cluster) agentOf(ctx context.Context, name string, parts int) (*Agent, 
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			var mine net.Conn
-			if once.Do(func() { mine = first }); mine != nil {
+			if once.Do(func() { mine = firstTunnel }); mine != nil {
 				return mine, nil
 			}
 			return c.Dial(ctx, name)
 		}))
 	if err != nil {
-		return nil, errors.Join(err, first.Close())
+		return nil, errors.Join(err, firstTunnel.Close())
 	}
-	return &Agent{conn, first}, nil
+	return &Agent{conn, firstTunnel}, nil
 }

@@ -14,8 +14,7 @@ import (
 // greeting is the first line that a tunnel sends. gRPC follows.
 const greeting = "federator dial-stdio 1\n"
 
-// Dial opens a tunnel to the socket of the replica in a pod. ctx bounds the opening
-// only.
+// Dial opens a tunnel to the socket of the replica in a pod. ctx bounds the opening only.
 func (c *Cluster) Dial(ctx context.Context, pod string) (net.Conn, error) {
 	near, far := net.Pipe()
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -26,7 +25,7 @@ func (c *Cluster) Dial(ctx context.Context, pod string) (net.Conn, error) {
 		t.err = preferStderr(err, t.stderr.String())
 		_ = far.Close() // closing a pipe cannot fail
 	}()
-	stop := context.AfterFunc(ctx, func() { _ = near.SetReadDeadline(time.Unix(1, 0)) })
+	stop := context.AfterFunc(ctx, func() { _ = near.SetReadDeadline(time.Unix(1, 0)) }) // a past deadline interrupts the read
 	heard := make([]byte, len(greeting))
 	n, err := io.ReadFull(near, heard)
 	if !stop() && err == nil {

@@ -25,8 +25,7 @@ var (
 		"No replica or gateway uses a LoadBalancer Service.")
 )
 
-// balancerFacts compare the load balancers of the replicas with those that the installation needs. Released fields
-// of [Facts] hold and describe the values.
+// balancerFacts compare the replicas' load balancers with those that the installation needs. [Facts] documents the fields.
 type balancerFacts struct {
 	at       installed.Target
 	expose   pod.Exposure
@@ -114,8 +113,8 @@ func (b *balancerFacts) sharedGap() string {
 	return ""
 }
 
-// needsShared reports whether the installation or one of its running pods uses the shared load balancer.
-func (b *balancerFacts) needsShared() bool {
+// usesSharedBalancer reports whether the installation or one of its running pods uses the shared load balancer.
+func (b *balancerFacts) usesSharedBalancer() bool {
 	return b.expose == pod.BySharedLoadBalancer || slices.ContainsFunc(b.pods, func(p Pod) bool { return p.sharesBalancer })
 }
 
@@ -126,7 +125,7 @@ func (b *balancerFacts) lookAtUnused(ctx context.Context, c *laptop.Cluster) (un
 		return nil
 	}
 	for _, s := range list.Items {
-		if s.Name == pod.SharedService && s.DeletionTimestamp == nil && !b.needsShared() {
+		if s.Name == pod.SharedService && s.DeletionTimestamp == nil && !b.usesSharedBalancer() {
 			unused = append(unused, s.Name)
 		}
 		match := balancerName.FindStringSubmatch(s.Name)
@@ -134,7 +133,7 @@ func (b *balancerFacts) lookAtUnused(ctx context.Context, c *laptop.Cluster) (un
 			continue
 		}
 		ordinal, _ := strconv.Atoi(match[1]) // the pattern matches only digits
-		inUse := slices.ContainsFunc(b.pods, func(p Pod) bool { return p.balanced && laptop.Ordinal(p.Name) == ordinal })
+		inUse := slices.ContainsFunc(b.pods, func(p Pod) bool { return p.hasOwnBalancers && laptop.Ordinal(p.Name) == ordinal })
 		if wanted := b.expose == pod.ByLoadBalancer && (b.replicas == 0 || ordinal < b.replicas); !wanted && !inUse {
 			unused = append(unused, s.Name)
 		}

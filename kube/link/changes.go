@@ -19,8 +19,8 @@ import (
 )
 
 // Changes returns the objects in the manifests that [Install] would create or change. It uses a
-// server-side dry run.
-func Changes(ctx context.Context, c *laptop.Cluster, manifests []byte, taken ...string) ([]unstructured.Unstructured, error) {
+// server-side dry run. forcedFields has the same meaning as for Install.
+func Changes(ctx context.Context, c *laptop.Cluster, manifests []byte, forcedFields ...string) ([]unstructured.Unstructured, error) {
 	objects, err := inOrder(manifests)
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func Changes(ctx context.Context, c *laptop.Cluster, manifests []byte, taken ...
 		if err != nil {
 			return nil, err
 		}
-		changes, err := wouldChange(ctx, resource, o, taken)
+		changes, err := wouldChange(ctx, resource, o, forcedFields)
 		if err != nil {
 			return nil, fmt.Errorf("dry run of %s %s in %s: %w", o.GetKind(), o.GetName(), c.Context, withAdvice(err, o.GetKind()))
 		}
@@ -50,29 +50,29 @@ func Changes(ctx context.Context, c *laptop.Cluster, manifests []byte, taken ...
 
 // wouldChange compares an object with the result of a dry run. A controller may write to it between the two, so a difference
 // counts only if the object is still the same afterwards, or after several tries.
-func wouldChange(ctx context.Context, resource dynamic.ResourceInterface, o *unstructured.Unstructured, taken []string) (bool, error) {
+func wouldChange(ctx context.Context, resource dynamic.ResourceInterface, o *unstructured.Unstructured, forcedFields []string) (bool, error) {
 	const tries = 5
 	dryRun := metav1.ApplyOptions{FieldManager: fieldManager, DryRun: []string{metav1.DryRunAll}}
 	var compared string
 	for try := range tries {
-		is, err := resource.Get(ctx, o.GetName(), metav1.GetOptions{})
+		current, err := resource.Get(ctx, o.GetName(), metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return true, nil
 		}
 		if err != nil {
 			return false, err
 		}
-		if try > 0 && is.GetResourceVersion() == compared {
+		if try > 0 && current.GetResourceVersion() == compared {
 			break
 		}
-		becomes, err := applyObject(ctx, resource, o, dryRun, taken)
+		applied, err := applyObject(ctx, resource, o, dryRun, forcedFields)
 		if err != nil {
 			return false, err
 		}
-		if reflect.DeepEqual(withoutServerFields(is), withoutServerFields(becomes)) {
+		if reflect.DeepEqual(withoutServerFields(current), withoutServerFields(applied)) {
 			return false, nil
 		}
-		compared = is.GetResourceVersion()
+		compared = current.GetResourceVersion()
 	}
 	return true, nil
 }
@@ -81,8 +81,8 @@ func wouldChange(ctx context.Context, resource dynamic.ResourceInterface, o *uns
 // write.
 func withoutServerFields(o *unstructured.Unstructured) map[string]any {
 	o = o.DeepCopy()
-	for _, note := range []string{"managedFields", "resourceVersion", "generation"} {
-		unstructured.RemoveNestedField(o.Object, "metadata", note)
+	for _, field := range []string{"managedFields", "resourceVersion", "generation"} {
+		unstructured.RemoveNestedField(o.Object, "metadata", field)
 	}
 	return o.Object
 }

@@ -28,8 +28,9 @@ const changing = `{apiVersion: v1, kind: ConfigMap, metadata: {name: stays, name
 {apiVersion: monitoring.coreos.com/v1, kind: ServiceMonitor, metadata: {name: unknown, namespace: shop}}
 `
 
+// The cluster has stays, busy and changes, each with a=1. It lacks the ConfigMap comes, and the kind of unknown.
 func TestDryRunListsWhatChangesAndWritesNothing(t *testing.T) {
-	is := func(name string) runtime.Object {
+	existing := func(name string) runtime.Object {
 		return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "ConfigMap",
 			"metadata": map[string]any{"name": name, "namespace": "shop", "resourceVersion": "7"},
 			"data":     map[string]any{"a": "1", "somebody": "else"}}}
@@ -39,30 +40,30 @@ func TestDryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 		GroupVersion: "v1",
 		APIResources: []metav1.APIResource{{Name: "configmaps", Kind: "ConfigMap", Namespaced: true}},
 	}}
-	kinds := dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), is("stays"), is("busy"), is("changes"))
+	client := dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), existing("stays"), existing("busy"), existing("changes"))
 	// Like an API server, respond to an apply with the existing object merged with the patch.
-	kinds.PrependReactor("patch", "configmaps", func(a clienttesting.Action) (bool, runtime.Object, error) {
+	client.PrependReactor("patch", "configmaps", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		patch := a.(clienttesting.PatchActionImpl)
 		if !slices.Equal(patch.PatchOptions.DryRun, []string{metav1.DryRunAll}) {
 			t.Errorf("%s was written", patch.Name)
 		}
-		var message unstructured.Unstructured
-		if err := json.Unmarshal(patch.Patch, &message.Object); err != nil {
+		var sent unstructured.Unstructured
+		if err := json.Unmarshal(patch.Patch, &sent.Object); err != nil {
 			return true, nil, err
 		}
-		becomes := is(patch.Name).(*unstructured.Unstructured)
+		becomes := existing(patch.Name).(*unstructured.Unstructured)
 		if patch.Name == "busy" { // a controller has written to it since it was read
 			becomes.SetAnnotations(map[string]string{"revision": "1"})
 			becomes.SetResourceVersion("8")
-			if err := kinds.Tracker().Update(patch.Resource, becomes, "shop"); err != nil {
+			if err := client.Tracker().Update(patch.Resource, becomes, "shop"); err != nil {
 				return true, nil, err
 			}
 		}
-		maps.Copy(becomes.Object["data"].(map[string]any), message.Object["data"].(map[string]any))
+		maps.Copy(becomes.Object["data"].(map[string]any), sent.Object["data"].(map[string]any))
 		becomes.SetResourceVersion("8")
 		return true, becomes, nil
 	})
-	found, err := Changes(t.Context(), &laptop.Cluster{Context: "us-west", Core: core, Dynamic: kinds}, []byte(changing))
+	found, err := Changes(t.Context(), &laptop.Cluster{Context: "us-west", Core: core, Dynamic: client}, []byte(changing))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ const managedBy = "app.kubernetes.io/managed-by"
 func ChangeDNS(ctx context.Context, c *laptop.Cluster, change Change) error {
 	system, at := c.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem), installed.TargetOf(c)
 	if change.edit != nil {
-		return refusal(at, change.edit.Apply(ctx, c.Dynamic, fieldManager), change.rights()[1])
+		return refusal(at, change.edit.Apply(ctx, c.Dynamic, fieldManager), change.rights()[1]) // the permission to write
 	}
 	if change.Create {
 		_, err := system.Create(ctx, &corev1.ConfigMap{
@@ -68,9 +68,9 @@ var ErrUnseen = errors.New("cannot verify that the cluster's DNS has reloaded it
 
 // Reading records the CoreDNS pods' reload counts before a change.
 type Reading struct {
-	since metav1.Time
-	done  map[string]int // the number of reloads in each pod's log
-	sees  bool
+	since        metav1.Time
+	done         map[string]int // the number of reloads in each pod's log
+	logsReadable bool
 	// ofAddOn is true for a DNS server whose reloads are not in its log.
 	ofAddOn bool
 }
@@ -90,8 +90,8 @@ func ReadDNS(ctx context.Context, c *laptop.Cluster, f DNSFacts) Reading {
 		return Reading{}
 	}
 	r := Reading{since: metav1.NewTime(date.Add(-time.Minute))}
-	r.done, err = r.look(ctx, c)
-	r.sees = err == nil && len(r.done) > 0
+	r.done, err = r.countReloads(ctx, c)
+	r.logsReadable = err == nil && len(r.done) > 0
 	return r
 }
 
@@ -101,9 +101,9 @@ var errRefused = errors.New("CoreDNS rejected the change and keeps its previous 
 // maxLog limits how many bytes of a CoreDNS pod's log are read.
 const maxLog = 8 << 20
 
-// look counts the successful reloads in each pod's log. A failed reload after the last
+// countReloads counts the successful reloads in each pod's log. A failed reload after the last
 // successful one is an error.
-func (r *Reading) look(ctx context.Context, c *laptop.Cluster) (map[string]int, error) {
+func (r *Reading) countReloads(ctx context.Context, c *laptop.Cluster) (map[string]int, error) {
 	pods, err := c.Core.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: dnsSelector})
 	if err != nil {
 		return nil, err
@@ -119,7 +119,7 @@ func (r *Reading) look(ctx context.Context, c *laptop.Cluster) (map[string]int, 
 		}
 		good := []byte("Reloading complete")
 		out[p.Name] = bytes.Count(log, good)
-		if rest := log[max(0, bytes.LastIndex(log, good)):]; r.sees && bytes.Contains(rest, []byte("Corefile changed but reload failed")) {
+		if rest := log[max(0, bytes.LastIndex(log, good)):]; r.logsReadable && bytes.Contains(rest, []byte("Corefile changed but reload failed")) {
 			at := installed.TargetOf(c)
 			return nil, fmt.Errorf("%w: see %s; to undo the change, run %s", errRefused, at.Kubectl("-n kube-system logs "+p.Name), at.Federator("dns remove", ""))
 		}
@@ -133,11 +133,11 @@ func AwaitDNS(ctx context.Context, c *laptop.Cluster, r Reading, progress func(s
 	if r.ofAddOn {
 		return awaitLookups(ctx, c, progress)
 	}
-	if !r.sees {
+	if !r.logsReadable {
 		return ErrUnseen
 	}
 	return poll(ctx, func(ctx context.Context) (string, error) {
-		counts, err := r.look(ctx, c)
+		counts, err := r.countReloads(ctx, c)
 		switch {
 		case errors.Is(err, errRefused):
 			return "", err

@@ -110,11 +110,11 @@ func TestPlanDNS(t *testing.T) {
 			done.Corefile = c.After
 		}
 		if again, err := PlanDNS(done, DefaultZone); err != nil || !again.None() {
-			t.Errorf("%s: a second time: %v, %+v", name, err, again)
+			t.Errorf("%s: expected no change a second time, found %v, %+v", name, err, again)
 		}
 		out, err := PlanNoDNS(done)
 		if err != nil || out.After != c.Before || out.Delete != (c.ConfigMap == customName) {
-			t.Errorf("%s: out again: %v, %+v", name, err, out)
+			t.Errorf("%s: expected the removal to restore the text, found %v, %+v", name, err, out)
 		}
 	}
 	if _, err := PlanDNS(DNSFacts{at: installed.Target{Context: "west", Namespace: "fed"}, Corefile: plainCorefile}, DefaultZone); err == nil || !strings.Contains(err.Error(), "federator install --context west --federator-namespace fed") {

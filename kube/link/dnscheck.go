@@ -47,7 +47,7 @@ func tryLookup(ctx context.Context, c *laptop.Cluster, pod, zone string) lookup 
 	defer cancel()
 	line := testFrom(ctx, c, pod, "--lookup", zone)
 	if cause, failed := strings.CutPrefix(line, connectiontest.Failed); failed {
-		return lookup{failure: "in pod " + pod + ", " + strings.Map(plain, cause)}
+		return lookup{failure: "in pod " + pod + ", " + strings.Map(printableASCII, cause)}
 	}
 	return lookup{resolved: line == connectiontest.Resolved}
 }
@@ -69,7 +69,7 @@ func (f *DNSFacts) lookAtEffect(ctx context.Context, c *laptop.Cluster, replicas
 	for _, name := range f.pods[:min(len(f.pods), maxLogsRead)] {
 		log, _ := c.Core.CoreV1().Pods(metav1.NamespaceSystem).GetLogs(name, options).DoRaw(ctx) // the user may lack the permission
 		if line := clusterdns.Rejection(string(log)); line != "" {
-			f.rejection = "pod " + name + " logs: " + brief.Clip(strings.Map(plain, line), 300, "...")
+			f.rejection = "pod " + name + " logs: " + brief.Clip(strings.Map(printableASCII, line), 300, "...")
 			return
 		}
 	}
@@ -88,7 +88,7 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, served string) {
 	}
 	servers, hasRule, unreadable := f.servers(zone)
 	misdirected := hasRule && len(servers) > 0 && len(f.Service) > 0 && !clusterdns.SameServers(servers, f.Service)
-	own, current := f.Has(zone)
+	hasOwnRule, upToDate := f.Has(zone)
 	switch {
 	case f.lookup.usesCloudDNS():
 		note(severe, f.lookup.failure, cloudDNSAdvice)
@@ -97,15 +97,15 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, served string) {
 	case unreadable != nil && !f.lookup.resolved:
 		l.noteIn(checksDNS, warning, codeDNSUnknown, expected, "that cannot be verified: "+unreadable.Error(),
 			"in a pod, run: nslookup -type=TXT dns-version."+zone)
-	case unreadable != nil:
+	case unreadable != nil: // names resolve, so the configuration does not matter
 	case !hasRule && !f.lookup.resolved:
 		note(severe, "no forwarding rule, so pods cannot resolve the names of exported services",
 			install+"\n"+`if you have done that before, the provider has reverted the rule; see "Cluster DNS" in docs/dns.md`)
 	case !hasRule && !f.NodeLocal:
 		note(warning, "no forwarding rule; names still resolve, either until the DNS server reloads, or through a resolver outside the cluster", install)
-	case misdirected && (own || !f.lookup.resolved):
+	case misdirected && (hasOwnRule || !f.lookup.resolved):
 		action := install + " again"
-		if !own {
+		if !hasOwnRule {
 			action = "correct that rule, or remove it and " + install
 		}
 		note(severe, fmt.Sprintf("it forwards the zone to %s, but the Service federator-dns is at %s", strings.Join(servers, " "), joinAddresses(f.Service)), action)
@@ -113,10 +113,10 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, served string) {
 		steps := append(f.warnings(zone), "a new rule takes effect within two minutes; otherwise check that no NetworkPolicy or firewall "+
 			"blocks port 53 from the DNS pods to the replicas, and "+`see "Cluster DNS" in docs/dns.md`)
 		note(severe, "there is a forwarding rule, but "+f.lookup.failure, strings.Join(steps, "\n"))
-	case own && !current && f.Unseen == "" && f.lacksCache(zone):
+	case hasOwnRule && !upToDate && f.Unseen == "" && f.lacksCache(zone):
 		l.noteIn(checksDNS, info, codeDNSZone, "a forwarding rule that keeps answering while the replicas are down",
 			"the rule of an earlier release, which has no cache", install+" again")
-	case own && !current && f.Unseen == "" && hasRule:
+	case hasOwnRule && !upToDate && f.Unseen == "" && hasRule:
 		note(warning, "a forwarding rule that differs from the one that federator writes", install+" again")
 	case f.needsNodeLocalRule() && !f.lookup.resolved:
 		l.noteIn(checksDNS, info, codeDNSNodeLocal, "pods that send their DNS queries to CoreDNS", "pods send their queries to NodeLocal DNSCache", f.warnings(zone)[0])

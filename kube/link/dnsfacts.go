@@ -69,7 +69,6 @@ type DNSFacts struct {
 	rejection string
 }
 
-// lookDNS collects the facts about a cluster's DNS.
 func lookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts {
 	f := DNSFacts{at: installed.TargetOf(c)}
 	system := c.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem)

@@ -89,13 +89,11 @@ const (
 	checksRoutes    = "routes and policies"
 )
 
-// problemList collects problems.
 type problemList struct {
 	subject  string
 	problems []*pb.Problem
 }
 
-// add adds what examinations have found.
 func (l *problemList) add(examinations ...feature.Examination) {
 	for _, e := range examinations {
 		for _, p := range e.Problems {
@@ -108,7 +106,7 @@ func (l *problemList) add(examinations ...feature.Examination) {
 // examine adds the problems of snapshots. It skips a nil snapshot, which was not taken.
 func (l *problemList) examine(f *Facts, snapshots ...installed.Snapshot) {
 	facts := &installed.Facts{Target: f.at(), Now: f.now(time.Now()), Cluster: f.Cluster}
-	if f.Current >= f.Replicas {
+	if f.Current >= f.Replicas { // no rolling update is in progress
 		facts.Release = f.Agent.GetSelf().GetBuild()
 	}
 	for _, s := range snapshots {
@@ -152,9 +150,9 @@ func Examine(f *Facts) []*pb.Problem {
 	}
 	f.examineMCSDefinitions(l)
 	switch {
-	case f.Installed:
+	case f.Installed: // examined below
 	case f.Elsewhere != "":
-		f.misplaced(l)
+		f.noteOtherNamespace(l)
 		return l.problems
 	default:
 		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none", "to join a federation: "+f.at().Federator("join", "--to CLUSTER --install")+"\nto create a federation: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
@@ -188,7 +186,7 @@ func Obstacles(f *Facts) []*pb.Problem {
 		}
 	}
 	if f.Unreachable == "" && f.Elsewhere != "" {
-		f.misplaced(l)
+		f.noteOtherNamespace(l)
 	}
 	l.add(f.at().ExamineInstall())
 	f.warnOfKeptVolumes(l)
@@ -207,9 +205,9 @@ func (f *Facts) warnOfDependents(l *problemList) {
 // AdaptAdvice rewrites the actions of a replica's problems for the way in which its cluster was installed.
 func (f *Facts) AdaptAdvice(problems []*pb.Problem) { f.at().AdaptAdvice(problems) }
 
-// misplaced reports an installation in another namespace. A second one would overwrite the
+// noteOtherNamespace reports an installation in another namespace. A second one would overwrite the
 // first one's ClusterRoleBinding.
-func (f *Facts) misplaced(l *problemList) {
+func (f *Facts) noteOtherNamespace(l *problemList) {
 	l.note(severe, codeOtherNamespace, "federator in namespace "+f.Namespace+", or nowhere in the cluster", "the ClusterRoleBinding federator belongs to an installation in namespace "+f.Elsewhere,
 		"pass --federator-namespace "+f.Elsewhere+"; see whether it runs: "+f.at().Kubectl("-n "+f.Elsewhere+" get pods")+
 			"; if that installation no longer exists: "+f.at().Kubectl("delete clusterrolebinding federator"))

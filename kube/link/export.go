@@ -35,8 +35,8 @@ func Export(ctx context.Context, c *laptop.Cluster, zone, namespace, name string
 		return Exported{}, err
 	}
 	out := Exported{Service: namespace + "/" + name, Context: c.Context, Name: name + "." + namespace + ".svc." + zone}
-	all, at := c.MCS.MulticlusterV1beta1().ServiceExports(namespace), installed.TargetOf(c)
-	_, err := all.Create(ctx, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{FieldManager: fieldManager})
+	client, at := c.MCS.MulticlusterV1beta1().ServiceExports(namespace), installed.TargetOf(c)
+	_, err := client.Create(ctx, &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{FieldManager: fieldManager})
 	switch {
 	case apierrors.IsAlreadyExists(err):
 		out.Already = true
@@ -46,7 +46,7 @@ func Export(ctx context.Context, c *laptop.Cluster, zone, namespace, name string
 		return out, fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, refusal(at, err, onExports("create", namespace)))
 	}
 	err = poll(ctx, func(ctx context.Context) (string, error) {
-		export, err := all.Get(ctx, name, metav1.GetOptions{})
+		export, err := client.Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return "", fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, refusal(at, err, onExports("get", namespace)))
 		}
@@ -105,8 +105,8 @@ func notes(export *mcsv1beta1.ServiceExport) []string {
 	if c := conditionOf(export, string(mcsv1beta1.ServiceExportConditionConflict)); c != nil && c.Status == metav1.ConditionTrue {
 		out = append(out, "conflict: "+c.Message)
 	}
-	whole := []string{"", exports.Whole, imports.Exportable}
-	if c := conditionOf(export, string(mcsv1beta1.ServiceExportConditionValid)); c != nil && !slices.Contains(whole, c.Message) {
+	withoutOmissions := []string{"", exports.Whole, imports.Exportable}
+	if c := conditionOf(export, string(mcsv1beta1.ServiceExportConditionValid)); c != nil && !slices.Contains(withoutOmissions, c.Message) {
 		out = append(out, c.Message)
 	}
 	return out
@@ -115,8 +115,8 @@ func notes(export *mcsv1beta1.ServiceExport) []string {
 // Unexport deletes a Service's ServiceExport and waits until it is gone. It reports whether one
 // existed.
 func Unexport(ctx context.Context, c *laptop.Cluster, namespace, name string, progress func(string)) (bool, error) {
-	all, at := c.MCS.MulticlusterV1beta1().ServiceExports(namespace), installed.TargetOf(c)
-	err := all.Delete(ctx, name, metav1.DeleteOptions{})
+	client, at := c.MCS.MulticlusterV1beta1().ServiceExports(namespace), installed.TargetOf(c)
+	err := client.Delete(ctx, name, metav1.DeleteOptions{})
 	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
@@ -124,7 +124,7 @@ func Unexport(ctx context.Context, c *laptop.Cluster, namespace, name string, pr
 		return false, fmt.Errorf("context %s: ServiceExport %s/%s: %w", c.Context, namespace, name, refusal(at, err, onExports("delete", namespace)))
 	}
 	return true, poll(ctx, func(ctx context.Context) (string, error) {
-		_, err := all.Get(ctx, name, metav1.GetOptions{})
+		_, err := client.Get(ctx, name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err):
 			return "", nil

@@ -139,8 +139,8 @@ type Pod struct {
 
 	// warning is like Says, but includes the warnings that are normal while a region forms.
 	warning string
-	// balanced is true if the pod was configured to use load balancers.
-	balanced bool
+	// hasOwnBalancers is true if the pod was configured to use load balancers of its own (--expose loadbalancer).
+	hasOwnBalancers bool
 	// sharesBalancer is true if the pod was configured to use the shared load balancer.
 	sharesBalancer bool
 	// network is the network for which it was started, if its template says so.

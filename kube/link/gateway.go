@@ -166,7 +166,7 @@ func (g *gatewayFacts) examine(l *problemList, replicas int, advice installed.Ta
 			"see "+advice.KubectlInNamespace("describe pod "+p.Name)+" and "+advice.KubectlInNamespace("logs "+p.Name+" --all-containers"))
 	}
 	switch {
-	case g.hostPort:
+	case g.hostPort: // needs no load balancer
 	case !g.hasBalancer:
 		l.noteIn(checksAddresses, severe, codeNoBalancer, "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", advice.Reinstall())
 	case g.balancerLacks != "":

@@ -23,7 +23,6 @@ var (
 		"`--service-monitor` was passed, but the cluster has no ServiceMonitor kind.")
 )
 
-// addedGateways is the number of gateways that the installation adds.
 func (t *installTarget) addedGateways(f *Facts) int { return max(0, t.gateways-f.GatewayReplicas) }
 
 // addsGateway reports whether the installation adds gateways, or changes how they are exposed.
@@ -36,7 +35,8 @@ func (t *installTarget) addGatewayUsage(needed map[corev1.ResourceName]int64, f 
 	if t.gateways == 0 {
 		return
 	}
-	spec, pods := &t.gateway.Spec.Template.Spec, int64(t.addedGateways(f))
+	spec := &t.gateway.Spec.Template.Spec
+	pods := int64(t.addedGateways(f))
 	for _, c := range spec.Containers {
 		needed[corev1.ResourceLimitsMemory] += pods * c.Resources.Limits.Memory().MilliValue()
 	}
@@ -45,7 +45,7 @@ func (t *installTarget) addGatewayUsage(needed map[corev1.ResourceName]int64, f 
 		needed["requests."+name] += pods * each
 	}
 	if t.gatewayBalancer && !f.gateway.hasBalancer {
-		needed[corev1.ResourceServicesLoadBalancers] += 1000
+		needed[corev1.ResourceServicesLoadBalancers] += oneObject
 	}
 }
 
@@ -60,7 +60,7 @@ func (t *installTarget) examineGatewayNodes(ctx context.Context, c *laptop.Clust
 	}
 	var reasons []string
 	for i := range nodes {
-		if reason := refusalOf(&nodes[i], &spec); reason != "" {
+		if reason := whyUnschedulableOn(&nodes[i], &spec); reason != "" {
 			reasons = append(reasons, nodes[i].Name+" "+reason)
 		}
 	}
@@ -75,7 +75,7 @@ func (t *installTarget) examineGatewayNodes(ctx context.Context, c *laptop.Clust
 	if autoscales(ctx, c, nodes) {
 		severity, action = warning, "no action is needed if the cluster's autoscaler adds nodes; otherwise "+action
 	} else {
-		action += orSkip
+		action += skipCheckHint
 	}
 	l.note(severity, codeNodes, fmt.Sprintf("a node for each of %d gateways, because they use a host port", t.gateways), fmt.Sprint(room, parenthesized(brief.List(reasons, 5))), action)
 }

@@ -19,7 +19,7 @@ func TestHelmInstallationIsRecognizedWithAndWithoutARelease(t *testing.T) {
 		"delete the GitOps application":          {Labels: helm},
 	} {
 		f := Facts{Context: "west"}
-		f.set(&appsv1.StatefulSet{ObjectMeta: meta})
+		f.readStatefulSet(&appsv1.StatefulSet{ObjectMeta: meta})
 		var l problemList
 		if l.add(f.at().ExamineUninstall()); len(l.problems) != 1 || !strings.Contains(l.problems[0].GetAction(), want) {
 			t.Errorf("got %v, want a fix with %q", l.problems, want)
@@ -27,6 +27,7 @@ func TestHelmInstallationIsRecognizedWithAndWithoutARelease(t *testing.T) {
 	}
 }
 
+// Each of these commands would conflict with Helm. It must say so if Helm manages the installation, and only then.
 func TestCommandsLeaveAHelmInstallationToHelm(t *testing.T) {
 	for _, helm := range []bool{false, true} {
 		f := member("east", "west")
@@ -54,6 +55,7 @@ func TestCheckSuggestsHelmToRepairAHelmInstallation(t *testing.T) {
 	f := member("west")
 	f.helm = true
 	before := len(Examine(f))
+	// Break five things, each of which is normally repaired with federator install.
 	f.Disruptions, f.Definitions, f.Own, f.Region, f.Expose = false, nil, nil, "", "loadbalancer"
 	problems := Examine(f)
 	if before != 0 || len(problems) < 5 {
@@ -61,7 +63,7 @@ func TestCheckSuggestsHelmToRepairAHelmInstallation(t *testing.T) {
 	}
 	for _, p := range problems {
 		if !strings.Contains(p.GetAction(), "helm upgrade") {
-			t.Errorf("%s suggests %q", p.GetCode(), p.GetAction())
+			t.Errorf("%s suggests %q, want helm upgrade", p.GetCode(), p.GetAction())
 		}
 	}
 }
@@ -104,17 +106,19 @@ func TestAdviceOfReplicasIsAdaptedToHelm(t *testing.T) {
 	}
 }
 
+// A GitOps tool rebuilds the first cluster with its original values, which ask for a new trust domain until createBefore. Until
+// then, join refuses the cluster. Afterwards it may join, and check explains why it creates no trust domain.
 func TestRebuiltFirstClusterMayJoinAfterCreateBefore(t *testing.T) {
-	for end, founds := range map[string]bool{"2999-01-01": true, "2001-01-01": false} {
+	for createBefore, createsTrustDomain := range map[string]bool{"2999-01-01": true, "2001-01-01": false} {
 		const metadata = "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: federator-system, name: "
 		f := waitingCluster("b")
-		f.state(t.Context(), clusterOf(t, metadata+"federator-waiting-federator-0}}",
-			metadata+"federator-init}, data: {trustDomain: acme.example, createBefore: '"+end+"'}}"))
-		if got := summary(Preflight(f, member("a"), Wanted{})); strings.Contains(got, "founds-itself") != founds {
-			t.Errorf("%s: join says %s", end, got)
+		f.lookAtReplicas(t.Context(), clusterOf(t, metadata+"federator-waiting-federator-0}}",
+			metadata+"federator-init}, data: {trustDomain: acme.example, createBefore: '"+createBefore+"'}}"))
+		if got := problemsText(Preflight(f, member("a"), Wanted{})); strings.Contains(got, "founds-itself") != createsTrustDomain {
+			t.Errorf("%s: join says %s", createBefore, got)
 		}
-		if got := summary(Examine(f)); strings.Contains(got, "createBefore has passed") == founds {
-			t.Errorf("%s: check says %s", end, got)
+		if got := problemsText(Examine(f)); strings.Contains(got, "createBefore has passed") == createsTrustDomain {
+			t.Errorf("%s: check says %s", createBefore, got)
 		}
 	}
 }

@@ -40,6 +40,7 @@ func clusterWithGateways(t *testing.T) *laptop.Cluster {
 }
 
 func TestCheckReportsWhatKeepsGatewaysFromRunning(t *testing.T) {
+	// Each key is the expected severity and code, and after the colon a part of the problem's text.
 	for want, facts := range map[string]provisioner.Snapshot{
 		"warning ingress-disabled: shop/web":                                    {},
 		"warning gateway-not-programmed: listener https: InvalidCertificateRef": {Enabled: true},
@@ -54,7 +55,7 @@ func TestCheckReportsWhatKeepsGatewaysFromRunning(t *testing.T) {
 		problems := Examine(f)
 		code, text, _ := strings.Cut(want, ": ")
 		i := slices.Index(codes(problems), code)
-		if i < 0 || !strings.Contains(problems[i].GetExpected()+problems[i].GetFound(), text) || strings.Contains(summary(problems), "theirs") {
+		if i < 0 || !strings.Contains(problems[i].GetExpected()+problems[i].GetFound(), text) || strings.Contains(problemsText(problems), "theirs") {
 			t.Errorf("expected %s, found %v", want, problems)
 		}
 		expectHelmAdvice(t, want, Examine(withHelm(f)))
@@ -73,13 +74,13 @@ func TestUninstallRemovesOnlyTheStatusesOfOurGateways(t *testing.T) {
 		}
 	}
 	if left, err := writtenStatuses(t.Context(), c); err != nil || len(left) > 0 {
-		t.Errorf("got %v, %v", left, err)
+		t.Errorf("got %v, %v, want no status of federator left", left, err)
 	}
 	policy, err := c.Dynamic.Resource(gatewayResource("backendtlspolicies")).Namespace("shop").Get(t.Context(), "web", metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, others := parentStatuses(policy); len(others) != 1 {
-		t.Errorf("got %v", policy.Object["status"])
+		t.Errorf("got %v, want Istio's entry to remain", policy.Object["status"])
 	}
 }

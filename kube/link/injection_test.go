@@ -83,7 +83,7 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 	for i, c := range []struct {
 		capture    string // "" disables sidecars
 		objects    []string
-		code, text string
+		code, text string // the only expected problem and a part of its text; empty for none
 	}{
 		{},
 		{objects: []string{shop}, code: "sidecars-disabled", text: "--sidecars"},
@@ -214,12 +214,13 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 		if c.code == "" && len(problems) == 0 {
 			continue
 		}
-		if len(problems) != 1 || problems[0].GetCode() != c.code || !strings.Contains(summary(problems), c.text) {
-			t.Errorf("case %d: want %q with %q, got %s", i, c.code, c.text, summary(problems))
+		if len(problems) != 1 || problems[0].GetCode() != c.code || !strings.Contains(problemsText(problems), c.text) {
+			t.Errorf("case %d: want %q with %q, got %s", i, c.code, c.text, problemsText(problems))
 		}
 	}
 }
 
+// Calico's eBPF mode replaces a Service's address during connect() by default, so a sidecar would never see that address.
 func TestCalicosConnectTimeLoadBalancerIsFound(t *testing.T) {
 	for spec, want := range map[string]bool{
 		"bpfEnabled: true":  true,
@@ -245,7 +246,7 @@ func TestRemovingSidecarsWarnsOfTheirPodsAndDeletesTheWebhookFirst(t *testing.T)
 		injectedPod("new", true), "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: federator-sidecars}}")
 	f := member("a")
 	f.injected = sidecarcheck.LookAtInjected(t.Context(), c)
-	for _, problems := range []string{summary(Obstacles(f)), summary((&Uninstall{}).blockers(f, nil))} {
+	for _, problems := range []string{problemsText(Obstacles(f)), problemsText((&Uninstall{}).blockers(f, nil))} {
 		for _, want := range []string{"label namespace shop federator.dev/inject-", "1 in shop", "-n shop rollout restart"} {
 			if !strings.Contains(problems, want) {
 				t.Errorf("want %q in %s", want, problems)
@@ -256,16 +257,17 @@ func TestRemovingSidecarsWarnsOfTheirPodsAndDeletesTheWebhookFirst(t *testing.T)
 		t.Errorf("install would delete what it did not apply: %v, %v", unwanted, err)
 	}
 	var steps []string
-	for range 2 {
+	for range 2 { // the second run must find nothing to delete
 		if err := uninstallOptional(t.Context(), c, func(step string) { steps = append(steps, step) }); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got := strings.Join(steps, "; "); got != "deleting MutatingWebhookConfiguration federator; deleting ClusterRole federator-sidecars" {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want the webhook and then the ClusterRole, once each", got)
 	}
 }
 
+// check creates a pod as a dry run. Only a failed call of federator's own webhook is a problem, with the given advice.
 func TestCheckReportsAWebhookThatTheAPIServerCannotCall(t *testing.T) {
 	for refusal, want := range map[string]string{
 		`failed calling webhook "pods.inject.federator.dev": failed to call webhook: context deadline exceeded`: "--sidecar-webhook-port 10250",
@@ -283,12 +285,14 @@ func TestCheckReportsAWebhookThatTheAPIServerCannotCall(t *testing.T) {
 		f := member("a")
 		f.features = []installed.Snapshot{sidecarcheck.LookAtInjection(t.Context(), cluster, inject.Installation{Enabled: true}, time.Now())}
 		problems := Examine(f)
-		if slices.Contains(codes(problems), "error webhook") != (want != "") || !strings.Contains(summary(problems), want) {
-			t.Errorf("%s: got %s", refusal, summary(problems))
+		if slices.Contains(codes(problems), "error webhook") != (want != "") || !strings.Contains(problemsText(problems), want) {
+			t.Errorf("%s: got %s", refusal, problemsText(problems))
 		}
 	}
 }
 
+// A sidecar's agent logs that the node's kernel lacks a module. check must name the module and the node. It must describe the
+// effect in its own words, because a pod's log is untrusted.
 func TestCheckReportsTheGapsThatAnAgentHasLogged(t *testing.T) {
 	objects := map[string]string{
 		"/api/v1/pods": `{"items": [{"metadata": {"name": "db-0", "namespace": "shop", "labels": {"federator.dev/injected": "true"}},
@@ -313,7 +317,7 @@ func TestCheckReportsTheGapsThatAnAgentHasLogged(t *testing.T) {
 	}
 	f := member("a")
 	f.features = []installed.Snapshot{sidecarcheck.LookAtInjection(t.Context(), cluster, inject.Installation{Enabled: true}, time.Now())}
-	got := summary(Examine(f))
+	got := problemsText(Examine(f))
 	for _, want := range []string{"warning capture-incomplete", "does not try another pod", "nft_socket on node talos-1\n"} {
 		if !strings.Contains(got, want) || strings.Contains(got, "text of the pod") {
 			t.Errorf("want %q in %s", want, got)

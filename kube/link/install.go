@@ -33,10 +33,10 @@ const fieldManager = "federator"
 // one has another owner.
 //
 // A field that another manager has changed is a conflict, and returns an error. There are three
-// exceptions: an edited agent configuration is kept, the StatefulSet fields in taken, such
+// exceptions: an edited agent configuration is kept, the StatefulSet fields in forcedFields, such
 // as [Scale], are overwritten because the user passed them explicitly, and so are the webhook's
 // selectors if AKS has edited them.
-func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, progress func(string), taken ...string) error {
+func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, progress func(string), forcedFields ...string) error {
 	kinds, err := Objects(crds)
 	if err != nil {
 		return err
@@ -63,10 +63,10 @@ func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, pro
 		configured := hasSettings(o)
 		resource, err := resourceOf(c, mapper, o)
 		if err == nil {
-			_, err = applyObject(ctx, resource, o, metav1.ApplyOptions{FieldManager: fieldManager}, taken)
+			_, err = applyObject(ctx, resource, o, metav1.ApplyOptions{FieldManager: fieldManager}, forcedFields)
 		}
 		if configured && !hasSettings(o) {
-			progress(settings + " of ConfigMap " + o.GetName() + " was edited by another field manager, and is left unchanged")
+			progress(agentConfigKey + " of ConfigMap " + o.GetName() + " was edited by another field manager, and is left unchanged")
 		}
 		if err != nil {
 			return fmt.Errorf("apply %s %s in %s: %w", o.GetKind(), o.GetName(), c.Context, withAdvice(err, o.GetKind()))
@@ -103,12 +103,12 @@ func everyConflict(err error, expected func(metav1.StatusCause) bool) bool {
 	})
 }
 
-// settings is the ConfigMap key of the agent's configuration, which users may edit.
-const settings = "agent.yaml"
+// agentConfigKey is the ConfigMap key of the agent's configuration, which users may edit.
+const agentConfigKey = "agent.yaml"
 
 // hasSettings reports whether an object holds the agent's configuration.
 func hasSettings(o *unstructured.Unstructured) bool {
-	_, has, err := unstructured.NestedString(o.Object, "data", settings)
+	_, has, err := unstructured.NestedString(o.Object, "data", agentConfigKey)
 	return o.GetKind() == "ConfigMap" && has && err == nil
 }
 
@@ -160,7 +160,6 @@ func installCRD(ctx context.Context, c *laptop.Cluster, crd unstructured.Unstruc
 	}, progress)
 }
 
-// resourceOf returns the client for an object's resource.
 func resourceOf(c *laptop.Cluster, mapper meta.RESTMapper, o *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
 	kind := o.GroupVersionKind()
 	mapping, err := mapper.RESTMapping(kind.GroupKind(), kind.Version)
@@ -174,13 +173,13 @@ func resourceOf(c *laptop.Cluster, mapper meta.RESTMapper, o *unstructured.Unstr
 }
 
 // applyObject applies one object and returns the result. After a conflict, it retries without the
-// agent configuration, or with force if only fields in taken, or the edits of AKS, conflict.
-func applyObject(ctx context.Context, resource dynamic.ResourceInterface, o *unstructured.Unstructured, how metav1.ApplyOptions, taken []string) (*unstructured.Unstructured, error) {
+// agent configuration, or with force if only forcedFields, or the edits of AKS, conflict.
+func applyObject(ctx context.Context, resource dynamic.ResourceInterface, o *unstructured.Unstructured, how metav1.ApplyOptions, forcedFields []string) (*unstructured.Unstructured, error) {
 	is, err := resource.Apply(ctx, o.GetName(), o, how)
 	switch {
 	case apierrors.IsConflict(err) && hasSettings(o):
-		unstructured.RemoveNestedField(o.Object, "data", settings)
-	case o.GetKind() == "StatefulSet" && conflictsOnlyOn(err, taken):
+		unstructured.RemoveNestedField(o.Object, "data", agentConfigKey)
+	case o.GetKind() == "StatefulSet" && conflictsOnlyOn(err, forcedFields):
 		how.Force = true
 	case o.GetKind() == "Deployment" && conflictsOnlyOn(err, []string{Scale}): // the number was passed, or read from the cluster
 		how.Force = true
@@ -328,8 +327,9 @@ func (f *Facts) stalePods() []Pod {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(f.Pods), func(p Pod) bool {
-		oldBalancer := (p.balanced && f.Expose != string(pod.ByLoadBalancer) || p.awaitsOldSharedBalancer(f.Expose)) && f.Ready == 0
-		return p.Ready || p.Trouble == "" && !oldBalancer && !f.staleNetwork(p) || p.Trouble == installed.Terminating || p.Revision == f.Revision
+		oldBalancer := (p.hasOwnBalancers && f.Expose != string(pod.ByLoadBalancer) || p.awaitsOldSharedBalancer(f.Expose)) && f.Ready == 0
+		stuck := p.Trouble != "" || oldBalancer || f.staleNetwork(p)
+		return p.Ready || !stuck || p.Trouble == installed.Terminating || p.Revision == f.Revision
 	})
 }
 

@@ -15,18 +15,18 @@ import (
 func TestInstallationProgress(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*Facts)
-		want   string
+		want   string // a part of what install waits for, or "" if it is done
 	}{
-		"running":                      {func(*Facts) {}, ""},
-		"waiting for a token":          {func(f *Facts) { *f = *waitingCluster("b") }, ""},
-		"paused":                       {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Ready = 0, 0 }, ""},
-		"its pods end":                 {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Pods = 0, []Pod{{Trouble: installed.Terminating}} }, ""},
-		"deleted":                      {func(f *Facts) { *f = Facts{} }, "replicas to be ready"},
-		"API server unreachable":       {func(f *Facts) { *f = Facts{Unreachable: "refused"} }, "the API server: refused"},
-		"a pod is missing":             {func(f *Facts) { f.Ready = 2 }, "2 are"},
-		"a pod is as it was before":    {func(f *Facts) { f.Current, f.Revision = 2, "r2" }, "1 still have the previous configuration"},
-		"no replica is ready":          {func(f *Facts) { f.Agent.Ready = false }, "replicas to be ready"},
-		"trust domain not created yet": {func(f *Facts) { *f = *waitingCluster("b"); f.Founding = "acme.example" }, "replicas to be ready"},
+		"running":                       {func(*Facts) {}, ""},
+		"waiting for a token":           {func(f *Facts) { *f = *waitingCluster("b") }, ""},
+		"paused":                        {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Ready = 0, 0 }, ""},
+		"paused, with terminating pods": {func(f *Facts) { *f = *cluster("b"); f.Replicas, f.Pods = 0, []Pod{{Trouble: installed.Terminating}} }, ""},
+		"deleted":                       {func(f *Facts) { *f = Facts{} }, "replicas to be ready"},
+		"API server unreachable":        {func(f *Facts) { *f = Facts{Unreachable: "refused"} }, "the API server: refused"},
+		"a pod is missing":              {func(f *Facts) { f.Ready = 2 }, "2 are"},
+		"a pod has the old revision":    {func(f *Facts) { f.Current, f.Revision = 2, "r2" }, "1 still have the previous configuration"},
+		"no replica is ready":           {func(f *Facts) { f.Agent.Ready = false }, "replicas to be ready"},
+		"trust domain not created yet":  {func(f *Facts) { *f = *waitingCluster("b"); f.Founding = "acme.example" }, "replicas to be ready"},
 	} {
 		f := member("b")
 		f.Current = 3
@@ -52,12 +52,12 @@ func TestInstallForcesOnlyExplicitFields(t *testing.T) {
 		explicit []string
 		want     bool
 	}{
-		"replicas passed explicitly": {conflict(replicas), []string{replicas}, true},
-		"by two others":              {conflict(replicas, replicas), []string{replicas}, true},
-		"something else was not":     {conflict(replicas, image), []string{replicas}, false},
-		"no explicit fields":         {conflict(replicas), nil, false},
-		"it does not say what is":    {conflict(), []string{replicas}, false},
-		"another error":              {errors.New("x"), []string{replicas}, false},
+		"replicas passed explicitly":  {conflict(replicas), []string{replicas}, true},
+		"two managers of that field":  {conflict(replicas, replicas), []string{replicas}, true},
+		"another field conflicts too": {conflict(replicas, image), []string{replicas}, false},
+		"no explicit fields":          {conflict(replicas), nil, false},
+		"a conflict without fields":   {conflict(), []string{replicas}, false},
+		"another error":               {errors.New("x"), []string{replicas}, false},
 		"an update that came in between": {
 			apierrors.NewConflict(appsv1.Resource("statefulsets"), "federator", errors.New("x")),
 			[]string{replicas},

@@ -87,7 +87,7 @@ func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string
 	if len(Severe(problems)) > 0 {
 		return problems, nil
 	}
-	is, and := j.Wanted.target(&joining), " of "+to.trustDomain()
+	is := j.Wanted.target(&joining)
 	if s, _ := next(&joining, &to, j.Wanted, to.now(j.Now())); s == stepDone {
 		return problems, nil
 	}
@@ -103,28 +103,27 @@ func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string
 			fmt.Sprintf("create a single-use join token in %s for region %s and cluster %s, valid for %s", j.To.Context, is.Region, is.Cluster, tokenLife),
 			fmt.Sprintf("store the token in the Secret %s/%s of %s, which pod %s deletes once it has joined", j.Cluster.Namespace, secretName(), j.Cluster.Context, firstPod))
 	}
-	return problems, append(steps, fmt.Sprintf("wait until region %s and region %s%s have each other's data", is.Region, to.Agent.GetSelf().GetRegion(), and))
+	return problems, append(steps, fmt.Sprintf("wait until region %s and region %s of %s have each other's data",
+		is.Region, to.Agent.GetSelf().GetRegion(), to.trustDomain()))
 }
 
 // Run performs the join, skipping finished steps. Call Plan first: Run does not report
 // problems, but waits for them to be fixed.
 func (j *Join) Run(ctx context.Context) (Result, error) {
-	within := j.Within
-	within = cmp.Or(within, 10*time.Minute)
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(j.Within, 10*time.Minute))
 	defer cancel()
 	var joining, to Facts
-	already := true
+	wasLinked := true
 	err := poll(ctx, func(ctx context.Context) (string, error) {
 		joining, to = Again(ctx, j.Cluster), Again(ctx, j.To)
-		if err := joining.overriddenByVolumes(); err != nil && !already {
+		if err := joining.overriddenByVolumes(); err != nil && !wasLinked {
 			return "", err
 		}
 		what, why := next(&joining, &to, j.Wanted, to.now(j.Now()))
 		if what == stepDone {
 			return "", nil
 		}
-		already = false
+		wasLinked = false
 		if what == stepWait {
 			if a, b := joining.trustDomain(), to.trustDomain(); a != "" && b != "" && a != b {
 				return "", fmt.Errorf("expected one federation, found two: %s in %s and %s in %s", a, joining.Context, b, to.Context)
@@ -138,7 +137,7 @@ func (j *Join) Run(ctx context.Context) (Result, error) {
 	}
 	r := Result{
 		TrustDomain: to.trustDomain(), Context: joining.Context, Region: joining.Agent.GetSelf().GetRegion(),
-		To: to.Context, ToRegion: to.Agent.GetSelf().GetRegion(), Already: already,
+		To: to.Context, ToRegion: to.Agent.GetSelf().GetRegion(), Already: wasLinked,
 	}
 	for _, region := range joining.Agent.GetRegions() {
 		if !region.GetRemoved() {
@@ -148,7 +147,6 @@ func (j *Join) Run(ctx context.Context) (Result, error) {
 	return r, nil
 }
 
-// do executes one step.
 func (j *Join) do(ctx context.Context, what step, joining, to *Facts) error {
 	switch what {
 	case stepInstall:
@@ -191,7 +189,7 @@ func (j *Join) invite(ctx context.Context, joining, to *Facts) error {
 	client := pb.NewOperatorClient(agent)
 	made, err := client.CreateToken(ctx, &pb.CreateTokenRequest{
 		Region: joining.Region, Cluster: joining.Cluster, Ttl: durationpb.New(tokenLife),
-		Description: "for federator join --context " + strings.Map(plain, j.Cluster.Context),
+		Description: "for federator join --context " + strings.Map(printableASCII, j.Cluster.Context),
 	})
 	if err != nil {
 		return fmt.Errorf("create a join token in %s: %w", j.To.Context, err)
@@ -226,8 +224,8 @@ func refused(err error) bool {
 	return errors.As(err, &status) && status.Status().Code >= 400 && status.Status().Code < 500
 }
 
-// plain replaces the characters that a token's description must not contain.
-func plain(r rune) rune {
+// printableASCII replaces a character outside printable ASCII with "?", in texts that are shown to the user or stored in a token.
+func printableASCII(r rune) rune {
 	if r < ' ' || r > '~' {
 		return '?'
 	}

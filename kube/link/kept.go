@@ -99,7 +99,9 @@ func (f *Facts) conflictWithVolumes() (found, action string) {
 	}
 	var facts, settings, flags []string
 	for i, name := range names {
-		facts, settings, flags = append(facts, name+" "+values[i]), append(settings, name+"="+values[i]), append(flags, "--"+name+" "+values[i])
+		facts = append(facts, name+" "+values[i])
+		settings = append(settings, name+"="+values[i])
+		flags = append(flags, "--"+name+" "+values[i])
 	}
 	keep := f.at().ViaChart(strings.Join(settings, " and "), "run "+f.at().Federator("install", strings.Join(flags, " ")))
 	return "the volumes hold a replica of " + strings.Join(facts, ", ") + ", which the installation cannot change", "to keep it, " + keep + "; otherwise " + f.at().DiscardVolumes()

@@ -25,6 +25,8 @@ func afterHelmUninstall(t *testing.T) *Facts {
 	return new(Look(t.Context(), c, ToInstall))
 }
 
+// helm uninstall leaves a volume of the class "slow", on which a replica would resume its old region. An installation that
+// asks for a new trust domain or for other storage is refused. One that resumes the region gets a warning.
 func TestKeptVolumesAreNotTakenForANewInstallation(t *testing.T) {
 	f := afterHelmUninstall(t)
 	if err := MayInstall(f, "a", "a", "new.example", ""); err == nil || !strings.Contains(err.Error(), "federator uninstall --context c --force") {
@@ -56,6 +58,8 @@ func TestKeptVolumesAreNotTakenForANewInstallation(t *testing.T) {
 	}
 }
 
+// The replicas' volumes hold region a and cluster a-1 of acme.example. Each case configures something else. Its key is a part
+// of the expected error, mostly the flags that would match the volumes.
 func TestSettingsThatVolumesOverrideAreReported(t *testing.T) {
 	for want, change := range map[string]func(*Facts){
 		"new.example was not created": func(f *Facts) { f.Founding = "new.example" },

@@ -48,7 +48,7 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	f.DNS = lookDNS(ctx, c)
-	f.installed(ctx, c)
+	f.lookAtInstallation(ctx, c)
 	if f.sidecarSettings.Enabled && slices.Contains(purposes, ToUninstall) {
 		purposes = append(slices.Clone(purposes), ToRemoveSidecars)
 	}
@@ -60,10 +60,10 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	if err != nil {
 		f.Unknown = err.Error()
 	}
-	f.kinds(ctx, c)
-	f.network(ctx, c)
+	f.lookAtCRDs(ctx, c)
+	f.lookAtNodes(ctx, c)
 	f.Elsewhere = elsewhere(ctx, c)
-	f.state(ctx, c)
+	f.lookAtReplicas(ctx, c)
 	f.dropUnusedNetworks()
 	if f.Installed && slices.Contains(purposes, ToAsk) {
 		f.unusedBalancers = f.balancers().lookAtUnused(ctx, c)
@@ -102,8 +102,8 @@ func Again(ctx context.Context, c *laptop.Cluster) Facts {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
-	f.installed(ctx, c)
-	f.state(ctx, c)
+	f.lookAtInstallation(ctx, c)
+	f.lookAtReplicas(ctx, c)
 	return f
 }
 
@@ -152,8 +152,7 @@ func dateOf(ctx context.Context, config *rest.Config) (time.Time, error) {
 	return http.ParseTime(answer.Header.Get("Date"))
 }
 
-// kinds finds which custom resources are served.
-func (f *Facts) kinds(ctx context.Context, c *laptop.Cluster) {
+func (f *Facts) lookAtCRDs(ctx context.Context, c *laptop.Cluster) {
 	f.Definitions = installed.Served(ctx, c, mcsv1beta1.GroupName, mcsVersion, "serviceexports", "serviceimports")
 	f.Own = installed.Served(ctx, c, v1alpha1.Group, v1alpha1.Version, ownKinds()...)
 }
@@ -169,8 +168,8 @@ func ownKinds() []string {
 	return plurals
 }
 
-// network reads the nodes' pod CIDRs and addresses, if the user may list nodes.
-func (f *Facts) network(ctx context.Context, c *laptop.Cluster) {
+// lookAtNodes reads the nodes' pod CIDRs and addresses, if the user may list nodes.
+func (f *Facts) lookAtNodes(ctx context.Context, c *laptop.Cluster) {
 	nodes, err := c.Core.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return
@@ -200,15 +199,15 @@ func (f *Facts) dropUnusedNetworks() {
 	}
 }
 
-// installed reads the objects of an existing installation.
-func (f *Facts) installed(ctx context.Context, c *laptop.Cluster) {
+// lookAtInstallation reads the objects of an existing installation.
+func (f *Facts) lookAtInstallation(ctx context.Context, c *laptop.Cluster) {
 	if ns, err := c.Core.CoreV1().Namespaces().Get(ctx, c.Namespace, metav1.GetOptions{}); err == nil {
 		f.HasNamespace, f.Ending = true, ns.DeletionTimestamp != nil
 	} else if !apierrors.IsNotFound(err) {
 		f.HasNamespace = true // not readable, but its objects may be
 	}
 	if set, err := c.Core.AppsV1().StatefulSets(c.Namespace).Get(ctx, "federator", metav1.GetOptions{}); f.exists(err) {
-		f.set(set)
+		f.readStatefulSet(set)
 	}
 	if config, err := c.Core.CoreV1().ConfigMaps(c.Namespace).Get(ctx, "federator", metav1.GetOptions{}); f.exists(err) {
 		f.Region, f.Cluster, f.Expose = config.Data["region"], config.Data["cluster"], config.Data["expose"]
@@ -244,8 +243,7 @@ func (f *Facts) exists(err error) bool {
 	return err == nil
 }
 
-// set copies the facts from the StatefulSet.
-func (f *Facts) set(set *appsv1.StatefulSet) {
+func (f *Facts) readStatefulSet(set *appsv1.StatefulSet) {
 	f.Installed, f.Ready, f.Replicas = true, int(set.Status.ReadyReplicas), 1
 	f.helm, f.helmRelease = set.Labels[managedBy] == "Helm", set.Annotations["meta.helm.sh/release-name"]
 	if set.Spec.Replicas != nil {
@@ -255,7 +253,8 @@ func (f *Facts) set(set *appsv1.StatefulSet) {
 		f.Revision, f.Current = set.Status.UpdateRevision, int(set.Status.UpdatedReplicas)
 	}
 	for _, container := range set.Spec.Template.Spec.Containers {
-		f.Image, f.passesNetwork = container.Image, f.passesNetwork || slices.Contains(container.Args, "--network")
+		f.Image = container.Image
+		f.passesNetwork = f.passesNetwork || slices.Contains(container.Args, "--network")
 	}
 	f.sidecarSettings = components.SidecarsOf(set, nil)
 	f.ingress.Enabled = components.IngressEnabledIn(set)
@@ -283,8 +282,8 @@ func elsewhere(ctx context.Context, c *laptop.Cluster) string {
 	return ""
 }
 
-// state collects the pods, the join token and a replica's status.
-func (f *Facts) state(ctx context.Context, c *laptop.Cluster) {
+// lookAtReplicas collects the pods, the join token and a replica's status.
+func (f *Facts) lookAtReplicas(ctx context.Context, c *laptop.Cluster) {
 	if init, err := c.Core.CoreV1().ConfigMaps(c.Namespace).Get(ctx, pod.InitName, metav1.GetOptions{}); f.exists(err) {
 		f.Founding, f.Recipient, f.Founded = init.Data[pod.TrustDomainKey], init.Data[pod.RecipientKey], init.Annotations[pod.FoundedAnnotation] != ""
 		// An invalid time is ignored here, because the first pod reports it.
@@ -311,7 +310,7 @@ func (f *Facts) state(ctx context.Context, c *laptop.Cluster) {
 	for i := range pods {
 		f.Pods = append(f.Pods, podOf(ctx, c, &pods[i]))
 	}
-	f.ask(ctx, c)
+	f.askReplica(ctx, c)
 }
 
 // ran checks whether a member has run here. A member creates the Lease, which outlives it.
@@ -320,8 +319,7 @@ func (f *Facts) ran(ctx context.Context, c *laptop.Cluster) {
 	f.Ran = f.exists(err) || !apierrors.IsNotFound(err)
 }
 
-// ask requests a replica's status.
-func (f *Facts) ask(ctx context.Context, c *laptop.Cluster) {
+func (f *Facts) askReplica(ctx context.Context, c *laptop.Cluster) {
 	agent, err := c.Agent(ctx)
 	if err != nil {
 		f.Silent = err.Error()
@@ -339,7 +337,7 @@ func podOf(ctx context.Context, c *laptop.Cluster, p *corev1.Pod) Pod {
 	out := Pod{
 		Name: p.Name, UID: string(p.UID), Ready: laptop.Ready(p), Running: p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil,
 		Revision: p.Labels[appsv1.ControllerRevisionHashLabelKey], Trouble: installed.PodTrouble(installed.TargetOf(c), p),
-		balanced: p.Annotations[exposeAnnotation] == string(pod.ByLoadBalancer),
+		hasOwnBalancers: p.Annotations[exposeAnnotation] == string(pod.ByLoadBalancer),
 
 		sharesBalancer: p.Annotations[exposeAnnotation] == string(pod.BySharedLoadBalancer),
 	}
@@ -372,6 +370,6 @@ func Installed(ctx context.Context, c *laptop.Cluster) Facts {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	f := Facts{Context: c.Context, Namespace: c.Namespace}
-	f.installed(ctx, c)
+	f.lookAtInstallation(ctx, c)
 	return f
 }

@@ -54,14 +54,14 @@ func TestLookFindsInstallation(t *testing.T) {
 	f := Installed(t.Context(), c)
 	if !f.Installed || f.Image != "registry.example/federator:1" || f.Replicas != 5 || f.Ready != 4 || f.Revision != "r2" ||
 		f.Current != 2 || f.StorageClass != "fast" || f.Ephemeral || f.Monitored || f.Region != "us-west" || f.Expose != "hostport" {
-		t.Errorf("found %+v", f)
+		t.Errorf("expected the values that installedIn sets, found %+v", f)
 	}
 	if found := elsewhere(t.Context(), c); found != "" {
-		t.Errorf("it is where it is looked for, and found in %q", found)
+		t.Errorf("expected no installation in another namespace, found %q", found)
 	}
 	c, _ = installedIn("fed")
 	if f := Installed(t.Context(), c); f.Installed || f.Unreachable != "" {
-		t.Errorf("found %+v", f)
+		t.Errorf("expected no installation in the default namespace, found %+v", f)
 	}
 	if found := elsewhere(t.Context(), c); found != "fed" {
 		t.Errorf("expected to hear of the namespace fed, found %q", found)
@@ -116,17 +116,17 @@ func TestLookFindsLoadBalancersOfEachPod(t *testing.T) {
 
 func TestLookDoesNotTreatErrorsAsAbsence(t *testing.T) {
 	for name, test := range map[string]struct {
-		err  error
-		away bool
+		err             error
+		wantUnreachable bool
 	}{
 		"the API server is overloaded": {apierrors.NewServerTimeout(appsv1.Resource("statefulsets"), "get", 1), true},
-		"the way to it is cut":         {errors.New("connection reset by peer"), true},
+		"the connection is reset":      {errors.New("connection reset by peer"), true},
 		"forbidden":                    {apierrors.NewForbidden(appsv1.Resource("statefulsets"), "federator", nil), false},
 		"not found":                    {apierrors.NewNotFound(appsv1.Resource("statefulsets"), "federator"), false},
 	} {
 		c, core := installedIn(laptop.DefaultNamespace)
 		core.PrependReactor("get", "statefulsets", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, test.err })
-		if f := Installed(t.Context(), c); f.Installed || (f.Unreachable != "") != test.away {
+		if f := Installed(t.Context(), c); f.Installed || (f.Unreachable != "") != test.wantUnreachable {
 			t.Errorf("%s: found %+v", name, f)
 		}
 	}
@@ -141,13 +141,13 @@ func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 		return f.Ran
 	}
 	if ran() {
-		t.Error("no replica has run yet")
+		t.Error("expected Ran to be false without the Lease")
 	}
 	if err := core.Tracker().Add(&coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "federator-imports", Namespace: c.Namespace}}); err != nil {
 		t.Fatal(err)
 	}
 	if !ran() {
-		t.Error("a replica has run")
+		t.Error("expected Ran to be true with the Lease")
 	}
 	core.PrependReactor("get", "leases", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewForbidden(coordinationv1.Resource("leases"), "federator-imports", nil)
@@ -162,6 +162,7 @@ func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// A pod waits only if it owns its ConfigMap. federator-0 has none, and that of federator-2 belongs to an earlier pod.
 	for name, waits := range map[string]bool{"federator-0": false, "federator-1": true, "federator-2": false} {
 		p := &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: c.Namespace, UID: types.UID("uid of " + name)},
@@ -175,10 +176,10 @@ func TestLookFindsFormerMemberAndWaitingPods(t *testing.T) {
 
 func TestFactsUseTheClusterClock(t *testing.T) {
 	if f := (&Facts{HasClock: true, Ahead: -time.Minute}); !f.now(now).Equal(now.Add(-time.Minute)) {
-		t.Errorf("found %v", f.now(now))
+		t.Errorf("expected a minute before the local time, found %v", f.now(now))
 	}
 	if f := (&Facts{}); !f.now(now).Equal(now) {
-		t.Errorf("found %v", f.now(now))
+		t.Errorf("without a known offset: expected the local time, found %v", f.now(now))
 	}
 }
 
@@ -216,6 +217,7 @@ func TestClockSkewIgnoresSlowFirstRequest(t *testing.T) {
 	}
 }
 
+// A pod is replaced only if it has the old revision (r1), is stuck, and is neither ready nor already terminating.
 func TestStalePodsAreReplaced(t *testing.T) {
 	f := &Facts{Revision: "r2", Pods: []Pod{
 		{Name: "federator-0", Revision: "r1", Trouble: "ImagePullBackOff"},
@@ -229,7 +231,7 @@ func TestStalePodsAreReplaced(t *testing.T) {
 	}
 	f.Revision = ""
 	if len(f.stalePods()) > 0 {
-		t.Errorf("how they are to be is not known, found %+v", f.stalePods())
+		t.Errorf("without a known revision: expected no stale pods, found %+v", f.stalePods())
 	}
 	f = &Facts{Replicas: 3, Ready: 3, Current: 1, Revision: "r2"}
 	if found := f.awaited(); found != "all 3 replicas to be ready: 3 are, and 2 still have the previous configuration" {
@@ -245,7 +247,7 @@ func TestStalePodsAreReplaced(t *testing.T) {
 		}
 	}
 	if left, err := core.CoreV1().Pods(c.Namespace).List(t.Context(), metav1.ListOptions{}); err != nil || len(left.Items) > 0 {
-		t.Errorf("found %v, %v", left, err)
+		t.Errorf("expected the pod to be deleted, found %v, %v", left, err)
 	}
 	if !slices.Contains(Needs("n", ToInstall), Right{Verb: "delete", Resource: "pods", Namespace: "n"}) {
 		t.Error("the missing permission is not reported")
@@ -271,7 +273,7 @@ func TestLookFindsServedCRDs(t *testing.T) {
 		return false, nil, nil
 	})
 	f := Facts{}
-	f.kinds(t.Context(), &laptop.Cluster{Dynamic: kinds})
+	f.lookAtCRDs(t.Context(), &laptop.Cluster{Dynamic: kinds})
 	if want := map[string][]string{"serviceexports": {"v1alpha1", "v1beta1"}}; !maps.EqualFunc(f.Definitions, want, slices.Equal) {
 		t.Errorf("expected %v, found %v", want, f.Definitions)
 	}

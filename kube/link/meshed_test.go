@@ -50,6 +50,8 @@ func lease(namespace string) runtime.Object {
 	return &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: imports.LeaseName, Namespace: namespace}}
 }
 
+// Workloads that get certificates from federator, by a volume or an init container, would break. The plan names them even if
+// they are scaled to zero, but not an ordinary Deployment or federator's own gateway.
 func TestPlanOfUninstallNamesMeshedWorkloadsAndTheCA(t *testing.T) {
 	c, core := fakeCluster(t)
 	in := func(namespace, name string) metav1.ObjectMeta {

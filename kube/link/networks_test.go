@@ -82,8 +82,10 @@ func TestPreflightOfNetworks(t *testing.T) {
 			action: "add --install",
 		},
 		"another network, with --install": {
-			change: func(_, _ *Facts, w *Wanted) { *w = Wanted{true, "", "hostport", "b", "b-1", "other", false} },
-			want:   nil,
+			change: func(_, _ *Facts, w *Wanted) {
+				*w = Wanted{Install: true, Expose: "hostport", Region: "b", Cluster: "b-1", Network: "other"}
+			},
+			want: nil,
 		},
 		"another network, after joining": {
 			change: func(j, _ *Facts, w *Wanted) {
@@ -103,6 +105,8 @@ func TestPreflightOfNetworks(t *testing.T) {
 	}
 }
 
+// A cluster that was installed for the network aws joins with --network gcp. A region keeps the network in which it joins, so the
+// token must wait until the ConfigMap, the StatefulSet and finally the pod all have gcp.
 func TestJoinGivesNoTokenToPodOfAnotherNetwork(t *testing.T) {
 	joining, to := inNetwork(waitingCluster("b"), "aws"), inNetwork(member("a"), "aws")
 	joining.Revision, joining.Pods[0].Revision = "1", "1"
@@ -134,7 +138,7 @@ func TestJoinWaitsForTheGatewaysAndBothPaths(t *testing.T) {
 		"federator-gateway to get an address":      func(j, _ *Facts) { j.gateway.balancerLacks = "get an address" },
 		"b: the path to region a to be up":         func(j, _ *Facts) { j.Agent.Topology.Paths = down("a") },
 		"must be able to connect to lb.example:74": func(_, to *Facts) { to.Agent.Topology.Paths = down("b") },
-		"": func(_, to *Facts) { to.Agent.Topology.Paths = down("c") },
+		"": func(_, to *Facts) { to.Agent.Topology.Paths = down("c") }, // a third region's path does not delay the join
 	} {
 		joining, to := inNetwork(member("b", "a"), "gcp"), inNetwork(member("a", "b"), "aws")
 		change(joining, to)
@@ -144,6 +148,8 @@ func TestJoinWaitsForTheGatewaysAndBothPaths(t *testing.T) {
 	}
 }
 
+// The pods of two clusters cannot connect. That is an error if the replicas need the pod addresses (the member's is 10.0.0.1),
+// or if the user has named a network. Otherwise earlier releases allowed the join, so it is only a warning.
 func TestBlockedPodsStopOnlyJoinsThatCouldNotSucceedBefore(t *testing.T) {
 	for name, test := range map[string]struct {
 		traffic       podTraffic
@@ -177,6 +183,7 @@ func TestBlockedPodsStopOnlyJoinsThatCouldNotSucceedBefore(t *testing.T) {
 	}
 }
 
+// The clusters run the image federator:1, which does not support networks. A member without a network is in "default".
 func TestNetworkOfAMemberCannotChange(t *testing.T) {
 	for _, test := range []struct {
 		f                    *Facts
@@ -226,6 +233,7 @@ func TestUnlinkNamesTheRegionsThatLoseTheirGateways(t *testing.T) {
 		Networks: []*pb.NetworkStatus{{Name: "aws", Regions: []string{"a", "b"}}, {Name: "gcp", Regions: []string{"c", "d"}}},
 		Gateways: []*pb.GatewayStatus{{Region: "a", Network: "aws"}, {Region: "c", Network: "gcp"}, {Region: "d", Network: "gcp"}},
 	}
+	// b has no gateway, and uses that of a. c and d each have their own.
 	for region, want := range map[string][]string{"a": {"b"}, "b": nil, "c": nil} {
 		if _, got := strandedRegions(topology, region); !slices.Equal(got, want) {
 			t.Errorf("without region %s: got %v, want %v", region, got, want)
@@ -233,6 +241,7 @@ func TestUnlinkNamesTheRegionsThatLoseTheirGateways(t *testing.T) {
 	}
 }
 
+// A pod outside the nodes' CIDR shows that the network plugin assigns other addresses, so the CIDR is dropped.
 func TestPodCIDRsThatThePodsDoNotUseAreIgnored(t *testing.T) {
 	for address, want := range map[string]int{"10.244.0.5": 1, "192.168.7.5": 0} {
 		f := Facts{Networks: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/24")}, Pods: []Pod{{}, {Address: netip.MustParseAddr(address)}}}

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
+// kindtest declares CachePolicy, a kind that this package never names. check must still report a rejected object and the missing CRD.
 func TestCheckKnowsANewPolicyKind(t *testing.T) {
 	kindtest.Declare(t, traffic.Protocol)
 	c, client := clusterWithRoutes(t)

@@ -12,7 +12,6 @@ import (
 	"github.com/federator/federator/peering/pb"
 )
 
-// step is the next step in joining a cluster.
 type step int
 
 const (
@@ -20,7 +19,6 @@ const (
 	stepDone step = iota
 	// stepWait waits for a change that needs no action.
 	stepWait
-	// stepInstall installs federator.
 	stepInstall
 	// stepInvite creates a token in one cluster and stores it in the other.
 	stepInvite
@@ -60,7 +58,7 @@ func next(joining, to *Facts, w Wanted, now time.Time) (step, string) {
 	}
 	if s := joining.Secret; s != nil {
 		switch {
-		case s.TrustDomain == "":
+		case s.TrustDomain == "": // this command did not create the Secret, so it must not replace it
 		case to.Agent != nil && (s.TrustDomain != to.trustDomain() || s.Expose != to.Expose), s.Expires.Sub(now) < minTokenLife && joining.Waits:
 			return stepReplace, "the token in " + joining.Context + " is no longer valid"
 		}

@@ -91,7 +91,7 @@ func TestJoinNextStep(t *testing.T) {
 			want:   stepWait,
 			why:    "another try: refused",
 		},
-		"the token is good no more": {
+		"the token is about to expire": {
 			joining: func() *Facts { f := waitingCluster("b"); f.Secret = ours(30 * time.Second); return f }(),
 			to:      member("a"),
 			wanted:  Wanted{},
@@ -116,7 +116,7 @@ func TestJoinNextStep(t *testing.T) {
 			want:   stepWait,
 			why:    "the replicas of a use --expose hostport; if b cannot reach those addresses, run federator install --context a --expose hostport (or loadbalancer)",
 		},
-		"the token has addresses of before": {
+		"the token names the addresses of another --expose mode": {
 			joining: func() *Facts { f := waitingCluster("b"); f.Secret = ours(time.Hour); f.Secret.Expose = "pod"; return f }(),
 			to:      member("a"),
 			wanted:  Wanted{},
@@ -220,6 +220,7 @@ func TestJoinNextStep(t *testing.T) {
 	}
 }
 
+// Region b is removed, as seen from region a. Clients get 30 s to leave after the evacuation starts.
 func TestUnlinkNextStep(t *testing.T) {
 	evacuated := func(f *Facts, ago time.Duration) *Facts {
 		f.Agent.Evacuations = []*pb.EvacuationInfo{{Region: "b", Started: timestamppb.New(now.Add(-ago))}}
@@ -236,16 +237,16 @@ func TestUnlinkNextStep(t *testing.T) {
 		state unlinkState
 		want  unlinkStep
 	}{
-		"clients are there": {state: unlinkState{from: member("a", "b"), cluster: member("b", "a")}, want: unlinkDrain},
-		"they are on their way": {
+		"clients still use the region": {state: unlinkState{from: member("a", "b"), cluster: member("b", "a")}, want: unlinkDrain},
+		"the drain is in progress": {
 			state: unlinkState{from: evacuated(member("a", "b"), 29*time.Second), cluster: member("b", "a")},
 			want:  unlinkWait,
 		},
-		"they are gone": {
+		"the drain is over": {
 			state: unlinkState{from: evacuated(member("a", "b"), 30*time.Second), cluster: member("b", "a")},
 			want:  unlinkStop,
 		},
-		"no time for that": {state: unlinkState{from: member("a", "b"), cluster: member("b", "a"), force: true}, want: unlinkStop},
+		"--force skips the drain": {state: unlinkState{from: member("a", "b"), cluster: member("b", "a"), force: true}, want: unlinkStop},
 		"the pods are ending": {
 			state: unlinkState{
 				from:    evacuated(member("a", "b"), time.Minute),
@@ -253,16 +254,16 @@ func TestUnlinkNextStep(t *testing.T) {
 			},
 			want: unlinkWait,
 		},
-		"they have ended, and still count": {
+		"the pods have stopped, but the region is still reachable": {
 			state: unlinkState{from: evacuated(member("a", "b"), time.Minute), cluster: stopped()},
 			want:  unlinkWait,
 		},
-		"it is silent": {
+		"the region is unreachable": {
 			state: unlinkState{from: silent(evacuated(member("a", "b"), time.Minute)), cluster: stopped()},
 			want:  unlinkRemove,
 		},
-		"the cluster is gone":             {state: unlinkState{from: silent(member("a", "b"))}, want: unlinkRemove},
-		"the cluster is gone, it answers": {state: unlinkState{from: evacuated(member("a", "b"), time.Minute)}, want: unlinkWait},
+		"the cluster is gone":                              {state: unlinkState{from: silent(member("a", "b"))}, want: unlinkRemove},
+		"the cluster is gone, but its region is reachable": {state: unlinkState{from: evacuated(member("a", "b"), time.Minute)}, want: unlinkWait},
 		"its evacuation goes on": {
 			state: unlinkState{from: evacuated(removed(), time.Minute), cluster: stopped()},
 			want:  unlinkEndEvacuation,
@@ -305,9 +306,9 @@ func TestUnlinkProblems(t *testing.T) {
 		l    unlinkState
 		want []string
 	}{
-		"nothing":          {l: unlinkState{from: member("a", "b"), cluster: member("b", "a")}, want: nil},
-		"nothing is known": {l: unlinkState{from: cluster("a")}, want: []string{"error agent-silent"}},
-		"it is the same": {
+		"nothing":             {l: unlinkState{from: member("a", "b"), cluster: member("b", "a")}, want: nil},
+		"no replica responds": {l: unlinkState{from: cluster("a")}, want: []string{"error agent-silent"}},
+		"both contexts are one cluster": {
 			l:    unlinkState{from: member("a", "b"), cluster: func() *Facts { f := member("b", "a"); f.ID = "id-a"; return f }()},
 			want: []string{"error same-cluster"},
 		},
@@ -320,11 +321,11 @@ func TestUnlinkProblems(t *testing.T) {
 			want: []string{"error authority"},
 		},
 		"its own region": {l: unlinkState{from: member("b", "a")}, want: []string{"error own-region"}},
-		"it is another's": {
+		"the region runs in another cluster": {
 			l:    unlinkState{from: member("a", "b"), cluster: waitingCluster("b")},
 			want: []string{"error region-taken"},
 		},
-		"it has lost all": {
+		"the cluster has lost its disks": {
 			l: unlinkState{
 				from:    func() *Facts { f := member("a", "b"); f.Agent.Regions[1].Reach = "silent"; return f }(),
 				cluster: waitingCluster("b"),
@@ -339,7 +340,7 @@ func TestUnlinkProblems(t *testing.T) {
 			},
 			want: []string{"error not-installed"},
 		},
-		"others are in it": {
+		"replicas in another cluster": {
 			l:    unlinkState{from: member("a", "b"), others: []string{"x of cluster y"}},
 			want: []string{"error others"},
 		},
@@ -360,7 +361,7 @@ func TestUnlinkProblems(t *testing.T) {
 		{Name: "here", Backends: []*pb.BackendSummary{{Region: "a", Healthy: 1}}},
 	})
 	if !slices.Equal(only, []string{"there"}) {
-		t.Errorf("found %v", only)
+		t.Errorf("expected only the service without a healthy endpoint outside b, found %v", only)
 	}
 }
 
@@ -412,6 +413,7 @@ func TestExportNotes(t *testing.T) {
 		Reason:  "PortConflict",
 		Message: "the oldest decides",
 	}
+	// The message of the Valid condition becomes a note, unless it only says that the whole Service is exported.
 	for message, noted := range map[string]bool{
 		"":                            false,
 		"the Service is exported":     false,
@@ -464,20 +466,20 @@ func TestPodFailureReasons(t *testing.T) {
 		}
 	}
 	if found := installed.PodTrouble(west, &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}); found != "" {
-		t.Errorf("found %q", found)
+		t.Errorf("expected no trouble for a running pod, found %q", found)
 	}
 	log := `{"level":"INFO","msg":"waiting","for":"the Secret"}
 {"level":"WARN","msg":"could not become a member; trying again","error":"connection refused","in":1}
 {"level":"INFO","msg":"something"}
 `
 	if found := lastStatus([]byte(log)); found != "could not become a member; trying again: connection refused" {
-		t.Errorf("found %q", found)
+		t.Errorf("expected the last warning, found %q", found)
 	}
 	if found := lastStatus([]byte(log + `{"level":"INFO","msg":"waiting","for":"the Secret"}`)); found != "it waits for the Secret" {
-		t.Errorf("found %q", found)
+		t.Errorf("expected what the pod waits for, found %q", found)
 	}
 	if found := lastStatus([]byte(log + "federator: --region is missing\n")); found != "--region is missing" {
-		t.Errorf("found %q", found)
+		t.Errorf("expected the fatal error, found %q", found)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/internal/kube/installed"
 )
 
+// OpenShift normally rejects pods with a fixed user ID, so its manifests omit the ID. An installation that works keeps its form.
 func TestOpenShiftIsDetectedUnlessPodsRunWithFixedIDs(t *testing.T) {
 	replicas := func(user *int64, pods int32) []runtime.Object {
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "federator", Namespace: "fed"}}
@@ -21,20 +22,20 @@ func TestOpenShiftIsDetectedUnlessPodsRunWithFixedIDs(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		objects      []runtime.Object
-		served, want bool
+		served, want bool // served: the cluster has OpenShift's security API
 	}{
-		"another cluster":           {nil, false, false},
-		"a new installation":        {nil, true, true},
-		"its pods were refused":     {replicas(new(int64(65532)), 0), true, true},
-		"its pods were admitted":    {replicas(new(int64(65532)), 3), true, false},
-		"it was installed that way": {replicas(nil, 3), false, true},
+		"not OpenShift":                {served: false, want: false},
+		"a new installation":           {served: true, want: true},
+		"a fixed ID was rejected":      {objects: replicas(new(int64(65532)), 0), served: true, want: true},
+		"a fixed ID was admitted":      {objects: replicas(new(int64(65532)), 3), served: true, want: false},
+		"installed without a fixed ID": {objects: replicas(nil, 3), served: false, want: true},
 	} {
 		client := fake.NewSimpleClientset(c.objects...)
 		if c.served {
 			client.Resources = []*metav1.APIResourceList{{GroupVersion: "security.openshift.io/v1"}}
 		}
 		if got := installed.OpenShift(t.Context(), client, "fed"); got != c.want {
-			t.Errorf("%s: got %t", name, got)
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}
 }

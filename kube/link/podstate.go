@@ -27,12 +27,13 @@ func (e *logEntry) normalAtStart() bool {
 	return strings.HasPrefix(e.Message, "raft: ") || strings.HasPrefix(e.Message, "two replicas are one voter")
 }
 
-// startupGrace is how long the other warnings of a new pod are not shown as progress either.
+// startupGrace is the age below which no warning of a pod is shown as progress.
 const startupGrace = 30 * time.Second
 
 // readLog finds out from the log of an unready pod what the pod is waiting for, or why it failed.
 func (p *Pod) readLog(log []byte, age time.Duration) {
-	p.Says, p.warning = lastStatus(log), lastMatch(log, (*logEntry).warns)
+	p.Says = lastStatus(log)
+	p.warning = lastMatch(log, (*logEntry).warns)
 	if age < startupGrace {
 		p.Says = lastMatch(log, func(*logEntry) bool { return false })
 	}
@@ -45,24 +46,23 @@ func lastStatus(log []byte) string {
 
 // lastMatch is the last line of a log that is a fatal error, says what the replica waits for, or matches.
 func lastMatch(log []byte, matches func(*logEntry) bool) string {
-	word := ""
+	last := ""
 	for line := range bytes.Lines(log) {
 		var entry logEntry
 		switch {
 		case json.Unmarshal(line, &entry) != nil:
 			if text := strings.TrimSpace(string(line)); strings.HasPrefix(text, "federator: ") {
-				word = strings.TrimPrefix(text, "federator: ")
+				last = strings.TrimPrefix(text, "federator: ")
 			}
 		case entry.Message == "waiting":
-			word = "it waits for " + entry.For
+			last = "it waits for " + entry.For
 		case matches(&entry):
-			word = strings.TrimSuffix(entry.Message+": "+entry.Error, ": ")
+			last = strings.TrimSuffix(entry.Message+": "+entry.Error, ": ")
 		}
 	}
-	return word
+	return last
 }
 
-// podList has the pods of the replicas.
 type podList []Pod
 
 // first returns the pod with ordinal 0, or nil.
@@ -75,7 +75,6 @@ func (pods podList) first() *Pod {
 	return nil
 }
 
-// firstPodStatus returns what the first pod is waiting for.
 func (pods podList) firstPodStatus() string {
 	if p := pods.first(); p != nil {
 		return p.waitingFor()

@@ -100,7 +100,7 @@ func (j *Join) connectToJoining(ctx context.Context, from Pod, address netip.Add
 // test cannot run, as in the image of an earlier release.
 func dialFrom(ctx context.Context, c *laptop.Cluster, name string, args ...string) string {
 	if cause, failed := strings.CutPrefix(testFrom(ctx, c, name, args...), connectiontest.Failed); failed {
-		return strings.Map(plain, cause)
+		return strings.Map(printableASCII, cause)
 	}
 	return ""
 }
@@ -123,8 +123,8 @@ func firstLine(output io.Reader) string {
 	return strings.TrimSpace(line)
 }
 
-// examine reports failed connections. They are only a warning where such a join has always
-// succeeded: in a federation without networks, whose replicas do not use their pod addresses.
+// examine reports failed connections. They are only a warning if the joining cluster names no network and the replicas
+// do not need the pod addresses, because earlier releases allowed such a join.
 func (t podTraffic) examine(l *problemList, joining, to *Facts) {
 	var found []string
 	if t.outbound != "" {

@@ -8,7 +8,6 @@ import (
 	"time"
 )
 
-// pollInterval is the interval between iterations.
 const pollInterval = time.Second
 
 // pollAgain is returned after a step, to continue without a progress message.

@@ -125,7 +125,7 @@ func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {
 	case !f.Installed && !w.Install:
 		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none", "pass --install, or install it yourself:\n  "+f.at().Federator("install", "--region "+cmp.Or(w.Region, "REGION"))+"\n  "+f.at().Federator("join", "--to "+to.Context))
 	case !f.Installed && f.Elsewhere != "":
-		f.misplaced(l)
+		f.noteOtherNamespace(l)
 	case !f.Installed:
 		f.warnOfKeptVolumes(l)
 	case other != "" && to.trustDomain() != "" && other != to.trustDomain():
@@ -191,7 +191,7 @@ func examineReachability(l *problemList, joining, to *Facts, is Wanted, sameNetw
 	remedy := overlapRemedy(joining, to, sameNetwork)
 	expose := cmp.Or(is.Expose, string(pod.ByPod))
 	if expose == string(pod.ByPod) || to.Expose == string(pod.ByPod) {
-		podNetworks(l, joining, to, expose, remedy)
+		examinePodNetworks(l, joining, to, expose, remedy)
 	} else if n, ok := overlap(joining.Networks, to.Networks); ok && sameNetwork {
 		l.note(warning, codePodsOverlap, "pod networks that do not overlap, since workloads connect to the pods of other clusters directly",
 			n.String()+" is in both clusters: the replicas can be linked, but calls between the clusters' workloads will fail or reach the wrong pod", remedy)
@@ -209,10 +209,10 @@ func examineReachability(l *problemList, joining, to *Facts, is Wanted, sameNetw
 	l.problems = append(l.problems, other.problems...)
 }
 
-// podNetworks reports overlapping pod networks. A replica's actual address in the other
+// examinePodNetworks reports overlapping pod networks. A replica's actual address in the other
 // cluster's network is an error. Overlapping CIDRs are only a warning, because they may be
 // unused.
-func podNetworks(l *problemList, joining, to *Facts, expose, remedy string) {
+func examinePodNetworks(l *problemList, joining, to *Facts, expose, remedy string) {
 	exposed := map[*Facts]string{joining: expose, to: to.Expose}
 	for _, pair := range [][2]*Facts{{joining, to}, {to, joining}} {
 		for _, p := range pair[0].Pods {

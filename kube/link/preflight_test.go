@@ -75,11 +75,11 @@ func TestPreflightProblems(t *testing.T) {
 		want   []string
 	}{
 		"nothing": {change: func(*Facts, *Facts, *Wanted) {}, want: nil},
-		"the one has no API server": {
+		"the joining API server is unreachable": {
 			change: func(j, _ *Facts, _ *Wanted) { j.Unreachable = "refused" },
 			want:   []string{"error api-unreachable"},
 		},
-		"the other has none": {
+		"the member's API server is unreachable": {
 			change: func(_, to *Facts, _ *Wanted) { to.Unreachable = "refused" },
 			want:   []string{"error api-unreachable"},
 		},
@@ -151,7 +151,7 @@ func TestPreflightProblems(t *testing.T) {
 			},
 			want: []string{"error crds-version"},
 		},
-		"to be installed, its region is": {
+		"to be installed, with a taken region name": {
 			change: func(j, _ *Facts, w *Wanted) {
 				*j, *w = Facts{Context: "b", ID: "b", Minor: 34}, Wanted{Install: true, Region: "a", Cluster: "b"}
 			},
@@ -187,14 +187,14 @@ func TestPreflightProblems(t *testing.T) {
 			change: func(_, _ *Facts, w *Wanted) { w.Region, w.Cluster = "x", "y" },
 			want:   []string{"error region", "error cluster-name"},
 		},
-		"a region that was removed is": {
+		"a removed region still runs": {
 			change: func(j, to *Facts, _ *Wanted) {
 				*j = *member("b", "a")
 				to.Agent.Regions = append(to.Agent.Regions, &pb.RegionStatus{Name: "b", Removed: true})
 			},
 			want: []string{"error region-removed"},
 		},
-		"a region that was removed once": {
+		"a new cluster reuses a removed region's name": {
 			change: func(_, to *Facts, _ *Wanted) {
 				to.Agent.Regions = append(to.Agent.Regions, &pb.RegionStatus{Name: "b", Removed: true})
 			},
@@ -224,13 +224,13 @@ func TestPreflightProblems(t *testing.T) {
 			},
 			want: []string{"error paused"},
 		},
-		"nodes of both": {
+		"overlapping node addresses": {
 			change: func(j, to *Facts, _ *Wanted) {
 				j.Nodes, to.Nodes = []netip.Addr{address("10.0.0.1")}, []netip.Addr{address("10.0.0.1")}
 			},
 			want: []string{"error nodes-overlap"},
 		},
-		"pod networks of both": {
+		"overlapping pod networks": {
 			change: func(j, to *Facts, _ *Wanted) {
 				j.Expose, j.Networks, to.Networks = "pod", []netip.Prefix{prefix("10.244.0.0/24")}, []netip.Prefix{prefix("10.244.0.0/16")}
 			},
@@ -270,7 +270,7 @@ func TestPreflightProblems(t *testing.T) {
 		}
 		for _, p := range problems {
 			if p.GetSubject() == "" || p.GetExpected() == "" || p.GetFound() == "" || p.GetAction() == "" || strings.Contains(p.String(), "%!") {
-				t.Errorf("%s: it does not say all: %v", name, p)
+				t.Errorf("%s: the problem is incomplete: %v", name, p)
 			}
 			if strings.HasSuffix(p.GetCode(), "-overlap") && !strings.Contains(p.GetAction(), "workloads need routable pod networks") {
 				t.Errorf("%s: expected no promise that --expose connects workloads, found %q", name, p.GetAction())
@@ -311,12 +311,12 @@ func TestExamineProblems(t *testing.T) {
 			change: func(f *Facts) { f.Definitions, f.Own = nil, nil },
 			want:   []string{"error crds-missing", "error crds-missing", "info own-crds"},
 		},
-		"no CRDs of its own":   {change: func(f *Facts) { f.Own = nil }, want: []string{"info own-crds"}},
-		"one is missing":       {change: func(f *Facts) { delete(f.Own, "drills") }, want: []string{"info own-crds"}},
-		"one is of before":     {change: func(f *Facts) { f.Own["drills"] = []string{"v1alpha0"} }, want: []string{"info own-crds"}},
-		"no CRDs, nor it":      {change: func(f *Facts) { f.Installed, f.Own = false, nil }, want: []string{"error not-installed"}},
-		"no disruption budget": {change: func(f *Facts) { f.Disruptions = false }, want: []string{"warning no-disruption-budget"}},
-		"no zone in its DNS":   {change: func(f *Facts) { f.DNS = coreDNS }, want: []string{"error dns-zone"}},
+		"no CRDs of its own":            {change: func(f *Facts) { f.Own = nil }, want: []string{"info own-crds"}},
+		"one CRD is missing":            {change: func(f *Facts) { delete(f.Own, "drills") }, want: []string{"info own-crds"}},
+		"one CRD is outdated":           {change: func(f *Facts) { f.Own["drills"] = []string{"v1alpha0"} }, want: []string{"info own-crds"}},
+		"neither CRDs nor installation": {change: func(f *Facts) { f.Installed, f.Own = false, nil }, want: []string{"error not-installed"}},
+		"no disruption budget":          {change: func(f *Facts) { f.Disruptions = false }, want: []string{"warning no-disruption-budget"}},
+		"no zone in its DNS":            {change: func(f *Facts) { f.DNS = coreDNS }, want: []string{"error dns-zone"}},
 		"the zone leads elsewhere": {
 			change: func(f *Facts) {
 				f.DNS = coreDNS
@@ -324,7 +324,7 @@ func TestExamineProblems(t *testing.T) {
 			},
 			want: []string{"error dns-zone"},
 		},
-		"where the zone is to lead cannot be seen": {
+		"the Service federator-dns is unreadable": {
 			change: func(f *Facts) {
 				f.DNS = coreDNS
 				f.DNS.Service, f.DNS.Unseen = nil, "forbidden"
@@ -332,7 +332,7 @@ func TestExamineProblems(t *testing.T) {
 			},
 			want: nil,
 		},
-		"a cache stands before it": {
+		"NodeLocal DNSCache": {
 			change: func(f *Facts) {
 				f.DNS = coreDNS
 				f.DNS.NodeLocal = true
@@ -360,7 +360,7 @@ func TestExamineProblems(t *testing.T) {
 		for _, p := range problems {
 			if p.GetSubject() != "context a" || p.GetExpected() == "" || p.GetFound() == "" || p.GetAction() == "" ||
 				!slices.Contains(Checked(), p.GetCheck()) {
-				t.Errorf("%s: it does not say all: %v", name, p)
+				t.Errorf("%s: the problem is incomplete: %v", name, p)
 			}
 		}
 	}
@@ -374,8 +374,8 @@ func TestMayInstallRefusesConflictingInstallation(t *testing.T) {
 	founded := func(f *Facts) { f.Founding, f.Founded, f.Recipient = "acme.example", true, "age1a\n" }
 	for name, test := range map[string]struct {
 		change     func(*Facts)
-		trust, key string
-		want       string
+		trust, key string // the trust domain to create, and its public recovery key
+		want       string // a part of the error, or "" if the installation is allowed
 	}{
 		"the same again":           {change: founded, trust: "acme.example", key: "age1a", want: ""},
 		"the same, as a member":    {change: func(*Facts) {}, want: ""},
@@ -398,7 +398,7 @@ func TestMayInstallRefusesConflictingInstallation(t *testing.T) {
 			trust:  "acme.example",
 			want:   "configured to create the trust domain other.example",
 		},
-		"it is joining, not to be": {
+		"it is joining a federation": {
 			change: func(f *Facts) { f.Agent, f.Secret = nil, &JoinSecret{} },
 			trust:  "acme.example",
 			want:   "is joining a federation",

@@ -90,9 +90,11 @@ func Leftovers(ctx context.Context, c *laptop.Cluster, manifests []byte) ([]Left
 	}
 	keepsBalancers := target.replicas == 0 && pod.Exposure(target.expose).UsesLoadBalancer()
 	var out []Leftover
-	kinds, selector := optionalKinds(), laptop.Selector
+	kinds := optionalKinds()
+	selector := laptop.Selector
 	if target.network != "" {
-		kinds, selector = append(gatewayKinds(), kinds...), "app.kubernetes.io/name in (federator,"+gatewayName+")"
+		kinds = append(gatewayKinds(), kinds...)
+		selector = "app.kubernetes.io/name in (federator," + gatewayName + ")"
 	}
 	for _, kind := range kinds {
 		list, err := c.Dynamic.Resource(kind.resource).Namespace(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
@@ -159,7 +161,7 @@ func balancersInUse(ctx context.Context, c *laptop.Cluster, progress func(string
 		return "", err
 	}
 	for _, p := range f.Pods {
-		if p.balanced && (f.Expose != string(pod.ByLoadBalancer) || laptop.Ordinal(p.Name) >= f.Replicas) || p.awaitsOldSharedBalancer(f.Expose) {
+		if p.hasOwnBalancers && (f.Expose != string(pod.ByLoadBalancer) || laptop.Ordinal(p.Name) >= f.Replicas) || p.awaitsOldSharedBalancer(f.Expose) {
 			return "pod " + p.Name + " to stop using its load balancers", nil
 		}
 	}

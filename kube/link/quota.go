@@ -14,6 +14,8 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
+const oneObject = 1000 // quota usage is counted in thousandths
+
 // examineQuotas reports a ResourceQuota that refuses the pods or load balancers that are to be added.
 func (t *installTarget) examineQuotas(ctx context.Context, c *laptop.Cluster, l *problemList, f *Facts) {
 	quotas, err := c.Core.CoreV1().ResourceQuotas(c.Namespace).List(ctx, metav1.ListOptions{})
@@ -23,11 +25,11 @@ func (t *installTarget) examineQuotas(ctx context.Context, c *laptop.Cluster, l 
 	needed := t.quotaUsage(f)
 	for _, q := range quotas.Items {
 		if len(q.Spec.Scopes) > 0 || q.Spec.ScopeSelector != nil {
-			continue
+			continue // a scoped quota may not apply to these pods
 		}
 		if _, limited := q.Spec.Hard[corev1.ResourceLimitsCPU]; limited && !f.Installed && !hasLimitRange(ctx, c) {
 			l.note(severe, codeQuota, "ResourceQuota "+q.Name+" to allow pods without a CPU limit", "it limits limits.cpu, and the namespace has no LimitRange with a default",
-				"create such a LimitRange, or remove that limit: "+f.at().KubectlInNamespace("edit resourcequota "+q.Name)+orSkip)
+				"create such a LimitRange, or remove that limit: "+f.at().KubectlInNamespace("edit resourcequota "+q.Name)+skipCheckHint)
 		}
 		var short []string
 		for _, name := range slices.Sorted(maps.Keys(needed)) {
@@ -42,28 +44,30 @@ func (t *installTarget) examineQuotas(ctx context.Context, c *laptop.Cluster, l 
 				expected += fmt.Sprintf(" and %d gateways", t.gateways)
 			}
 			l.note(severe, codeQuota, expected, "too little "+strings.Join(short, ", "),
-				"raise it: "+f.at().KubectlInNamespace("edit resourcequota "+q.Name)+orSkip)
+				"raise it: "+f.at().KubectlInNamespace("edit resourcequota "+q.Name)+skipCheckHint)
 		}
 	}
 }
 
 func hasLimitRange(ctx context.Context, c *laptop.Cluster) bool {
 	list, err := c.Core.CoreV1().LimitRanges(c.Namespace).List(ctx, metav1.ListOptions{})
-	return err != nil || len(list.Items) > 0
+	return err != nil || len(list.Items) > 0 // if they are unreadable, assume that there is one
 }
 
 // quotaUsage is what the installation adds to the usage of a quota, in thousandths.
 func (t *installTarget) quotaUsage(f *Facts) map[corev1.ResourceName]int64 {
-	spec, pods := &t.set.Spec.Template.Spec, int64(t.replicas-len(f.Pods))
+	spec := &t.set.Spec.Template.Spec
+	pods := int64(t.replicas - len(f.Pods))
 	needed := map[corev1.ResourceName]int64{corev1.ResourceLimitsMemory: pods * spec.Containers[0].Resources.Limits.Memory().MilliValue()}
 	for name, each := range requestsOf(spec) {
 		needed[name], needed["requests."+name] = pods*each, pods*each
 	}
-	if t.expose == string(pod.BySharedLoadBalancer) && !f.balancers().needsShared() {
-		needed[corev1.ResourceServicesLoadBalancers] = 1000
+	if t.expose == string(pod.BySharedLoadBalancer) && !f.balancers().usesSharedBalancer() { // it does not exist yet
+		needed[corev1.ResourceServicesLoadBalancers] = oneObject
 	}
 	if t.expose == string(pod.ByLoadBalancer) {
-		needed[corev1.ResourceServicesLoadBalancers] = 1000 * int64(2*t.replicas-len(f.Balancers))
+		const perReplica = 2 // one for TCP, and one for gossip over UDP
+		needed[corev1.ResourceServicesLoadBalancers] = oneObject * int64(perReplica*t.replicas-len(f.Balancers))
 	}
 	t.addGatewayUsage(needed, f)
 	return needed

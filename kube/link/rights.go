@@ -59,7 +59,7 @@ func wanted(namespace string, purposes []Purpose, dns *DNSFacts) []Right {
 	out := Needs(namespace, purposes...)
 	if slices.Contains(purposes, ToUninstall) {
 		if change, err := PlanNoDNS(*dns); err == nil && !change.None() { // otherwise the DNS configuration is not touched
-			out = append(out, change.rights()[1:]...)
+			out = append(out, change.rights()[1:]...) // Needs already includes get
 		}
 	}
 	return out
@@ -86,49 +86,49 @@ func (c *Change) rights() []Right {
 }
 
 func needs(p Purpose, namespace string) []Right {
-	in := func(group, resource string, verbs ...string) []Right {
+	namespaced := func(group, resource string, verbs ...string) []Right {
 		return rights(namespace, group, resource, verbs)
 	}
-	every := func(group, resource string, verbs ...string) []Right { return rights("", group, resource, verbs) }
-	ask := concatRights(in("apps", "statefulsets", "get"), in("", "configmaps", "get"), in("", "pods", "list"),
+	clusterWide := func(group, resource string, verbs ...string) []Right { return rights("", group, resource, verbs) }
+	ask := slices.Concat(namespaced("apps", "statefulsets", "get"), namespaced("", "configmaps", "get"), namespaced("", "pods", "list"),
 		[]Right{{Verb: "create", Resource: "pods", Subresource: "exec", Namespace: namespace}})
 	switch p {
 	case ToJoin:
-		return concatRights(ask, in("", "secrets", "get", "create", "delete"))
+		return slices.Concat(ask, namespaced("", "secrets", "get", "create", "delete"))
 	case ToInstall:
-		out := concatRights(ask, every("", "namespaces", "get", "create", "patch"))
+		out := slices.Concat(ask, clusterWide("", "namespaces", "get", "create", "patch"))
 		for _, kind := range [][2]string{{"rbac.authorization.k8s.io", "clusterroles"}, {"rbac.authorization.k8s.io", "clusterrolebindings"}, {"apiextensions.k8s.io", "customresourcedefinitions"}} {
-			out = append(out, every(kind[0], kind[1], "get", "create", "patch")...)
+			out = append(out, clusterWide(kind[0], kind[1], "get", "create", "patch")...)
 		}
 		for _, kind := range [][2]string{
 			{"", "serviceaccounts"}, {"", "services"}, {"", "configmaps"}, {"apps", "statefulsets"}, {"policy", "poddisruptionbudgets"},
 			{"networking.k8s.io", "networkpolicies"}, {"rbac.authorization.k8s.io", "roles"}, {"rbac.authorization.k8s.io", "rolebindings"},
 		} {
-			out = append(out, in(kind[0], kind[1], "create", "patch")...)
+			out = append(out, namespaced(kind[0], kind[1], "create", "patch")...)
 		}
-		return concatRights(out, in("", "pods", "delete"), in("coordination.k8s.io", "leases", "get"))
+		return slices.Concat(out, namespaced("", "pods", "delete"), namespaced("coordination.k8s.io", "leases", "get"))
 	case ToInstallGateway:
-		return concatRights(in("apps", "deployments", "get", "create", "patch"), in("", "services", "get"))
+		return slices.Concat(namespaced("apps", "deployments", "get", "create", "patch"), namespaced("", "services", "get"))
 	case ToInstallSidecars:
-		return every("admissionregistration.k8s.io", "mutatingwebhookconfigurations", "get", "create", "patch")
+		return clusterWide("admissionregistration.k8s.io", "mutatingwebhookconfigurations", "get", "create", "patch")
 	case ToInstallCNI:
-		return concatRights(rights(metav1.NamespaceSystem, "apps", "daemonsets", []string{"get", "create", "patch"}),
+		return slices.Concat(rights(metav1.NamespaceSystem, "apps", "daemonsets", []string{"get", "create", "patch"}),
 			rights(metav1.NamespaceSystem, "", "serviceaccounts", []string{"create", "patch"}))
 	case ToRemoveSidecars:
-		return concatRights(every("admissionregistration.k8s.io", "mutatingwebhookconfigurations", "get", "delete"),
-			every("rbac.authorization.k8s.io", "clusterroles", "delete"), every("rbac.authorization.k8s.io", "clusterrolebindings", "delete"))
+		return slices.Concat(clusterWide("admissionregistration.k8s.io", "mutatingwebhookconfigurations", "get", "delete"),
+			clusterWide("rbac.authorization.k8s.io", "clusterroles", "delete"), clusterWide("rbac.authorization.k8s.io", "clusterrolebindings", "delete"))
 	case ToRemoveIngress:
 		const rbac = "rbac.authorization.k8s.io"
-		return concatRights(in("apps", "deployments", "get", "delete"),
-			every(rbac, "clusterroles", "get", "delete"), every(rbac, "clusterrolebindings", "get", "delete"))
+		return slices.Concat(namespaced("apps", "deployments", "get", "delete"),
+			clusterWide(rbac, "clusterroles", "get", "delete"), clusterWide(rbac, "clusterrolebindings", "get", "delete"))
 	case ToUnlink:
-		return concatRights(ask, in("apps", "statefulsets", "patch"))
+		return slices.Concat(ask, namespaced("apps", "statefulsets", "patch"))
 	case ToUninstall:
-		return concatRights(ask, in("apps", "statefulsets", "patch"), every("", "namespaces", "delete"), []Right{inSystem("get")},
-			every("rbac.authorization.k8s.io", "clusterroles", "delete"), every("rbac.authorization.k8s.io", "clusterrolebindings", "delete"),
-			every("multicluster.x-k8s.io", "serviceimports", "list", "delete"),
-			every("multicluster.x-k8s.io", "serviceexports", "list"), statuses("multicluster.x-k8s.io", "serviceexports"),
-			every("federator.dev", "resolutionpolicies", "list"), statuses("federator.dev", "resolutionpolicies"))
+		return slices.Concat(ask, namespaced("apps", "statefulsets", "patch"), clusterWide("", "namespaces", "delete"), []Right{inSystem("get")},
+			clusterWide("rbac.authorization.k8s.io", "clusterroles", "delete"), clusterWide("rbac.authorization.k8s.io", "clusterrolebindings", "delete"),
+			clusterWide("multicluster.x-k8s.io", "serviceimports", "list", "delete"),
+			clusterWide("multicluster.x-k8s.io", "serviceexports", "list"), statuses("multicluster.x-k8s.io", "serviceexports"),
+			clusterWide("federator.dev", "resolutionpolicies", "list"), statuses("federator.dev", "resolutionpolicies"))
 	}
 	return ask
 }
@@ -144,14 +144,6 @@ func rights(namespace, group, resource string, verbs []string) []Right {
 // statuses returns the permission to patch a kind's status.
 func statuses(group, resource string) []Right {
 	return []Right{{Verb: "patch", Group: group, Resource: resource, Subresource: "status"}}
-}
-
-func concatRights(lists ...[]Right) []Right {
-	var out []Right
-	for _, l := range lists {
-		out = append(out, l...)
-	}
-	return out
 }
 
 // denied returns the wanted permissions that the user lacks.

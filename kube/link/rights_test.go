@@ -46,12 +46,12 @@ func TestUninstallChecksDNSPermissionsFirst(t *testing.T) {
 		f    DNSFacts
 		want []string
 	}{
-		"the zone is in the Corefile":          {dnsWithRule(t, DNSFacts{Corefile: plainCorefile}), []string{"get", "update"}},
-		"it is in the provider's ConfigMap":    {dnsWithRule(t, provider), []string{"get", "update", "delete"}},
-		"others have something there, too":     {mixed, []string{"get", "update", "delete"}},
-		"the zone is not there":                {DNSFacts{Corefile: plainCorefile}, []string{"get"}},
-		"the cluster's DNS is none that we do": {DNSFacts{Missing: true, Other: "kube-dns"}, []string{"get"}},
-		"unreadable":                           {DNSFacts{Problem: "forbidden"}, []string{"get"}},
+		"the zone is in the Corefile":       {dnsWithRule(t, DNSFacts{Corefile: plainCorefile}), []string{"get", "update"}},
+		"it is in the provider's ConfigMap": {dnsWithRule(t, provider), []string{"get", "update", "delete"}},
+		"that ConfigMap has other keys too": {mixed, []string{"get", "update", "delete"}},
+		"the zone is not there":             {DNSFacts{Corefile: plainCorefile}, []string{"get"}},
+		"an unsupported DNS server":         {DNSFacts{Missing: true, Other: "kube-dns"}, []string{"get"}},
+		"unreadable":                        {DNSFacts{Problem: "forbidden"}, []string{"get"}},
 	} {
 		verbs := func(purposes ...Purpose) []string {
 			var out []string
@@ -66,7 +66,7 @@ func TestUninstallChecksDNSPermissionsFirst(t *testing.T) {
 			t.Errorf("%s: expected %q, found %q", name, test.want, found)
 		}
 		if found := verbs(ToAsk, ToJoin, ToInstall, ToUnlink); len(found) > 0 {
-			t.Errorf("%s: what leaves the DNS alone asks for %q", name, found)
+			t.Errorf("%s: expected the other commands to need no DNS permission, found %q", name, found)
 		}
 	}
 }
@@ -151,38 +151,38 @@ func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 		do             func(context.Context, *laptop.Cluster) error
 		right          string
 	}{
-		"to look at the DNS":              {verb: "get", resource: "configmaps", do: plan, right: "get " + system},
-		"to look at it, to take it out":   {verb: "get", resource: "configmaps", do: unplan, right: "get " + system},
-		"to look where the zone is to go": {verb: "get", resource: "services", do: plan, right: "get services -n fed"},
-		"to write it": {
+		"dns install: read the Corefile": {verb: "get", resource: "configmaps", do: plan, right: "get " + system},
+		"dns delete: read the Corefile":  {verb: "get", resource: "configmaps", do: unplan, right: "get " + system},
+		"dns install: read the Service":  {verb: "get", resource: "services", do: plan, right: "get services -n fed"},
+		"update the Corefile": {
 			verb:     "update",
 			resource: "configmaps",
 			do:       change(Change{ConfigMap: dnsName, Key: dnsKey, Before: plainCorefile, After: "x"}),
 			right:    "update " + system,
 		},
-		"to read it before": {
+		"read the Corefile before the update": {
 			verb:     "get",
 			resource: "configmaps",
 			do:       change(Change{ConfigMap: dnsName, Key: dnsKey}),
 			right:    "get " + system,
 		},
-		"to make it": {
+		"create coredns-custom": {
 			verb:     "create",
 			resource: "configmaps",
 			do:       change(Change{ConfigMap: customName, Key: customKey, Create: true}),
 			right:    "create " + system,
 		},
-		"to delete it": {
+		"delete coredns-custom": {
 			verb:     "delete",
 			resource: "configmaps",
 			do:       change(Change{ConfigMap: customName, Key: customKey, Delete: true}),
 			right:    "delete " + system,
 		},
-		"to look at the Service":    {verb: "get", resource: "services", do: export, right: "get services -n shop"},
-		"to export":                 {verb: "create", resource: "serviceexports", do: export, right: "create " + exports},
-		"to see what becomes of it": {verb: "get", resource: "serviceexports", do: export, right: "get " + exports},
-		"to take it out again":      {verb: "delete", resource: "serviceexports", do: unexport, right: "delete " + exports},
-		"to see that it is gone":    {verb: "get", resource: "serviceexports", do: unexport, right: "get " + exports},
+		"export: read the Service": {verb: "get", resource: "services", do: export, right: "get services -n shop"},
+		"export: create":           {verb: "create", resource: "serviceexports", do: export, right: "create " + exports},
+		"export: read the status":  {verb: "get", resource: "serviceexports", do: export, right: "get " + exports},
+		"unexport: delete":         {verb: "delete", resource: "serviceexports", do: unexport, right: "delete " + exports},
+		"unexport: verify":         {verb: "get", resource: "serviceexports", do: unexport, right: "get " + exports},
 	} {
 		core := fake.NewClientset(
 			&corev1.ConfigMap{
@@ -197,7 +197,7 @@ func TestPermissionErrorsNameCauseAndFix(t *testing.T) {
 			&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "checkout", Namespace: "shop"}},
 		)
 		custom := mcsfake.NewSimpleClientset()
-		if strings.Contains(name, "again") || strings.Contains(name, "gone") {
+		if strings.HasPrefix(name, "unexport") {
 			custom = mcsfake.NewSimpleClientset(&mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Name: "checkout", Namespace: "shop"}})
 		}
 		if test.resource == "serviceexports" {

@@ -86,7 +86,7 @@ func sharedList(o *unstructured.Unstructured) string {
 	return ""
 }
 
-// parentStatuses divides the entries of that list by their controller.
+// parentStatuses divides the entries of an object's [sharedList] into federator's and those of other controllers.
 func parentStatuses(route *unstructured.Unstructured) (own []map[string]any, others []any) {
 	entries, _, _ := unstructured.NestedSlice(route.Object, "status", sharedList(route))
 	others = []any{} // the field is required
@@ -108,7 +108,7 @@ func ownConditions(o *unstructured.Unstructured) (all []any) {
 	if o.GroupVersionKind().Group != objectsync.GatewayGroup || ofIngress {
 		all, _, _ = unstructured.NestedSlice(o.Object, "status", "conditions")
 	}
-	if ofIngress { // the defaults of the CRD return when the status is removed
+	if ofIngress { // skip the CRD's default conditions, which have no generation
 		all = slices.DeleteFunc(all, func(c any) bool {
 			condition, _ := c.(map[string]any)
 			return condition["observedGeneration"] == nil

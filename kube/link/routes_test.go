@@ -98,6 +98,6 @@ func TestUninstallRemovesOnlyOurEntriesFromTheStatusOfARoute(t *testing.T) {
 		t.Fatal(err)
 	}
 	if own, others := parentStatuses(route); len(own) != 0 || len(others) != 1 {
-		t.Errorf("got %v", route.Object["status"])
+		t.Errorf("got %v, want only Istio's entry", route.Object["status"])
 	}
 }

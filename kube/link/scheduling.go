@@ -28,7 +28,7 @@ const (
 	// are assumed to have some.
 	maxNodesExamined = 50
 
-	orSkip = "; to install anyway, pass --skip-scheduling-check"
+	skipCheckHint = "; to install anyway, pass --skip-scheduling-check"
 )
 
 // installTarget holds the resources that the manifests require of a cluster.
@@ -83,7 +83,7 @@ func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests [
 	l := &problemList{subject: "context " + f.Context}
 	t.examineMonitor(c, l)
 	f.examineKeptVolumes(l, t.set.Spec.VolumeClaimTemplates)
-	if t.replicas == 0 || f.Expose == t.expose && f.Ready >= t.replicas && !t.addsGateway(f) {
+	if t.replicas == 0 || f.Expose == t.expose && f.Ready >= t.replicas && !t.addsGateway(f) { // no new pod is needed
 		return l.problems, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
@@ -127,7 +127,7 @@ func (t *installTarget) examineNodes(ctx context.Context, c *laptop.Cluster, l *
 	room, examined := 0, 0
 	var reasons []string
 	for i := 0; i < len(nodes) && room < t.replicas; i++ {
-		fit, reason := 0, refusalOf(&nodes[i], spec)
+		fit, reason := 0, whyUnschedulableOn(&nodes[i], spec)
 		if reason == "" {
 			var others []corev1.Pod
 			if examined++; examined <= maxNodesExamined {
@@ -135,7 +135,8 @@ func (t *installTarget) examineNodes(ctx context.Context, c *laptop.Cluster, l *
 			}
 			fit, reason = roomOn(&nodes[i], others, spec, t.replicas)
 		}
-		room, reasons = room+fit, append(reasons, nodes[i].Name+" "+reason)
+		room += fit
+		reasons = append(reasons, nodes[i].Name+" "+reason)
 	}
 	if room >= t.replicas {
 		return
@@ -150,13 +151,13 @@ func (t *installTarget) examineNodes(ctx context.Context, c *laptop.Cluster, l *
 	if autoscales(ctx, c, nodes) {
 		severity, action = warning, "no action is needed if the cluster's autoscaler adds nodes; otherwise "+action
 	} else {
-		action += orSkip
+		action += skipCheckHint
 	}
 	l.note(severity, codeNodes, fmt.Sprintf("nodes with room for %d replicas", t.replicas), fmt.Sprintf("room for %d: %s", room, brief.List(reasons, 5)), action)
 }
 
-// refusalOf returns why the pod cannot be scheduled on a node, regardless of free resources, or "".
-func refusalOf(n *corev1.Node, spec *corev1.PodSpec) string {
+// whyUnschedulableOn returns why the pod cannot be scheduled on a node, regardless of free resources, or "".
+func whyUnschedulableOn(n *corev1.Node, spec *corev1.PodSpec) string {
 	if n.Spec.Unschedulable {
 		return "is cordoned"
 	}
@@ -228,7 +229,7 @@ func hostPorts(spec *corev1.PodSpec) (ports []string) {
 
 // requestsOf adds up the requests of a pod's containers, in thousandths.
 func requestsOf(spec *corev1.PodSpec) map[corev1.ResourceName]int64 {
-	sum := map[corev1.ResourceName]int64{corev1.ResourcePods: 1000}
+	sum := map[corev1.ResourceName]int64{corev1.ResourcePods: oneObject}
 	for i, c := range slices.Concat(spec.Containers, spec.InitContainers) {
 		for name, amount := range c.Resources.Requests {
 			if keepsRunning := i < len(spec.Containers) || c.RestartPolicy != nil; keepsRunning && !amount.IsZero() {

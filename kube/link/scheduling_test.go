@@ -28,7 +28,7 @@ func clusterOf(t *testing.T, texts ...string) *laptop.Cluster {
 	return &laptop.Cluster{Context: "c", Namespace: laptop.DefaultNamespace, Core: fake.NewSimpleClientset(objects...)}
 }
 
-func summary(problems []*pb.Problem) (text string) {
+func problemsText(problems []*pb.Problem) (text string) {
 	for _, p := range problems {
 		text += fmt.Sprintf("%s %s: %s; %s; %s\n", p.GetSeverity(), p.GetCode(), p.GetFound(), p.GetAction(), p.GetExpected())
 	}
@@ -54,7 +54,7 @@ func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
 	for name, tt := range map[string]struct {
 		values  deploy.Values
 		objects []string
-		want    string
+		want    string // a part of the only problem, or "" for none
 	}{
 		"three pods on one node": {objects: []string{ssd, a}},
 		"host ports on one node": {
@@ -133,7 +133,7 @@ func TestInstallationThatCannotBeScheduledIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		problems, err := Unschedulable(t.Context(), clusterOf(t, tt.objects...), &Facts{Context: "c"}, manifests)
-		if found := summary(problems); err != nil || !strings.Contains(found, tt.want) || len(problems) != min(1, len(tt.want)) {
+		if found := problemsText(problems); err != nil || !strings.Contains(found, tt.want) || len(problems) != min(1, len(tt.want)) {
 			t.Errorf("%s: expected %q, found %q, %v", name, tt.want, found, err)
 		}
 	}

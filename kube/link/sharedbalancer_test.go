@@ -31,7 +31,7 @@ func TestProblemsOfTheSharedLoadBalancerAreReported(t *testing.T) {
 		b.unused = b.lookAtUnused(t.Context(), cluster)
 		b.examine(&l)
 		b.examineUnused(&l)
-		if got := summary(l.problems); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := problemsText(l.problems); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

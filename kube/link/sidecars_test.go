@@ -9,11 +9,12 @@ import (
 	"github.com/federator/federator/internal/sidecar/sidecarcheck"
 )
 
+// Each key is the status of the sidecar's container. Its value is a part of the only problem, or "" for none.
 func TestSidecarThatDoesNotRunIsReported(t *testing.T) {
 	const crashLoop = "state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: "
 	const killed = "ready: true, lastState: {terminated: {reason: OOMKilled, finishedAt: "
 	for status, want := range map[string]string{
-		killed + "'2020-01-01T00:00:00Z'}}":                         "",
+		killed + "'2020-01-01T00:00:00Z'}}":                         "", // an old kill is no longer reported
 		killed + time.Now().Format("'2006-01-02T15:04:05Z07:00'}}"): "warning sidecar: it was killed for lack of memory",
 
 		"image: envoy, state: {waiting: {reason: ImagePullBackOff}}":         "error sidecar: its image envoy cannot be pulled",
@@ -33,7 +34,7 @@ func TestSidecarThatDoesNotRunIsReported(t *testing.T) {
 			cluster.Context = f.Context
 			f.features = []installed.Snapshot{sidecarcheck.LookAtMeshed(t.Context(), cluster, time.Now())}
 			problems := Examine(f)
-			if found := summary(problems); !strings.Contains(found, want) || len(problems) != min(1, len(want)) ||
+			if found := problemsText(problems); !strings.Contains(found, want) || len(problems) != min(1, len(want)) ||
 				want != "" && !strings.Contains(found, "pod web-1 of namespace shop") {
 				t.Errorf("%s: expected %q, found %q", status, want, found)
 			}
@@ -41,6 +42,7 @@ func TestSidecarThatDoesNotRunIsReported(t *testing.T) {
 	}
 }
 
+// While install waits, it hides Raft's usual warnings, and any warning of a pod that has just started. check shows them all.
 func TestWarningsOfAHealthyStartAreNotShownAsProgress(t *testing.T) {
 	for _, tt := range []struct {
 		message string
@@ -58,7 +60,7 @@ func TestWarningsOfAHealthyStartAreNotShownAsProgress(t *testing.T) {
 		if progress := f.awaited(); strings.Contains(progress, tt.message) != tt.shown {
 			t.Errorf("after %s: found the progress %q", tt.age, progress)
 		}
-		if found := summary(Examine(f)); !strings.Contains(found, "error pod: "+tt.message) {
+		if found := problemsText(Examine(f)); !strings.Contains(found, "error pod: "+tt.message) {
 			t.Errorf("expected check to show every warning of a pod that is not ready, found %q", found)
 		}
 	}
@@ -74,15 +76,15 @@ func TestLoadBalancersThatNoPodUsesAreReported(t *testing.T) {
 		want  string
 	}{
 		{Facts{Expose: "pod", Replicas: 2}, "delete service federator-0 federator-1-gossip;"},
-		{Facts{Expose: "pod", Replicas: 2, Pods: []Pod{{Name: "federator-1", balanced: true}}}, "delete service federator-0;"},
+		{Facts{Expose: "pod", Replicas: 2, Pods: []Pod{{Name: "federator-1", hasOwnBalancers: true}}}, "delete service federator-0;"},
 		{Facts{Expose: "loadbalancer", Replicas: 1}, "delete service federator-1-gossip;"},
 		{Facts{Expose: "loadbalancer", Replicas: 2}, ""},
-		{Facts{Expose: "loadbalancer"}, ""},
+		{Facts{Expose: "loadbalancer"}, ""}, // a paused installation keeps its addresses
 	} {
 		var l problemList
 		tt.facts.unusedBalancers = tt.facts.balancers().lookAtUnused(t.Context(), clusterOf(t, services...))
 		tt.facts.balancers().examineUnused(&l)
-		if found := summary(l.problems); !strings.Contains(found, tt.want) || tt.want == "" && found != "" {
+		if found := problemsText(l.problems); !strings.Contains(found, tt.want) || tt.want == "" && found != "" {
 			t.Errorf("%s with %d replicas: expected %q, found %q", tt.facts.Expose, tt.facts.Replicas, tt.want, found)
 		}
 	}

@@ -58,9 +58,11 @@ func isOwnStatus(f metav1.ManagedFieldsEntry) bool {
 // federator's conditions.
 func (x writtenStatus) withdraw(ctx context.Context, c *laptop.Cluster) error {
 	name := x.object.GetName()
-	kind, patch, options := types.MergePatchType, map[string]any{"status": nil}, metav1.PatchOptions{FieldManager: fieldManager}
+	patchType := types.MergePatchType
+	patch := map[string]any{"status": nil}
+	options := metav1.PatchOptions{FieldManager: fieldManager}
 	if x.resource.Resource == mcsv1beta1.ServiceExportPluralName {
-		kind, options.Force = types.ApplyPatchType, new(true)
+		patchType, options.Force = types.ApplyPatchType, new(true)
 		patch = map[string]any{"apiVersion": x.object.GetAPIVersion(), "kind": x.object.GetKind(), "metadata": map[string]any{"name": name, "uid": x.object.GetUID()}}
 	}
 	if list := sharedList(x.object); list != "" { // other controllers' entries stay
@@ -71,7 +73,7 @@ func (x writtenStatus) withdraw(ctx context.Context, c *laptop.Cluster) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.Dynamic.Resource(x.resource).Namespace(x.object.GetNamespace()).Patch(ctx, name, kind, body, options, "status")
+	_, err = c.Dynamic.Resource(x.resource).Namespace(x.object.GetNamespace()).Patch(ctx, name, patchType, body, options, "status")
 	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) { // the object was already deleted or replaced
 		return fmt.Errorf("the status of %s %s/%s in %s: %w", x.object.GetKind(), x.object.GetNamespace(), name, c.Context, err)
 	}

@@ -38,12 +38,12 @@ func (t *installTarget) examineStorage(ctx context.Context, c *laptop.Cluster, l
 	if !known || missing <= 0 {
 		return
 	}
-	is := fmt.Sprintf("StorageClass %s provisions no volumes, and %d too few of its PersistentVolumes are available", name, missing)
+	found := fmt.Sprintf("StorageClass %s provisions no volumes, and %d too few of its PersistentVolumes are available", name, missing)
 	switch {
 	case name == "":
-		is = "the cluster has no default StorageClass"
+		found = "the cluster has no default StorageClass"
 	case class == nil:
-		is = "the cluster has no StorageClass " + name
+		found = "the cluster has no StorageClass " + name
 	}
 	action := "create a StorageClass or PersistentVolumes"
 	var others []string
@@ -55,7 +55,7 @@ func (t *installTarget) examineStorage(ctx context.Context, c *laptop.Cluster, l
 	if len(others) > 0 {
 		action = "pass --storage-class with one of " + strings.Join(others, ", ") + ", or " + action
 	}
-	l.note(severe, codeStorage, fmt.Sprintf("a disk for each of %d replicas", t.replicas), is, action+orSkip)
+	l.note(severe, codeStorage, fmt.Sprintf("a disk for each of %d replicas", t.replicas), found, action+skipCheckHint)
 }
 
 // classOf returns the class that a claim gets. The name is empty if there is no default class.
@@ -83,7 +83,8 @@ func (t *installTarget) missingVolumes(ctx context.Context, c *laptop.Cluster, c
 	}
 	missing = t.replicas
 	for _, v := range volumes.Items {
-		ref, fits := v.Spec.ClaimRef, v.Spec.StorageClassName == class && v.Spec.Capacity.Storage().Cmp(*claim.Resources.Requests.Storage()) >= 0
+		ref := v.Spec.ClaimRef
+		fits := v.Spec.StorageClassName == class && v.Spec.Capacity.Storage().Cmp(*claim.Resources.Requests.Storage()) >= 0
 		if ref == nil && fits {
 			missing--
 		} else if ref != nil && ref.Namespace == c.Namespace && v.Status.Phase != corev1.VolumeReleased {

@@ -76,9 +76,10 @@ func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 			linked = append(linked, r.GetName())
 		}
 	}
+	neverJoined := f.Waits && !f.Ran
 	switch {
 	case f.Elsewhere != "":
-		f.misplaced(out)
+		f.noteOtherNamespace(out)
 	case f.helm:
 		out.add(f.at().ExamineUninstall())
 	case f.mayBeForeignNamespace() && !u.Force:
@@ -88,7 +89,7 @@ func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 			"pass --from with the context of a cluster that stays; to remove the whole federation, uninstall the authority region last")
 	case len(outside) > 0:
 		out.note(severe, codeOthers, expected, "its region also has the replicas "+brief.List(outside, installed.MaxNamed), "remove those replicas first with federator leave NAME")
-	case f.Installed && f.Agent == nil && !(f.Waits && !f.Ran) && !u.Force:
+	case f.Installed && f.Agent == nil && !neverJoined && !u.Force:
 		out.note(severe, codeLinked, expected, strings.TrimSuffix("no replica answers, so it may be linked: "+f.Silent, ": "),
 			"pass --from with the context of a cluster that stays, or --force if there is none")
 	}

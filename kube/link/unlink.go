@@ -51,10 +51,10 @@ func (u *Unlink) Plan(ctx context.Context) (problems []*pb.Problem, steps []stri
 	return l.problems(), l.steps(), nil
 }
 
-// look collects the state of both clusters. whole adds the checks that only Plan needs.
-func (u *Unlink) look(ctx context.Context, whole bool) (*unlinkState, error) {
+// look collects the state of both clusters. forPlan adds the checks that only Plan needs.
+func (u *Unlink) look(ctx context.Context, forPlan bool) (*unlinkState, error) {
 	see := func(c *laptop.Cluster, p Purpose) Facts {
-		if whole {
+		if forPlan {
 			return Look(ctx, c, p)
 		}
 		return Again(ctx, c)
@@ -82,12 +82,12 @@ func (u *Unlink) look(ctx context.Context, whole bool) (*unlinkState, error) {
 		}
 		return nil, errors.New("cannot determine the cluster's region; pass --region, and omit --context if the cluster no longer exists")
 	}
-	return l, u.queryRegion(ctx, l, whole)
+	return l, u.queryRegion(ctx, l, forPlan)
 }
 
 // queryRegion asks a remaining replica for the services and members that depend on the region.
-func (u *Unlink) queryRegion(ctx context.Context, l *unlinkState, whole bool) error {
-	if l.from.Agent == nil || l.from.region(l.region) == nil || !whole {
+func (u *Unlink) queryRegion(ctx context.Context, l *unlinkState, forPlan bool) error {
+	if l.from.Agent == nil || l.from.region(l.region) == nil || !forPlan {
 		return nil
 	}
 	return u.withAgent(ctx, func(client pb.OperatorClient) error {
@@ -142,7 +142,6 @@ func (u *Unlink) Run(ctx context.Context) error {
 	}, u.Progress)
 }
 
-// do executes one step.
 func (u *Unlink) do(ctx context.Context, what unlinkStep, l *unlinkState) error {
 	switch what {
 	case unlinkDrain:

@@ -23,11 +23,9 @@ var (
 		"Some services have healthy endpoints only in the region that is being removed.")
 )
 
-// unlinkStep is the next step in removing a region.
 type unlinkStep int
 
 const (
-	// unlinkDone means that nothing is left to do.
 	unlinkDone unlinkStep = iota
 	// unlinkWait waits for a change that needs no action.
 	unlinkWait
@@ -35,9 +33,7 @@ const (
 	unlinkDrain
 	// unlinkStop scales the StatefulSet to zero, and keeps the disks.
 	unlinkStop
-	// unlinkRemove removes the region from the federation.
 	unlinkRemove
-	// unlinkEndEvacuation ends the evacuation.
 	unlinkEndEvacuation
 	// unlinkUninstall deletes the installed objects.
 	unlinkUninstall
@@ -158,7 +154,6 @@ func (l *unlinkState) nextForMember(r *pb.RegionStatus) (unlinkStep, string) {
 	return unlinkRemove, "region " + l.region + " is unreachable"
 }
 
-// evacuation is the evacuation of the region, if there is one.
 func (l *unlinkState) evacuation() *pb.EvacuationInfo {
 	all := l.from.Agent.GetEvacuations()
 	if i := slices.IndexFunc(all, func(e *pb.EvacuationInfo) bool { return e.GetRegion() == l.region }); i >= 0 {
@@ -167,7 +162,6 @@ func (l *unlinkState) evacuation() *pb.EvacuationInfo {
 	return nil
 }
 
-// steps describes the planned steps.
 func (l *unlinkState) steps() []string {
 	var out []string
 	r := l.from.region(l.region)

@@ -56,9 +56,7 @@ type Pod struct {
 
 // pause waits for one polling interval. It fails when ctx ends.
 func (p *Pod) pause(ctx context.Context) error {
-	every := p.Every
-	every = cmp.Or(every, 2*time.Second)
-	t := time.NewTimer(every)
+	t := time.NewTimer(cmp.Or(p.Every, 2*time.Second))
 	defer t.Stop()
 	select {
 	case <-ctx.Done():

@@ -210,8 +210,8 @@ func (p *Pod) Discard(ctx context.Context, a Admission) error {
 // Settled deletes the used token and the waiting ConfigMap after the pod has joined.
 func (p *Pod) Settled(ctx context.Context) error {
 	err := p.Core.CoreV1().Secrets(p.Self.Namespace).Delete(ctx, JoinSecret(p.Self.Name), metav1.DeleteOptions{})
-	also := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Delete(ctx, WaitingName(p.Self.Name), metav1.DeleteOptions{})
-	return errors.Join(deleteError("Secret", JoinSecret(p.Self.Name), err), deleteError("ConfigMap", WaitingName(p.Self.Name), also))
+	configMapErr := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Delete(ctx, WaitingName(p.Self.Name), metav1.DeleteOptions{})
+	return errors.Join(deleteError("Secret", JoinSecret(p.Self.Name), err), deleteError("ConfigMap", WaitingName(p.Self.Name), configMapErr))
 }
 
 // deleteError wraps the error of a deletion. It returns nil if the object does not exist.

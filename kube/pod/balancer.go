@@ -131,6 +131,7 @@ func Outside(s *corev1.Service, protocol corev1.Protocol) (hosts []string, lacks
 	}
 	var messages []string
 	for _, c := range s.Status.Conditions {
+		// A condition named ...Error reports a failure if it is true, and any other condition if it is false.
 		if isErrorType := strings.HasSuffix(c.Type, "Error"); isErrorType == (c.Status == metav1.ConditionTrue) && c.Status != metav1.ConditionUnknown {
 			messages = append(messages, strings.TrimSuffix(fmt.Sprintf("%s %s: %s", c.Type, c.Reason, c.Message), ": "))
 		}

@@ -56,8 +56,7 @@ const defaultRemoveAfter = time.Minute
 
 // Run reconciles the cluster's members with the pods of its StatefulSet until ctx ends.
 func (i *Inviter) Run(ctx context.Context) error {
-	pod := Pod{Every: i.Every}
-	pod.Every = cmp.Or(pod.Every, 5*time.Second)
+	pod := Pod{Every: cmp.Or(i.Every, 5*time.Second)} // used only for its pause
 	last := ""
 	for pod.pause(ctx) == nil {
 		err := i.reconcile(ctx)
@@ -71,7 +70,6 @@ func (i *Inviter) Run(ctx context.Context) error {
 	return nil
 }
 
-// reconcile runs one reconciliation.
 func (i *Inviter) reconcile(ctx context.Context) error {
 	members, err := i.Membership.Members(ctx)
 	if err != nil {
@@ -98,17 +96,17 @@ func (i *Inviter) reconcile(ctx context.Context) error {
 
 // trackUnreachable records since when each member has been unreachable.
 func (i *Inviter) trackUnreachable(members []Member) {
-	silent := map[string]time.Time{}
+	unreachable := map[string]time.Time{}
 	for _, m := range members {
 		if m.Alive {
 			continue
 		}
-		silent[m.Name] = i.Now()
+		unreachable[m.Name] = i.Now()
 		if since, ok := i.unreachableSince[m.Name]; ok {
-			silent[m.Name] = since
+			unreachable[m.Name] = since
 		}
 	}
-	i.unreachableSince = silent
+	i.unreachableSince = unreachable
 }
 
 // waiting lists the pods of the set that wait for a token.
@@ -138,7 +136,6 @@ func (i *Inviter) waiting(ctx context.Context, set string) ([]waiter, error) {
 	return out, nil
 }
 
-// do executes one step.
 func (i *Inviter) do(ctx context.Context, s step) error {
 	switch s.what {
 	case remove:
@@ -197,7 +194,6 @@ func actingMember(set string, members []Member) string {
 	return first
 }
 
-// planInput is the input of plan.
 type planInput struct {
 	set              string
 	replicas         int // -1 if unknown
@@ -231,9 +227,9 @@ type step struct {
 type action int
 
 const (
-	invite action = iota
-	withdraw
-	remove
+	invite   action = iota // create a token
+	withdraw               // delete an expired token
+	remove                 // remove the member from the region
 )
 
 // plan returns the steps to take.
@@ -249,16 +245,17 @@ const (
 func plan(s planInput) []step {
 	var steps []step
 	removing := false
-	takeOut := func(name, why string) {
+	removeIfLongUnreachable := func(name, why string) {
 		if since, ok := s.unreachableSince[name]; ok && s.now.Sub(since) >= s.removeAfter && !removing {
-			steps, removing = append(steps, step{what: remove, pod: name, why: why}), true
+			steps = append(steps, step{what: remove, pod: name, why: why})
+			removing = true
 		}
 	}
 	for _, w := range s.waiting {
 		wanted := s.replicas < 0 || w.ordinal < s.replicas
 		switch member := slices.ContainsFunc(s.members, func(m Member) bool { return m.Name == w.pod }); {
 		case member:
-			takeOut(w.pod, "its pod has an empty disk and is waiting to join again")
+			removeIfLongUnreachable(w.pod, "its pod has an empty disk and is waiting to join again")
 		case !wanted:
 		case !w.invited:
 			steps = append(steps, step{what: invite, pod: w.pod, uid: w.uid})
@@ -269,7 +266,7 @@ func plan(s planInput) []step {
 	for _, m := range s.members {
 		of, ordinal, err := ordinalOf(m.Name)
 		if err == nil && of == s.set && s.replicas > 0 && ordinal >= s.replicas {
-			takeOut(m.Name, fmt.Sprintf("StatefulSet %s was scaled to %d pods", s.set, s.replicas))
+			removeIfLongUnreachable(m.Name, fmt.Sprintf("StatefulSet %s was scaled to %d pods", s.set, s.replicas))
 		}
 	}
 	return steps

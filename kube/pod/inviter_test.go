@@ -30,7 +30,7 @@ func TestInviterPlan(t *testing.T) {
 		x.invited, x.secret, x.expires = true, "s", expires
 		return x
 	}
-	since := func(names ...string) map[string]time.Time {
+	downForTwoMinutes := func(names ...string) map[string]time.Time {
 		out := map[string]time.Time{}
 		for _, n := range names {
 			out[n] = noon.Add(-2 * time.Minute)
@@ -44,50 +44,50 @@ func TestInviterPlan(t *testing.T) {
 		return out
 	}
 	for name, test := range map[string]struct {
-		seen planInput
-		want []step
+		input planInput
+		want  []step
 	}{
-		"all are members": {seen: planInput{replicas: 3, members: alive("federator-0", "federator-1", "federator-2")}, want: nil},
+		"all are members": {input: planInput{replicas: 3, members: alive("federator-0", "federator-1", "federator-2")}, want: nil},
 		"two wait": {
-			seen: planInput{replicas: 3, waiting: []waiter{w(1), w(2)}, members: alive("federator-0")},
-			want: []step{{what: invite, pod: "federator-1", uid: "u"}, {what: invite, pod: "federator-2", uid: "u"}},
+			input: planInput{replicas: 3, waiting: []waiter{w(1), w(2)}, members: alive("federator-0")},
+			want:  []step{{what: invite, pod: "federator-1", uid: "u"}, {what: invite, pod: "federator-2", uid: "u"}},
 		},
 		"a pod has a token": {
-			seen: planInput{replicas: 3, waiting: []waiter{invited(1, noon.Add(time.Second)), w(2)}, members: alive("federator-0")},
-			want: []step{{what: invite, pod: "federator-2", uid: "u"}},
+			input: planInput{replicas: 3, waiting: []waiter{invited(1, noon.Add(time.Second)), w(2)}, members: alive("federator-0")},
+			want:  []step{{what: invite, pod: "federator-2", uid: "u"}},
 		},
 		"its token has expired": {
-			seen: planInput{replicas: 3, waiting: []waiter{invited(1, noon)}, members: alive("federator-0")},
-			want: []step{{what: withdraw, pod: "federator-1", secret: "s"}},
+			input: planInput{replicas: 3, waiting: []waiter{invited(1, noon)}, members: alive("federator-0")},
+			want:  []step{{what: withdraw, pod: "federator-1", secret: "s"}},
 		},
 		"a token from another source is kept": {
-			seen: planInput{replicas: 3, waiting: []waiter{invited(1, time.Time{})}, members: alive("federator-0")},
-			want: nil,
+			input: planInput{replicas: 3, waiting: []waiter{invited(1, time.Time{})}, members: alive("federator-0")},
+			want:  nil,
 		},
 		"a pod that is being scaled away": {
-			seen: planInput{replicas: 1, waiting: []waiter{w(1)}, members: alive("federator-0")},
-			want: nil,
+			input: planInput{replicas: 1, waiting: []waiter{w(1)}, members: alive("federator-0")},
+			want:  nil,
 		},
-		"how many there are to be is not known": {
-			seen: planInput{
+		"the StatefulSet is missing": {
+			input: planInput{
 				replicas:         -1,
 				waiting:          []waiter{w(1)},
 				members:          append(alive("federator-0"), dead("federator-7")...),
-				unreachableSince: since("federator-7"),
+				unreachableSince: downForTwoMinutes("federator-7"),
 			},
 			want: []step{{what: invite, pod: "federator-1", uid: "u"}},
 		},
 		"a lost disk": {
-			seen: planInput{
+			input: planInput{
 				replicas:         3,
 				waiting:          []waiter{w(1)},
 				members:          append(alive("federator-0", "federator-2"), dead("federator-1")...),
-				unreachableSince: since("federator-1"),
+				unreachableSince: downForTwoMinutes("federator-1"),
 			},
 			want: []step{{what: remove, pod: "federator-1", why: "its pod has an empty disk and is waiting to join again"}},
 		},
 		"a lost disk, unreachable only briefly": {
-			seen: planInput{
+			input: planInput{
 				replicas:         3,
 				waiting:          []waiter{w(1)},
 				members:          append(alive("federator-0"), dead("federator-1")...),
@@ -96,40 +96,40 @@ func TestInviterPlan(t *testing.T) {
 			want: nil,
 		},
 		"a lost disk of a member that is still alive": {
-			seen: planInput{replicas: 3, waiting: []waiter{w(1)}, members: alive("federator-0", "federator-1")},
-			want: nil,
+			input: planInput{replicas: 3, waiting: []waiter{w(1)}, members: alive("federator-0", "federator-1")},
+			want:  nil,
 		},
-		"scaled down by two that died": {
-			seen: planInput{
+		"scaled down by two dead members, of which one is removed at a time": {
+			input: planInput{
 				replicas:         1,
 				members:          append(alive("federator-0"), dead("federator-1", "federator-2")...),
-				unreachableSince: since("federator-1", "federator-2"),
+				unreachableSince: downForTwoMinutes("federator-1", "federator-2"),
 			},
 			want: []step{{what: remove, pod: "federator-1", why: "StatefulSet federator was scaled to 1 pods"}},
 		},
 		"scaled to none, and started again": {
-			seen: planInput{replicas: 0, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: since("federator-1")},
-			want: nil,
+			input: planInput{replicas: 0, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: downForTwoMinutes("federator-1")},
+			want:  nil,
 		},
 		"scaled down, and they are leaving": {
-			seen: planInput{replicas: 1, members: alive("federator-0", "federator-1", "federator-2")},
-			want: nil,
+			input: planInput{replicas: 1, members: alive("federator-0", "federator-1", "federator-2")},
+			want:  nil,
 		},
 		"a member without a pod": {
-			seen: planInput{
+			input: planInput{
 				replicas:         1,
 				members:          append(alive("federator-0"), dead("host-7", "other-3")...),
-				unreachableSince: since("host-7", "other-3"),
+				unreachableSince: downForTwoMinutes("host-7", "other-3"),
 			},
 			want: nil,
 		},
 		"a pod that died and comes back": {
-			seen: planInput{replicas: 3, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: since("federator-1")},
-			want: nil,
+			input: planInput{replicas: 3, members: append(alive("federator-0"), dead("federator-1")...), unreachableSince: downForTwoMinutes("federator-1")},
+			want:  nil,
 		},
 	} {
-		test.seen.set, test.seen.now, test.seen.removeAfter = "federator", noon, time.Minute
-		if found := plan(test.seen); !reflect.DeepEqual(found, test.want) {
+		test.input.set, test.input.now, test.input.removeAfter = "federator", noon, time.Minute
+		if found := plan(test.input); !reflect.DeepEqual(found, test.want) {
 			t.Errorf("%s: expected %+v, found %+v", name, test.want, found)
 		}
 	}
@@ -140,10 +140,10 @@ func TestActingMemberHasLowestLiveOrdinal(t *testing.T) {
 		want    string
 		members []Member
 	}{
-		{"federator-0", []Member{{"federator-10", true}, {"federator-2", true}, {"federator-0", true}}},
-		{"federator-2", []Member{{"federator-10", true}, {"federator-2", true}, {"federator-0", false}}},
-		{"federator-10", []Member{{"federator-10", true}, {"host", true}, {"other-0", true}}},
-		{"", []Member{{"federator-0", false}}},
+		{"federator-0", []Member{{Name: "federator-10", Alive: true}, {Name: "federator-2", Alive: true}, {Name: "federator-0", Alive: true}}},
+		{"federator-2", []Member{{Name: "federator-10", Alive: true}, {Name: "federator-2", Alive: true}, {Name: "federator-0", Alive: false}}},
+		{"federator-10", []Member{{Name: "federator-10", Alive: true}, {Name: "host", Alive: true}, {Name: "other-0", Alive: true}}},
+		{"", []Member{{Name: "federator-0", Alive: false}}},
 	} {
 		if found := actingMember("federator", test.members); found != test.want {
 			t.Errorf("%v: expected %q, found %q", test.members, test.want, found)
@@ -177,7 +177,7 @@ func (r *fakeMembership) Remove(_ context.Context, name string) error {
 func inviterOf(core kubernetes.Interface, pod string, r *fakeMembership, now *time.Time) *Inviter {
 	return &Inviter{
 		Core:       core,
-		Self:       Self{Name: pod, Namespace: space},
+		Self:       Self{Name: pod, Namespace: testNamespace},
 		Membership: r,
 		Log:        slog.New(slog.DiscardHandler),
 		Now:        func() time.Time { return *now },
@@ -187,9 +187,9 @@ func inviterOf(core kubernetes.Interface, pod string, r *fakeMembership, now *ti
 func TestInviterInvitesOnceAndAgainAfterExpiry(t *testing.T) {
 	ctx, now := t.Context(), noon
 	p := podOf("federator-1", setOf(3))
-	r := &fakeMembership{members: []Member{{"federator-0", true}, {"federator-2", true}}}
+	r := &fakeMembership{members: []Member{{Name: "federator-0", Alive: true}, {Name: "federator-2", Alive: true}}}
 	first, second := inviterOf(p.Core, "federator-0", r, &now), inviterOf(p.Core, "federator-2", r, &now)
-	both := func() {
+	reconcileBoth := func() {
 		t.Helper()
 		for _, i := range []*Inviter{second, first, first} {
 			if err := i.reconcile(ctx); err != nil {
@@ -198,7 +198,7 @@ func TestInviterInvitesOnceAndAgainAfterExpiry(t *testing.T) {
 		}
 	}
 	token := func() string {
-		secret, err := p.Core.CoreV1().Secrets(space).Get(ctx, JoinSecret("federator-1"), metav1.GetOptions{})
+		secret, err := p.Core.CoreV1().Secrets(testNamespace).Get(ctx, JoinSecret("federator-1"), metav1.GetOptions{})
 		if err != nil {
 			return err.Error()
 		}
@@ -207,26 +207,26 @@ func TestInviterInvitesOnceAndAgainAfterExpiry(t *testing.T) {
 		}
 		return string(secret.Data[TokenKey])
 	}
-	both()
+	reconcileBoth()
 	if r.tokens != 0 {
 		t.Fatalf("no pod waits, but %d tokens were created", r.tokens)
 	}
 	if err := p.Waiting(ctx); err != nil {
 		t.Fatal(err)
 	}
-	both()
+	reconcileBoth()
 	if found := token(); found != "token 1 for federator-1" || r.tokens != 1 {
-		t.Fatalf("found %q, %d tokens", found, r.tokens)
+		t.Fatalf("expected exactly one token, found %q, %d tokens", found, r.tokens)
 	}
 	now = now.Add(time.Hour)
-	both() // the expired token is replaced
+	reconcileBoth() // the expired token is replaced
 	if found := token(); found != "token 2 for federator-1" || r.tokens != 2 {
-		t.Fatalf("found %q, %d tokens", found, r.tokens)
+		t.Fatalf("expected a second token, found %q, %d tokens", found, r.tokens)
 	}
 	if err := p.Settled(ctx); err != nil {
 		t.Fatal(err)
 	}
-	both()
+	reconcileBoth()
 	if r.tokens != 2 {
 		t.Errorf("the pod has joined, and %d tokens were made", r.tokens)
 	}
@@ -239,16 +239,17 @@ func TestInviterKeepsTokenOfRaceWinner(t *testing.T) {
 	if err := i.do(t.Context(), step{what: invite, pod: "federator-1"}); err != nil {
 		t.Fatal(err)
 	}
-	secret, err := core.CoreV1().Secrets(space).Get(t.Context(), JoinSecret("federator-1"), metav1.GetOptions{})
+	secret, err := core.CoreV1().Secrets(testNamespace).Get(t.Context(), JoinSecret("federator-1"), metav1.GetOptions{})
 	if err != nil || string(secret.Data[TokenKey]) != "other" {
-		t.Errorf("found %v, %v", secret, err)
+		t.Errorf("expected the other inviter's token to stay, found %v, %v", secret, err)
 	}
 }
 
+// federator-1 is down, and beyond the StatefulSet's one replica. Its removal is tried after a full minute of being unreachable.
 func TestInviterRemovesLostMemberUnlessRegionRefuses(t *testing.T) {
 	now := noon
 	core := fake.NewClientset(setOf(1))
-	r := &fakeMembership{members: []Member{{"federator-0", true}, {"federator-1", false}}, refuses: errors.New("no quorum would be left")}
+	r := &fakeMembership{members: []Member{{Name: "federator-0", Alive: true}, {Name: "federator-1", Alive: false}}, refuses: errors.New("no quorum would be left")}
 	i := inviterOf(core, "federator-0", r, &now)
 	for _, after := range []time.Duration{0, 59 * time.Second} {
 		now = noon.Add(after)
@@ -274,26 +275,27 @@ func TestInviterRemovesLostMemberUnlessRegionRefuses(t *testing.T) {
 	}
 }
 
+// The three ConfigMaps have the label, but one has the wrong name, one is for another StatefulSet, and one has no owner.
 func TestInviterIgnoresForeignConfigMap(t *testing.T) {
 	now := noon
 	labels := map[string]string{WaitingLabel: "true"}
 	owner := []metav1.OwnerReference{ownedBy("federator-1", "u")}
 	core := fake.NewClientset(setOf(3),
 		&corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: "other", Namespace: space, Labels: labels, OwnerReferences: owner},
+			ObjectMeta: metav1.ObjectMeta{Name: "other", Namespace: testNamespace, Labels: labels, OwnerReferences: owner},
 			Data:       map[string]string{"pod": "federator-1"},
 		},
 		&corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: WaitingName("mine-1"), Namespace: space, Labels: labels, OwnerReferences: owner},
+			ObjectMeta: metav1.ObjectMeta{Name: WaitingName("mine-1"), Namespace: testNamespace, Labels: labels, OwnerReferences: owner},
 			Data:       map[string]string{"pod": "mine-1"},
 		},
 		&corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: WaitingName("federator-2"), Namespace: space, Labels: labels},
+			ObjectMeta: metav1.ObjectMeta{Name: WaitingName("federator-2"), Namespace: testNamespace, Labels: labels},
 			Data:       map[string]string{"pod": "federator-2"},
 		},
 	)
-	r := &fakeMembership{members: []Member{{"federator-0", true}}}
+	r := &fakeMembership{members: []Member{{Name: "federator-0", Alive: true}}}
 	if err := inviterOf(core, "federator-0", r, &now).reconcile(t.Context()); err != nil || r.tokens > 0 {
-		t.Errorf("found %d tokens, %v", r.tokens, err)
+		t.Errorf("expected no token, found %d tokens, %v", r.tokens, err)
 	}
 }

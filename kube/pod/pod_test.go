@@ -18,24 +18,24 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
-const space = "federator-system"
+const testNamespace = "federator-system"
 
 // podOf returns a Pod in a fake cluster with the given objects.
 func podOf(name string, objects ...runtime.Object) *Pod {
 	return &Pod{Core: fake.NewClientset(objects...), Self: Self{
-		Name: name, Namespace: space, UID: "uid-" + name, Node: "node-1", IP: netip.MustParseAddr("10.0.0.7"),
+		Name: name, Namespace: testNamespace, UID: "uid-" + name, Node: "node-1", IP: netip.MustParseAddr("10.0.0.7"),
 		HostIP: netip.MustParseAddr("192.0.2.1"),
 	}}
 }
 
 func meta(name string) metav1.ObjectMeta {
-	return metav1.ObjectMeta{Name: name, Namespace: space}
+	return metav1.ObjectMeta{Name: name, Namespace: testNamespace}
 }
 
 func TestFromEnvironment(t *testing.T) {
 	whole := map[string]string{
 		"POD_NAME":      "federator-12",
-		"POD_NAMESPACE": space,
+		"POD_NAMESPACE": testNamespace,
 		"POD_UID":       "u",
 		"NODE_NAME":     "n",
 		"POD_IP":        "fd00::7",
@@ -46,7 +46,7 @@ func TestFromEnvironment(t *testing.T) {
 		t.Fatal(err)
 	}
 	if set, n, err := self.Ordinal(); set != "federator" || n != 12 || err != nil || self.IP.String() != "fd00::7" {
-		t.Errorf("found %s, %d, %v, %v", set, n, self.IP, err)
+		t.Errorf("expected federator, 12 and fd00::7, found %s, %d, %v, %v", set, n, self.IP, err)
 	}
 	for name, bad := range map[string]string{"POD_NAME": "federator", "POD_UID": "", "POD_IP": "seven", "NODE_NAME": ""} {
 		_, err := FromEnvironment(func(k string) string {
@@ -60,20 +60,20 @@ func TestFromEnvironment(t *testing.T) {
 		}
 	}
 	if _, err := FromEnvironment(func(string) string { return "" }); err == nil || strings.Count(err.Error(), "\n") < 5 {
-		t.Errorf("expected everything that is wrong, found %v", err)
+		t.Errorf("expected a line for each of the six variables, found %v", err)
 	}
 }
 
 func TestFoundingIsOnlyForFirstPodAndOnlyOnce(t *testing.T) {
 	good := map[string]string{TrustDomainKey: "acme.example", RecipientKey: "age1xyz\n"}
-	before := func(end string) *corev1.ConfigMap {
+	withCreateBefore := func(end string) *corev1.ConfigMap {
 		return &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: map[string]string{TrustDomainKey: "a", RecipientKey: "b", "createBefore": end}}
 	}
 	for name, test := range map[string]struct {
-		pod   string
-		init  *corev1.ConfigMap
-		want  *Founding
-		wrong string
+		pod       string
+		init      *corev1.ConfigMap
+		want      *Founding
+		wantError string
 	}{
 		"the first": {
 			pod:  "federator-0",
@@ -82,16 +82,16 @@ func TestFoundingIsOnlyForFirstPodAndOnlyOnce(t *testing.T) {
 		},
 		"the second":             {pod: "federator-1", init: &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, want: nil},
 		"the tenth":              {pod: "federator-10", init: &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: good}, want: nil},
-		"before its time":        {pod: "federator-0", init: before("2999-01-01"), want: &Founding{"a", "b"}},
-		"rebuilt after its date": {pod: "federator-0", init: before("2001-01-01"), want: nil},
-		"rebuilt after its time": {pod: "federator-0", init: before("2001-01-01T12:00:00+02:00"), want: nil},
-		"with an invalid time":   {pod: "federator-0", init: before("tomorrow"), want: nil, wrong: "createBefore: expected a date"},
+		"before its time":        {pod: "federator-0", init: withCreateBefore("2999-01-01"), want: &Founding{"a", "b"}},
+		"rebuilt after its date": {pod: "federator-0", init: withCreateBefore("2001-01-01"), want: nil},
+		"rebuilt after its time": {pod: "federator-0", init: withCreateBefore("2001-01-01T12:00:00+02:00"), want: nil},
+		"with an invalid time":   {pod: "federator-0", init: withCreateBefore("tomorrow"), want: nil, wantError: "createBefore: expected a date"},
 		"nothing to found":       {pod: "federator-0", want: nil},
 		"without a recovery key": {
-			pod:   "federator-0",
-			init:  &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: map[string]string{TrustDomainKey: "acme.example"}},
-			want:  nil,
-			wrong: "federator recovery-key",
+			pod:       "federator-0",
+			init:      &corev1.ConfigMap{ObjectMeta: meta(InitName), Data: map[string]string{TrustDomainKey: "acme.example"}},
+			want:      nil,
+			wantError: "federator recovery-key",
 		},
 	} {
 		var objects []runtime.Object
@@ -100,9 +100,9 @@ func TestFoundingIsOnlyForFirstPodAndOnlyOnce(t *testing.T) {
 		}
 		p := podOf(test.pod, objects...)
 		found, err := p.Founding(t.Context())
-		if test.wrong != "" {
-			if err == nil || !strings.Contains(err.Error(), test.wrong) {
-				t.Errorf("%s: expected an error that says %q, found %v", name, test.wrong, err)
+		if test.wantError != "" {
+			if err == nil || !strings.Contains(err.Error(), test.wantError) {
+				t.Errorf("%s: expected an error that says %q, found %v", name, test.wantError, err)
 			}
 			continue
 		}
@@ -124,13 +124,13 @@ func TestAdmitWaitsForTokenAndReportsIt(t *testing.T) {
 		var message []string
 		time.AfterFunc(time.Minute, func() {
 			secret := &corev1.Secret{ObjectMeta: meta("federator-join-federator-1")}
-			if _, err := p.Core.CoreV1().Secrets(space).Create(context.Background(), secret, metav1.CreateOptions{}); err != nil {
+			if _, err := p.Core.CoreV1().Secrets(testNamespace).Create(context.Background(), secret, metav1.CreateOptions{}); err != nil {
 				t.Error(err)
 			}
 		})
 		time.AfterFunc(2*time.Minute, func() {
 			secret := &corev1.Secret{ObjectMeta: meta("federator-join-federator-1"), Data: map[string][]byte{TokenKey: []byte("t0ken\n")}}
-			if _, err := p.Core.CoreV1().Secrets(space).Update(context.Background(), secret, metav1.UpdateOptions{}); err != nil {
+			if _, err := p.Core.CoreV1().Secrets(testNamespace).Update(context.Background(), secret, metav1.UpdateOptions{}); err != nil {
 				t.Error(err)
 			}
 		})
@@ -145,24 +145,24 @@ func TestAdmitWaitsForTokenAndReportsIt(t *testing.T) {
 		if len(message) != 2 || !strings.Contains(message[0], "Secret federator-join-federator-1") || !strings.Contains(message[1], `key "token"`) {
 			t.Errorf("expected to hear of the Secret, then of its key, found %q", message)
 		}
-		waiting, err := p.Core.CoreV1().ConfigMaps(space).Get(t.Context(), "federator-waiting-federator-1", metav1.GetOptions{})
+		waiting, err := p.Core.CoreV1().ConfigMaps(testNamespace).Get(t.Context(), "federator-waiting-federator-1", metav1.GetOptions{})
 		if err != nil || waiting.Labels[WaitingLabel] == "" || waiting.OwnerReferences[0].UID != "uid-federator-1" {
-			t.Errorf("expected the word of the pod that it waits, found %v, %v", waiting, err)
+			t.Errorf("expected a labelled ConfigMap that the pod owns, found %v, %v", waiting, err)
 		}
 		again := *p // a new pod with the same name
 		again.Self.UID = "another"
 		if err := again.Waiting(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if waiting, err = p.Core.CoreV1().ConfigMaps(space).Get(t.Context(), "federator-waiting-federator-1", metav1.GetOptions{}); err != nil || waiting.OwnerReferences[0].UID != "another" {
-			t.Errorf("expected the word of the new pod, found %v, %v", waiting, err)
+		if waiting, err = p.Core.CoreV1().ConfigMaps(testNamespace).Get(t.Context(), "federator-waiting-federator-1", metav1.GetOptions{}); err != nil || waiting.OwnerReferences[0].UID != "another" {
+			t.Errorf("expected the new pod to own the ConfigMap, found %v, %v", waiting, err)
 		}
 		for range 2 { // the second call finds nothing to delete
 			if err := p.Settled(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}
-		left, err := p.Core.CoreV1().Secrets(space).List(t.Context(), metav1.ListOptions{})
+		left, err := p.Core.CoreV1().Secrets(testNamespace).List(t.Context(), metav1.ListOptions{})
 		if err != nil || len(left.Items) > 0 {
 			t.Errorf("expected no Secret to be left, found %d, %v", len(left.Items), err)
 		}
@@ -198,13 +198,14 @@ func TestAddressFollowsExposure(t *testing.T) {
 		if _, err := p.Address(t.Context(), "nowhere", nil); err == nil || !strings.Contains(err.Error(), "hostport") {
 			t.Errorf("expected an error that lists the exposures, found %v", err)
 		}
+		// The Service appears after one minute and gets a host name after two. The name resolves after three.
 		service := &corev1.Service{ObjectMeta: meta("federator-1")}
 		time.AfterFunc(time.Minute, func() {
-			_, _ = p.Core.CoreV1().Services(space).Create(context.Background(), service, metav1.CreateOptions{})
+			_, _ = p.Core.CoreV1().Services(testNamespace).Create(context.Background(), service, metav1.CreateOptions{})
 		})
 		time.AfterFunc(2*time.Minute, func() {
 			service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example"}}
-			_, _ = p.Core.CoreV1().Services(space).Update(context.Background(), service, metav1.UpdateOptions{})
+			_, _ = p.Core.CoreV1().Services(testNamespace).Update(context.Background(), service, metav1.UpdateOptions{})
 		})
 		began := time.Now()
 		host, err := p.Address(t.Context(), ByLoadBalancer, func(string) {})
@@ -299,7 +300,7 @@ func TestAddressReportsPendingLoadBalancer(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var message string
 		_, err := podOf("federator-1", test.service).Address(ctx, ByLoadBalancer, func(what string) { message = what; cancel() })
-		if err == nil || !strings.HasSuffix(message, test.want+"; for the provider's Events, run kubectl -n "+space+" describe service federator-1") {
+		if err == nil || !strings.HasSuffix(message, test.want+"; for the provider's Events, run kubectl -n "+testNamespace+" describe service federator-1") {
 			t.Errorf("%s: expected to wait for %q, found %q, %v", name, test.want, message, err)
 		}
 	}
@@ -314,13 +315,14 @@ func TestAddressReportsPendingLoadBalancer(t *testing.T) {
 
 func TestMovedOnlyWhenAddressIsLost(t *testing.T) {
 	p := podOf("federator-1", balancerService("federator-1", tcp, "192.0.2.8", "192.0.2.5"), balancerService("federator-1-gossip", udp, "192.0.2.6"))
-	for _, test := range [][4]string{
-		{"192.0.2.5", "192.0.2.6", "", ""},
-		{"192.0.2.4", "192.0.2.6", "192.0.2.8", ""},
-		{"192.0.2.8", "", "", "192.0.2.6"},
+	// An empty result means that the load balancer still has the current address.
+	for _, test := range []struct{ tcp, udp, wantTCP, wantUDP string }{
+		{tcp: "192.0.2.5", udp: "192.0.2.6"},
+		{tcp: "192.0.2.4", udp: "192.0.2.6", wantTCP: "192.0.2.8"},
+		{tcp: "192.0.2.8", wantUDP: "192.0.2.6"},
 	} {
-		if peer, gossip := p.Moved(t.Context(), test[0], test[1]); peer != test[2] || gossip != test[3] {
-			t.Errorf("from %s and %s: expected %q and %q, found %q and %q", test[0], test[1], test[2], test[3], peer, gossip)
+		if peer, gossip := p.Moved(t.Context(), test.tcp, test.udp); peer != test.wantTCP || gossip != test.wantUDP {
+			t.Errorf("%+v: found %q and %q", test, peer, gossip)
 		}
 	}
 	if peer, gossip := podOf("federator-1").Moved(t.Context(), "192.0.2.5", "192.0.2.6"); peer+gossip != "" {

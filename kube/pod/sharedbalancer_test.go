@@ -17,7 +17,7 @@ func TestPodFindsItsPortOfTheSharedLoadBalancer(t *testing.T) {
 	for _, c := range []struct {
 		pod, current string
 		ingress      []corev1.LoadBalancerIngress
-		want         string
+		want         string // the address, or a part of what the pod waits for
 	}{
 		{pod: "federator-1", ingress: two, want: "192.0.2.5:7451"},
 		{pod: "federator-1", current: "192.0.2.6", ingress: two, want: "192.0.2.6:7451"},
@@ -46,14 +46,14 @@ func TestPodWritesItsEndpointSliceOnlyWhenItDiffers(t *testing.T) {
 		if err := p.PublishEndpoint(t.Context(), 7443); err != nil {
 			t.Fatal(err)
 		}
-		return len(client.Actions()) - 1
+		return len(client.Actions()) - 1 // the first request is a read
 	}
 	if first, second := publish(), publish(); first != 1 || second != 0 {
 		t.Errorf("got %d and then %d writes, want 1 and 0", first, second)
 	}
 	p.Self.IP, p.Self.UID = netip.MustParseAddr("10.0.0.8"), "successor"
 	publish()
-	slice, err := p.Core.DiscoveryV1().EndpointSlices(space).Get(t.Context(), "federator-1-shared", metav1.GetOptions{})
+	slice, err := p.Core.DiscoveryV1().EndpointSlices(testNamespace).Get(t.Context(), "federator-1-shared", metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ func tokenSecret(name, token string) *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: meta(name), Data: map[string][]byte{TokenKey: []byte(token)}}
 }
 
+// A secret store syncs the Secret federator-join. Its token works once, so the pod's own Secret takes precedence.
 func TestSyncedTokenIsOnlyTheFirstPodsFallback(t *testing.T) {
 	synced, own := tokenSecret("federator-join", "synced\n"), tokenSecret("federator-join-federator-0", "own")
 	for name, test := range map[string]struct {
@@ -41,9 +42,9 @@ func TestSyncedSecretIsNeverDeleted(t *testing.T) {
 		err = p.Settled(t.Context())
 	}
 	if err == nil {
-		_, err = p.Core.CoreV1().Secrets(space).Get(t.Context(), "federator-join", metav1.GetOptions{})
+		_, err = p.Core.CoreV1().Secrets(testNamespace).Get(t.Context(), "federator-join", metav1.GetOptions{})
 	}
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("expected the Secret to outlast Admit, Discard and Settled: %v", err)
 	}
 }
